@@ -252,7 +252,7 @@ test("sign-in by OpenID Connect", { skip: skipBrowser || skipTls }, async (t) =>
     await world.begin();
     await page.getByLabel("User").waitFor();
     await page.goto(`${url}sign-in/callback?code=a&state=b`);
-    await assertRefused(world, /not the last sign-in that began in this browser/, before);
+    await assertRefused(world, /not belong to the last sign-in that began in this browser/, before);
   });
 
   await t.test("a wrong client secret and a wrong issuer are named", async () => {

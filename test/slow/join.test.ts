@@ -157,7 +157,7 @@ suite("setting up", { concurrency: 3 }, () => {
     await one.run("invite --revoke");
     await refuses(revoked, /revoked: run `azimuth invite`/);
     const token = await one.run("invite -q");
-    await refuses(token.slice(0, -3), /not a whole join token/);
+    await refuses(token.slice(0, -3), /join token is incomplete or mistyped/);
     await refuses(`${token.slice(0, -32)}${"0".repeat(32)}`, /token is wrong/);
     await refuses(await stranger.run("invite -q"), /not for the cluster at/);
     await refuses(
@@ -190,7 +190,7 @@ suite("setting up", { concurrency: 3 }, () => {
     const files = readdirSync(join(edge.state, "identity")).sort();
     assert.deepEqual(files, ["ca.pem", "members.json", "server.key", "server.pem"]);
     assert.equal(statSync(join(two.state, "identity/signing.secret")).mode & 0o777, 0o600);
-    await edge.refuses("invite", /run this on a voter/);
+    await edge.refuses("invite", /run this command on a voter/);
     await one.run("zone add late.example --nameservers ns.invalid");
     const url = "http://localhost/api/v1/zones/late.example/settings";
     const signed = { settings: { dnssec: "on" } };

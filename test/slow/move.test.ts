@@ -218,7 +218,7 @@ longTest(
     await one.run("zone add example.org --nameservers ns.invalid");
 
     await edge.run(await makeJoinLine(one, "follower", edge));
-    await moveAndReturn(/misses edge: open TCP 192\.0\.2\.99:5301/);
+    await moveAndReturn(/have not reconnected: edge\. Open TCP 192\.0\.2\.99:5301/);
     await edge.run(`move ${star.host("ns1")} --of ns1`);
 
     await two.run(await makeJoinLine(one, "voter", two));

@@ -92,7 +92,7 @@ test("a token has its role, its zones and its time", async (t) => {
   const before = (await verb("token list")).out;
   const refusals = {
     "token add long --role read": /exists: choose another name, or revoke it first/,
-    "token add ops --role read": /node\.apiAccess has a token ops/,
+    "token add ops --role read": /node\.apiAccess already has a token ops/,
     "token add a/b --role read": /name: must have at most 63/,
     "token add a --role root": /admin/,
     "token add a --role read --zones a..b": /zones/,

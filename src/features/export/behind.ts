@@ -37,5 +37,5 @@ function lackOf({ name, members, following }: ClusterDocument, goal: ClusterDocu
   const isAhead = goal.members.some(
     ({ store }) => (store?.version ?? 0) > (own?.store?.version ?? 0),
   );
-  return isAhead ? `${name} lacks changes that were made at run time` : "";
+  return isAhead ? `${name} lacks changes that were made by API or UPDATE` : "";
 }

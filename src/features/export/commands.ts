@@ -66,7 +66,9 @@ async function runExport(call: ExportCall): Promise<Outcome> {
     const asksRemote = (options.server ?? options.tokenFile ?? options.ca) !== undefined;
     const isOnServer = !asksRemote && "path" in chosen && (await canExportHere(call, chosen.path));
     if (!isOnServer) return withServer(call, (server) => download(server, folder, force));
-    terminal.err("azimuth: the server on this machine is exported; for another one use --server\n");
+    terminal.err(
+      "azimuth: exporting the server on this machine, not AZIMUTH_SERVER; to export another server, use --server\n",
+    );
   }
 
   if ("error" in chosen) return { misuse: chosen.error };
@@ -93,7 +95,7 @@ async function download(
   const reply = await request(server, "/api/v1/export", "POST");
   if (reply.kind === "problem" && reply.status === 404)
     return refuse(server, {
-      error: "this server has no export by API: upgrade it, or export there",
+      error: "the server is too old to export by API: upgrade it, or run `azimuth export` on it",
     });
   if (reply.kind !== "document") return printRefusal(server, reply);
 
@@ -110,7 +112,7 @@ function reportText(report: ExportReport): string {
   const { config, resources, zones, links, warnings } = report;
   const lines = [
     ...warnings.map((text) => `Warning: ${text}`),
-    ...links.map((path) => `${path} is a link to the file of this server.`),
+    ...links.map((path) => `${path} is a symbolic link to this server's file, not a copy.`),
     `${config} is written. Changed resources: ${resources}. Changed zones: ${zones}.`,
   ];
   return lines.map((line) => `${printable(line)}\n`).join("");

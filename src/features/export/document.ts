@@ -8,9 +8,9 @@ export const EXPORT_SIZE_MAX = 128 * 1024 * 1024;
 const count = z.int().min(0);
 
 export const exportShape = z.looseObject({
-  revision: count.describe("The revision that it builds on; 0 if there is none."),
-  resources: count.describe("Steering resources that differ from the files in force."),
-  zones: count.describe("Zones whose records differ from the files in force."),
+  revision: count.describe("The revision on which the export is based; 0 if there is none."),
+  resources: count.describe("Number of steering resources that the API has changed."),
+  zones: count.describe("Number of zones whose records were changed by API or UPDATE."),
   warnings: z.array(z.string()),
   removed: z.array(z.string()).describe("Paths of the files of zones that the API has deleted."),
   files: z

@@ -149,7 +149,7 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
     served: true,
   });
   if (loaded === null) return { error: `${config} has errors`, faults };
-  if (loaded.awaitsRevision) return { error: "this server has no revision of its cluster yet" };
+  if (loaded.awaitsRevision) return { error: "this server has no revision of its cluster yet, so there is nothing to export" };
 
   const { stateFolder, cluster } = loaded.node;
   const isCheckout = form === "checkout" || (form === "by-server" && Boolean(cluster));

@@ -53,7 +53,7 @@ export function writeCheckout(
   const stateFolder = findNamedState(config);
   if (isUsedStateFolder(stateFolder)) {
     return {
-      error: `${config} has the section node of a server on this machine: name another folder, or remove that section`,
+      error: `${config} names the state folder of a server on this machine: export into another folder or, if no server uses that file, remove its section \`node\``,
     };
   }
 
@@ -68,7 +68,7 @@ export function writeCheckout(
   writeExport(config, content, 0o644);
   for (const path of content.removed) rmSync(join(folder, path), { force: true });
 
-  const removal = `section node of ${config} was removed${links.length > 0 ? ", with the links to a server's files" : ""}`;
+  const removal = `the section \`node\` was removed from ${config}${links.length > 0 ? ", and so were the links to a server's files" : ""}`;
   return { warnings: hasNode ? [removal] : [] };
 }
 
@@ -81,7 +81,7 @@ export function findNamedState(config: string): string | null {
 /** `obsolete`: links that are removed before anything is written. */
 function findObstacle(folder: string, path: string, obsolete: readonly string[]): string | null {
   if (!isWorkingPath(path))
-    return `the export has the path ${JSON.stringify(path)}: give that file another one`;
+    return `the exported file ${JSON.stringify(path)} would be outside the folder or in .git: give it another path in the configuration`;
 
   let place = folder;
   for (const part of path.split("/")) {

@@ -22,7 +22,7 @@ export async function buildExportReply(config: string): Promise<ExportReply> {
   const size = all.reduce((sum, [, octets]) => sum + octets.length, 0);
   if (size > EXPORT_SIZE_MAX) {
     return {
-      error: `the files have ${size} bytes, but the API sends ${EXPORT_SIZE_MAX} at most: run the command on a server`,
+      error: `the files have ${size} bytes, but the API sends ${EXPORT_SIZE_MAX} at most: run \`azimuth export --checkout\` on a server, without AZIMUTH_SERVER`,
     };
   }
 

@@ -132,7 +132,7 @@ export function addKeys(draft: Draft, raw: Written, keys: readonly TsigKey[]): r
     .map(({ id, name }) => [id, { name, fromApi: true }]);
   if (rows.length === 0) return [];
   draft.set("keys", { ...Object.fromEntries(rows), ...(raw["keys"] ?? {}) });
-  return ["the secrets of the keys with fromApi are not exported"];
+  return ["TSIG keys that were made by API (fromApi) are exported without their secrets"];
 }
 
 /** Relative where that cannot be misread. */

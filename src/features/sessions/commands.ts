@@ -11,7 +11,7 @@ export const commands: Commands = {
     {
       name: "session",
       summary: "list and end sessions of the console",
-      doc: "A sign-in by OpenID Connect makes a session on the server whose console was opened.",
+      doc: "Each sign-in by OpenID Connect starts a session. It is valid only on the server where the user signed in.",
     },
   ],
   verbs: [
@@ -22,7 +22,7 @@ export const commands: Commands = {
       arguments: [],
       options: ofServer,
       negative: "the request was refused",
-      examples: [{ line: "azimuth session list", doc: "who is signed in" }],
+      examples: [{ line: "azimuth session list", doc: "show who is signed in" }],
       run: lazy(async () => (await handlers()).runList),
     },
     {

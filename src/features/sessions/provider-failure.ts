@@ -85,7 +85,7 @@ function explainDetail(detail: Detail, { clientId, issuer }: OidcConfig): string
     return `The ID token ${state}. Check the clocks of this server and the provider.`;
   }
   if (detail.attribute === "issuer") {
-    return `The provider calls itself ${quote(detail.body?.issuer)}, not ${quote(issuer)}. Correct node.apiAccess.oidc.issuer.`;
+    return `The provider's issuer is ${quote(detail.body?.issuer)}, not ${quote(issuer)}. Correct node.apiAccess.oidc.issuer.`;
   }
 
   if (detail.code === "OAUTH_KEY_SELECTION_FAILED" || detail.signature !== undefined) {
@@ -95,7 +95,7 @@ function explainDetail(detail: Detail, { clientId, issuer }: OidcConfig): string
     return `The ID token is signed with ${quote(detail.alg)}. Let the provider sign with a key pair, such as RS256.`;
   }
   if (detail instanceof Response) {
-    return `The provider answered with status ${detail.status}, and not as OpenID Connect requires. Check node.apiAccess.oidc.issuer.`;
+    return `The provider answered with status ${detail.status}, which is not a valid reply in OpenID Connect. Check node.apiAccess.oidc.issuer.`;
   }
   return null;
 }

@@ -33,7 +33,7 @@ export const routes: readonly RouteRow[] = [
     params: { session: "Id of the session." },
     doc: "Ends one of the sessions that you can list.",
     query: noQuery,
-    replies: [one(SESSION, "It has ended."), one("Problem", "There is no such session.", 404)],
+    replies: [one(SESSION, "The session has ended."), one("Problem", "There is no such session.", 404)],
     handle(sessions, _, request) {
       const id = request.params["session"];
       const found = listVisible(sessions, request).find((session) => session.id === id);
@@ -59,8 +59,8 @@ export const routes: readonly RouteRow[] = [
     doc: "Ends all sessions of a user. The reply is sent when they have ended on all servers and followers, except those in `unserved`.",
     query: noQuery,
     replies: [
-      one({ name: "SignOut", shape: signOutShape }, "They have ended."),
-      one("Problem", "They have ended on this server alone.", 503),
+      one({ name: "SignOut", shape: signOutShape }, "The sessions have ended."),
+      one("Problem", "The sessions have ended only on this server.", 503),
     ],
     handle: (sessions, _, { params: { user = "" } }) => endUserSessions(sessions, user),
   }),
@@ -91,7 +91,7 @@ function describe(session: Session): SessionDocument {
 
 async function endUserSessions(sessions: SessionService, user: string): Promise<Reply> {
   if (user === "" || user.length > NAME_MAX) {
-    return problemReply(400, `The name of a user has 1 to ${NAME_MAX} characters.`);
+    return problemReply(400, `The name of a user must have 1 to ${NAME_MAX} characters.`);
   }
 
   const { endedHere, shared } = await sessions.signOut(user);

@@ -7,11 +7,11 @@ import { roles } from "../../documents/roles.ts";
 const text = z.string();
 
 export const sessionShape = z.looseObject({
-  id: text.describe("It gives no access."),
+  id: text.describe("Id of the session. It is no secret, and gives no access."),
   user: text.describe("The name that the audit log shows."),
   subject: text.describe("The provider's id of the user."),
   role: z.enum(roles),
-  isLimited: z.boolean().describe("It has `rights`, so it may use only some zones."),
+  isLimited: z.boolean().describe("Whether `rights` limit the session to some zones."),
   from: text.describe("Address of the browser or its proxy at the sign-in."),
   startedAt: text.describe("ISO 8601 in UTC."),
   expiresAt: text.describe("ISO 8601 in UTC."),
@@ -19,10 +19,10 @@ export const sessionShape = z.looseObject({
 
 export const signOutShape = z.looseObject({
   user: text,
-  endedHere: z.int().nonnegative().describe("Sessions that have ended on this server."),
+  endedHere: z.int().nonnegative().describe("Number of sessions that have ended on this server."),
   unserved: z
     .array(z.looseObject({ name: text, reason: text }))
-    .describe("Servers and followers that do not have the order yet. They get it when they can."),
+    .describe("Servers and followers that may still have sessions of the user. They end them when they catch up."),
 });
 
 export type SessionDocument = Plain<z.infer<typeof sessionShape>>;

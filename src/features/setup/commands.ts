@@ -35,7 +35,7 @@ const address: OptionRow = {
 const start: OptionRow = {
   flags: "--start <how>",
   choices: ["service", "background", "no"],
-  doc: "How to start it. Default: `service` for root on a machine with systemd, otherwise `background`.",
+  doc: "How to start the program. Default: `service` for root on a machine with systemd, otherwise `background`.",
 };
 
 const ofNewServer: readonly OptionRow[] = [
@@ -144,8 +144,8 @@ const verbs: readonly Verb<SetupActions>[] = [
     summary: "set up this server as a part of a cluster",
     doc: "Gets a certificate from a voter, writes the configuration, starts the server, and waits until it serves what the cluster does. The token decides whether it becomes a voter or a follower. The command can be repeated.",
     arguments: [
-      { name: "address", required: true, doc: "Any voter, with a port if that is not 5301." },
-      { name: "token", required: true, doc: "From `azimuth invite`, or `-` for standard input." },
+      { name: "address", required: true, doc: "Address of any voter, with a port if that is not 5301." },
+      { name: "token", required: true, doc: "The join token from `azimuth invite`, or `-` to read it from standard input." },
     ],
     options: [
       ...ofNewServer,
@@ -188,10 +188,10 @@ const verbs: readonly Verb<SetupActions>[] = [
     ],
     negative: "the address is taken, or the servers cannot reach each other",
     examples: [
-      { line: "azimuth move 192.0.2.64", doc: "on the server that has this address now" },
+      { line: "azimuth move 192.0.2.64", doc: "on the server whose address has changed" },
       {
         line: "azimuth move 192.0.2.64 --of ns1",
-        doc: "on a follower that has lost its only voter",
+        doc: "on a follower whose only voter, ns1, has moved",
       },
     ],
     run: (call: Call<SetupOptions, SetupActions>) =>
@@ -199,7 +199,7 @@ const verbs: readonly Verb<SetupActions>[] = [
   },
   {
     name: "install-agent",
-    summary: "set up and start the agent on an edge",
+    summary: "set up and start the agent on an edge server",
     doc: "Writes the token and a configuration for an agent that reports load and the latencies of clients. It starts the agent, waits for a report, and prints what the name servers need. The command can be repeated, and replaces no other configuration.",
     arguments: [
       {
@@ -222,7 +222,7 @@ const verbs: readonly Verb<SetupActions>[] = [
     ],
     negative: "there is another configuration or token already, or the agent did not start",
     examples: [
-      { line: "azimuth install-agent - --ports 443", doc: "on each edge, with the token as input" },
+      { line: "azimuth install-agent - --ports 443", doc: "on each edge server, with the token as input" },
     ],
     run: (call: Call<AgentSetupOptions, SetupActions>) =>
       attempt(call, () => call.actions.runInstallAgent(call)),
@@ -233,7 +233,7 @@ export const commands: Commands = { heading: "Run", verbs: withActions(own, verb
 
 const REMEDIES: Readonly<Record<string, string>> = {
   EACCES: ". Run this as root, or as the user of the server",
-  ENOSPC: ". Free some space for the configuration and the state folder, and repeat this here",
+  ENOSPC: ". Free some space for the configuration and the state folder, and repeat this command",
 };
 
 /** These commands fail by an error with words for people, or by one of the system. */

@@ -25,8 +25,8 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
   let site = await findSite(call);
   if (!site.isNew) {
     const next = options.cluster
-      ? "`azimuth invite` makes its server a cluster"
-      : "`azimuth serve` runs it";
+      ? "to turn its server into a cluster, run `azimuth invite`"
+      : "to start its server, run `azimuth serve`";
     throw new Error(`${site.file} exists already, and is left as it is: ${next}`);
   }
   site = await withPublicNames(call, site, options.cluster === true);
@@ -50,7 +50,7 @@ export async function summary(call: Call<SetupOptions>, site: Site): Promise<str
   if (address !== undefined && advertised === undefined && hasPort(address))
     warn(
       call,
-      "the port of --address has no effect, because only a voter takes calls of other servers",
+      "the port of --address has no effect, because only a voter accepts connections from other servers",
     );
 
   const lines = [`Configuration  ${site.file}`];

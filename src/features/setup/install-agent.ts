@@ -37,7 +37,7 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
   const canBeService = file === AGENT_CONFIG && canUseSystemd();
   const start = options.start ?? (canBeService ? "service" : "background");
   if (start === "service" && !canBeService)
-    throw new Error(`a service needs root, systemd and the configuration ${AGENT_CONFIG}`);
+    throw new Error(`--start service needs root, systemd and the configuration ${AGENT_CONFIG}: use --start background`);
 
   const keyFile = join(dirname(file), "keys", KEY_NAME);
   const text = composeConfig(
@@ -139,7 +139,7 @@ async function askAgent({ listen }: AgentOptions, token: string): Promise<Report
 
 function describeNextStep({ listen: { port } }: AgentOptions): string {
   const tokenFile = `/run/credentials/azimuth.service/keys_${KEY_NAME}`;
-  return `It reports load and latencies on port ${port}.
+  return `The agent reports load and latencies on port ${port}.
 
 Once on the name servers: put the token into ${KEYS_FOLDER}/${KEY_NAME}, restart them, and add
 

@@ -24,7 +24,7 @@ export async function manageInvitations(call: Call<SetupOptions>, site: Site): P
   const named = typeof revoke === "string" && !isRole ? revoke : null;
   if (isRole || call.args[0] || address || quiet || once || expires !== "1h") {
     const ended = named === null ? "all tokens" : "one token";
-    const effect = list ? "--list shows all tokens" : `--revoke ends ${ended}`;
+    const effect = list ? "--list shows all tokens" : `--revoke revokes ${ended}`;
     warn(call, `${effect}: a role, --address, --expires, --once and --quiet have no effect`);
   }
 

@@ -43,11 +43,11 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   let site = await findSite(call, file);
   const { cluster, stateFolder } = site.loaded.node;
   if (cluster && "follow" in cluster)
-    throw new Error("this server is a follower: run this on a voter");
+    throw new Error("this server is a follower: run this command on a voter");
   if (cluster) requireIssued(site);
   // In a container the server has another process number, so only its socket shows it.
   if (!existsSync(socketOf(site)) || (!cluster && !isRunning(site))) {
-    terminal.err(`azimuth: ${printable(`no server runs in ${stateFolder}: start it first`)}\n`);
+    terminal.err(`azimuth: ${printable(`no server is running with the state folder ${stateFolder}: start it first`)}\n`);
     return exitCodes.UNREACHABLE;
   }
   if (options.quiet && json) warn(call, "--quiet has no effect with --json");
@@ -85,7 +85,7 @@ function choosePrintedAddress(call: Call<SetupOptions>, advertised: string): str
     const move = `azimuth move ${isIP(host) ? quoteAddress(address) : "ADDRESS"}`;
     warn(
       call,
-      `after joining, servers call this one at ${advertised}. If they cannot, first run \`${move}\``,
+      `after joining, servers connect to this one at ${advertised}. If they cannot, first run \`${move}\``,
     );
   }
   return address;
@@ -93,7 +93,7 @@ function choosePrintedAddress(call: Call<SetupOptions>, advertised: string): str
 
 export function requireIssued({ loaded: { node } }: Site): void {
   if (node.cluster && "etcd" in node.cluster)
-    throw new Error("this cluster uses etcd: a server joins it by the same node.cluster.etcd");
+    throw new Error("this cluster uses etcd: to add a server, give it the same node.cluster.etcd and start it");
   if (node.cluster && !isIssued(node.stateFolder, node.cluster.files))
     throw new Error("this cluster has your own certificates: add servers with `azimuth fleet add`");
 }
@@ -121,7 +121,7 @@ export async function asFounder(site: Site, wanted: string | undefined): Promise
 export function requireNoCluster(stateFolder: string): void {
   const folder = join(stateFolder, "cluster");
   if (existsSync(folder))
-    throw new Error(`${folder} is of an earlier cluster: move it away, or use --state`);
+    throw new Error(`${folder} is left from an earlier cluster: move it away, or use --state`);
 }
 
 /** A server that joins needs a revision, so a new cluster gets the files of this one. */

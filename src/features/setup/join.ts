@@ -65,7 +65,7 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const [place, text] = call.args as [string, string];
   const token = parseToken(text === "-" ? readFileSync(0, "utf8") : text);
   if (token === null)
-    throw new Error("that is not a whole join token: `azimuth invite` on a voter prints one");
+    throw new Error("the join token is incomplete or mistyped: `azimuth invite` on a voter prints one");
   const found = await withPublicNames(call, await findSite(call), token.role === "voter");
   const name = options.name ?? found.loaded.node.name;
   refuseSite(found, token, name, options);
@@ -117,7 +117,7 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
       : await waitFor(() => lackOf(call, site, token.role, version), { goesOn });
   if (lack !== "")
     throw new Error(
-      `${name} has joined and keeps trying, but ${lack}. See \`azimuth fleet\` and ${logOf(site)}`,
+      `${name} has joined, but ${lack}. It keeps trying to catch up: see \`azimuth fleet\` and ${logOf(site)}`,
     );
   const state =
     site.start === "no"
@@ -141,7 +141,7 @@ async function requireVoter(
   if (reached.includes(true)) return;
 
   const remedy = `azimuth move ${isIP(asked.host) ? quoteAddress(place) : "ADDRESS"}`;
-  const text = `${voter.name} advertises ${voter.address}, which this machine cannot reach: run \`${remedy}\` on ${voter.name}, and repeat this`;
+  const text = `${voter.name} advertises ${voter.address}, which this machine cannot reach: run \`${remedy}\` on ${voter.name}, and repeat this command`;
   // It may be started elsewhere, or follow a relay.
   if (site.start === "no" || site.loaded.node.cluster) warn(call, text);
   else throw new Error(text);
@@ -160,7 +160,7 @@ function addressIn({ loaded: { node } }: Site): string | undefined {
 function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOptions): void {
   const { file, loaded, isNew } = site;
   const { cluster, stateFolder, signing } = loaded.node;
-  const anew = `to begin anew, stop it, and move ${file} and ${stateFolder} away`;
+  const anew = `to start over, stop it, and move ${file} and ${stateFolder} away`;
   const hasCa = existsSync(identityPath(stateFolder, "ca"));
   const isSame = hasCa && clusterIdOf(readIdentity(stateFolder, "ca")) === token.cluster;
   if (!SERVER_NAME.test(name))
@@ -172,7 +172,7 @@ function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOp
   if (cluster && "follow" in cluster !== (token.role === "follower"))
     throw new Error(`the token is for a ${token.role}, which this server is not; ${anew}`);
   if (cluster && name !== loaded.node.name)
-    throw new Error(`this server is ${loaded.node.name}; ${anew}`);
+    throw new Error(`this server is already named ${loaded.node.name}; ${anew}`);
   if (cluster || isNew) return;
   if (token.role === "voter" && signing?.secretFile)
     throw new Error(
@@ -180,7 +180,7 @@ function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOp
     );
   if (loaded.state.zones.length > 0 && !options.force)
     throw new Error(
-      `${file} has zones, and those that the cluster lacks would end: apply them there and use --force, or run \`azimuth invite\` here instead`,
+      `${file} has zones, and those that the cluster lacks would no longer be served: add them to the cluster and use --force, or run \`azimuth invite\` here to start a new cluster`,
     );
 }
 
@@ -205,7 +205,7 @@ async function findCluster(
   const { value: proof, key } = await askVoter({ ...voter, ca }, question).catch((error) =>
     refuseCall(place, error),
   );
-  if (proof !== proofOf(rowKey, key)) throw new Error(`${NO_VOTER}: use the address of another`);
+  if (proof !== proofOf(rowKey, key)) throw new Error(`${NO_VOTER}: use the address of another voter`);
   return { ...voter, ca, key, ownHost };
 }
 

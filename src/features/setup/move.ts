@@ -76,7 +76,7 @@ async function moveServer(
   const hasNewCertificate = lines.length > plan.lines.length;
   if (plan.text === site.text && !hasNewCertificate && !plan.isVoter)
     return print(
-      `Nothing changes: ${name} has all addresses that it listens on. --from replaces one of them.`,
+      `Nothing changes: this machine still has all addresses on which ${name} listens. To replace one of them, name it with --from.`,
     );
 
   auditCommand(call, stateFolder, "moveServer", { server: name, address: wanted });
@@ -89,11 +89,11 @@ async function moveServer(
     ? ""
     : await waitFor(async () => {
         const trouble = await findTrouble(site);
-        return trouble || (isMoving(stateFolder, name) ? "the cluster has not agreed" : "");
+        return trouble || (isMoving(stateFolder, name) ? "the cluster has not confirmed the new address" : "");
       });
   if (lack !== "") {
     const remedy = plan.isVoter
-      ? `Open TCP ${address} to the other voters, or repeat this with another address`
+      ? `Open TCP ${address} to the other voters, or repeat this command with another address`
       : "See `azimuth fleet`";
     throw new Error(
       `${name} has the new address and keeps trying, but is cut off (${lack}). ${remedy}`,
@@ -103,13 +103,13 @@ async function moveServer(
   const lost = await waitFor(() => findUnconnected(site, followers));
   if (lost !== "")
     throw new Error(
-      `${name} has moved, but misses ${lost}: open TCP ${address} to them. If that address is wrong, repeat this, and run \`azimuth move ADDRESS --of ${name}\` there`,
+      `${name} has moved, but these followers have not reconnected: ${lost}. Open TCP ${address} to them. If that address is wrong, repeat this command with the right one, and run \`azimuth move ADDRESS --of ${name}\` on them`,
     );
 
   const redirect = `azimuth move ${quoteAddress(address)} --of ${name}`;
   const cutOff = await waitFor(() => findUnconnected(site, untold), { waitMs: FOLLOWERS_MS });
   if (cutOff !== "")
-    throw new Error(`${name} has moved, but misses ${cutOff}: run \`${redirect}\` there`);
+    throw new Error(`${name} has moved, but these followers have not reconnected: ${cutOff}. Run \`${redirect}\` on them`);
 
   print(`${name} has moved to ${plan.isVoter ? address : plan.address.address}.`);
   if (cluster && ("etcd" in cluster ? cluster.publish : cluster.listen))
@@ -140,7 +140,7 @@ function warnOfOwnCertificate(
   if (!file || !api || isLoopback(api)) return;
   warn(
     call,
-    `${file} stays as it is: if clients call the API by address, it must name ${address.address}`,
+    `the certificate ${file} is not replaced: if clients reach the API by address, it must include ${address.address}`,
   );
 }
 
@@ -256,8 +256,8 @@ async function redirectToServer(
 
   await restart(call, site);
   const lack = await waitFor(() => findTrouble(site));
-  if (lack !== "") throw new Error(`${ownName} calls ${name} at ${address}, but ${lack}`);
-  print(`${ownName} calls ${name} at ${address}, and is connected to its cluster.`);
+  if (lack !== "") throw new Error(`${ownName} now uses ${address} for ${name}, but ${lack}`);
+  print(`${ownName} now uses ${address} for ${name}, and is connected to its cluster.`);
 }
 
 async function restart(call: Call, site: Site): Promise<void> {

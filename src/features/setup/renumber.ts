@@ -62,7 +62,7 @@ export async function planRenumbering(
   const isOwn = await isOwnAddress(address.address);
   if (!isOwn)
     editor.lines.push(
-      `This machine does not have ${address.address}, so it counts as a public address of NAT.`,
+      `This machine does not have ${address.address}, so it is taken to be a public address in front of NAT.`,
     );
 
   const old = await findFormerHost(editor, address, former, from);
@@ -163,7 +163,7 @@ async function findFormerHost(
     const { host } = splitAddress(voterAddress(from));
     if (isBound(host) || host === voter?.address || editor.list(API_NAMES).includes(host))
       return host;
-    throw new Error(`this server does not listen on ${host} in particular: omit --from`);
+    throw new Error(`the configuration does not name ${host} as an address to listen on: omit --from`);
   }
 
   // What listens on loopback must not become public.

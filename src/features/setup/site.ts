@@ -78,7 +78,7 @@ export async function findSite(call: Call<SetupOptions>, file?: string): Promise
   const start = options.start ?? (isSystem && canUseSystemd() ? "service" : "background");
   if (start === "service" && !(isSystem && canUseSystemd()))
     throw new Error(
-      `a service needs root, systemd, ${SYSTEM_CONFIG} and ${SYSTEM_STATE}: use --start background`,
+      `--start service needs root, systemd, ${SYSTEM_CONFIG} and ${SYSTEM_STATE}: use --start background`,
     );
   const isOfPackage =
     before !== null && canonicalText(parseYaml(path, before).value) === canonicalText(OF_PACKAGE);
@@ -222,7 +222,7 @@ export function auditCommand(
   try {
     actAsOwner(stateFolder, () => openAuditFile(stateFolder).append(entry));
   } catch (error) {
-    warn(call, `the audit log lacks this command: ${reasonOf(error)}`);
+    warn(call, `this command could not be written to the audit log: ${reasonOf(error)}`);
   }
 }
 

@@ -121,7 +121,7 @@ function isServiceAlive(): boolean {
 }
 
 export function announceDelay({ terminal }: Call, isWorking: boolean): boolean {
-  if (isWorking) terminal.err("Still waiting for the server. It goes on if you interrupt this.\n");
+  if (isWorking) terminal.err("Still waiting for the server. It keeps starting if you interrupt this command.\n");
   return isWorking;
 }
 

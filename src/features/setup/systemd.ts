@@ -76,13 +76,13 @@ const readProperty = (name: string): string =>
 
 /** `azimuth install-service`. Returns a line for each file that it has written. */
 export function installService(program: Actions["program"]): string[] {
-  if (!canUseSystemd()) refuse("a service needs root and systemd");
+  if (!canUseSystemd()) refuse("installing the service needs root and systemd");
 
   const present = readProperty("FragmentPath");
   if (/^(\/usr)?\/lib\//.test(present))
     refuse(`${present} belongs to a package, which keeps it up to date`);
   if (readProperty("DynamicUser") === "yes")
-    refuse(`${present} has a temporary user: replace it by hand with deploy/${UNIT}`);
+    refuse(`${present} uses DynamicUser: replace it by hand with deploy/${UNIT}`);
 
   return installFiles(planUnits(program));
 }

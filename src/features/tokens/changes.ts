@@ -48,7 +48,7 @@ export async function addToken(host: Host, row: TokenRow): Promise<Reply> {
   const { store } = host;
   const { name } = row;
   if (isConfigured(host, name)) {
-    return problemReply(409, `node.apiAccess has a token ${name}: choose another name.`);
+    return problemReply(409, `node.apiAccess already has a token ${name}: choose another name.`);
   }
   const token = PREFIX + randomBytes(TOKEN_OCTETS).toString("base64url");
   const result = await store.commit(() =>
@@ -76,7 +76,7 @@ function warningsOn(host: Host, { rights }: TokenRow): readonly string[] {
   const isOpen = api !== null && isLoopback(api) && loopbackRole === "operate";
   if (rights === undefined || !isOpen) return [];
   return [
-    "requests from this machine may change all zones without a token: set node.apiAccess.loopbackRole",
+    "requests from this machine may change all zones without a token: set node.apiAccess.loopbackRole to read or none",
   ];
 }
 

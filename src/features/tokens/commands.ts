@@ -37,7 +37,7 @@ export const commands: Commands = {
         },
         ...ofServer,
       ],
-      negative: "the name is in use, or nothing can be changed now",
+      negative: "the name is in use, or the server cannot store changes at the moment",
       examples: [
         { line: "azimuth token add alice --role admin", doc: "to sign in to the console" },
         {
@@ -54,7 +54,7 @@ export const commands: Commands = {
       arguments: [],
       options: ofServer,
       negative: "the request was refused",
-      examples: [{ line: "azimuth token list", doc: "who has access" }],
+      examples: [{ line: "azimuth token list", doc: "show who has access" }],
       run: lazy(async () => (await handlers()).runList),
     },
     {
@@ -64,7 +64,7 @@ export const commands: Commands = {
       arguments: [name],
       options: ofServer,
       negative:
-        "there is no such token, nothing can be changed now, or a server may still accept it",
+        "there is no such token, the server cannot store changes at the moment, or another server may still accept the token",
       examples: [{ line: "azimuth token revoke alice", doc: "end its access" }],
       run: lazy(async () => (await handlers()).runRevoke),
     },

@@ -14,7 +14,7 @@ import { service } from "./service.ts";
 const route = routeOf(service);
 
 const PATH = "/api/v1/tokens";
-const UNAVAILABLE = one("Problem", "Nothing can be changed at the moment.", 503);
+const UNAVAILABLE = one("Problem", "The server cannot store changes at the moment.", 503);
 
 const body = z.strictObject({
   name: z
@@ -23,9 +23,9 @@ const body = z.strictObject({
       (text) => ID_PATTERN.test(text),
       "must have at most 63 letters, digits, dots, hyphens and underscores",
     )
-    .describe("The audit log shows it."),
-  role: z.enum(roles).describe("As for a token of `node.apiAccess`."),
-  rights: rightsField("Limits the token to zones, names and types, and closes all other routes."),
+    .describe("Name of the token, as the audit log shows it."),
+  role: z.enum(roles).describe("What the token may do. The roles are those of `node.apiAccess`."),
+  rights: rightsField("Limits the token to zones, names and types, and denies it all other routes."),
   for: z
     .string()
     .refine((text) => parseDuration(text) !== null, `is not a duration ${DURATION_WORDS}`)
@@ -62,7 +62,7 @@ export const routes: readonly RouteRow[] = [
     body,
     replies: [
       one({ name: "NewToken", shape: newTokenShape }, "The token, with its secret.", 201),
-      one("Problem", "A token has this name.", 409),
+      one("Problem", "A token with this name exists already.", 409),
       UNAVAILABLE,
     ],
     handle({ host }, _query, _request, { for: duration, ...row }) {
@@ -78,7 +78,7 @@ export const routes: readonly RouteRow[] = [
     role: "admin",
     path: `${PATH}/:name`,
     params: { name: "Name of the token." },
-    doc: "Revokes a token for good. The reply is sent when all servers and followers refuse it, except those in `unserved`. It may be repeated to check those again.",
+    doc: "Revokes a token permanently. The reply is sent when all servers and followers refuse it, except those in `unserved`. It may be repeated to check those again.",
     query: noQuery,
     replies: [
       one({ name: "Revocation", shape: revocationShape }, "The token is revoked."),

@@ -54,7 +54,7 @@ export const service = defineService("tokens", (host): TokenService => {
       const again = returned(stored).map(([hash, row]) => [hash, revoked(row)] as const);
       [rows, lags, hasReturned] = [new Map([...stored, ...again]), [], again.length > 0];
     } catch (error) {
-      const reason = `its tokens cannot be read: ${reasonOf(error)}`;
+      const reason = `the stored tokens cannot be read: ${reasonOf(error)}`;
       lags = [{ scope: TOKEN_SCOPE, since: 1, reason, isOfDisk: true }];
     }
   };
