@@ -182,8 +182,16 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
   });
 
   await t.test("an export into the folder of the server keeps its section node", async () => {
-    if (isLong) await onServer("azimuth export out && diff -r -x .git -x state out ~/dns");
+    await onServer("azimuth export out --checkout && diff -r -x .git -x state out ~/dns");
     await onServer("azimuth export . --force");
     assert.match(server.read("azimuth.yaml"), /^node:/m);
+  });
+
+  await t.test("without --checkout, commands in an export find its server, as in 0.4.0", async () => {
+    const own = server.read("azimuth.yaml").replace(/state: .*/, `state: ${server.state}`);
+    writeFileSync(join(server.folder, "azimuth.yaml"), own);
+
+    assert.match(await onServer("azimuth export whole"), /For git, export .* --checkout/);
+    await onServer("cd whole && azimuth check && azimuth apply azimuth.yaml --yes");
   });
 });

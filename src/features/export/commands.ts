@@ -30,18 +30,22 @@ const own = {
 
 export type ExportActions = typeof own;
 
-type ExportCall = Call<{ readonly force?: true }, ExportActions>;
+type ExportCall = Call<{ readonly force?: true; readonly checkout?: true }, ExportActions>;
 
 const verbs: readonly Verb<ExportActions>[] = [
   {
     name: "export",
     summary: "export the served configuration and zones as files",
-    doc: "Writes azimuth.yaml and the zone files with all changes by API and UPDATE. Comments and order of azimuth.yaml are kept. On a server it reads the state folder, and changes nothing there. From another machine it needs an admin token. The export of a cluster, and every export by API, has no section `node` and no secrets.",
+    doc: "Writes azimuth.yaml and the zone files with all changes by API and UPDATE. Comments and order of azimuth.yaml are kept. On a server it reads the state folder, and changes nothing there. From another machine it needs an admin token, and always writes a checkout.",
     arguments: [{ name: "folder", required: true, doc: "Where the files are written." }],
     options: [
       {
         flags: "--force",
         doc: "Write into a folder that is not empty, such as a checkout, and replace its files.",
+      },
+      {
+        flags: "--checkout",
+        doc: "Write a checkout for git, without the section `node`, secrets and links to this server's files. A folder that has a checkout keeps that form.",
       },
       config,
       ...remote,
@@ -49,7 +53,10 @@ const verbs: readonly Verb<ExportActions>[] = [
       color,
     ],
     negative: "the configuration or a zone has an error, or the folder is not empty",
-    examples: [{ line: "azimuth export checkout --force", doc: "bring a checkout up to date" }],
+    examples: [
+      { line: "azimuth export copy", doc: "for use on this server" },
+      { line: "azimuth export dns --checkout --force", doc: "for a git repository" },
+    ],
     run: runExport,
   },
 ];
@@ -59,11 +66,12 @@ export const commands: Commands = { heading: "Configuration", verbs: withActions
 async function runExport(call: ExportCall): Promise<Outcome> {
   const { terminal, actions, args, options } = call;
   const [folder, force] = [pathOf(call, args[0]!), options.force === true];
+  const checkout = options.checkout === true;
   const chosen = chooseServerConfig(terminal, options.config);
 
   if (chooseRemote(terminal, options) !== null) {
     // A script on a server may set AZIMUTH_SERVER for other commands, and count on the export of release 0.4.0.
-    const asksRemote = (options.server ?? options.tokenFile ?? options.ca) !== undefined;
+    const asksRemote = checkout || (options.server ?? options.tokenFile ?? options.ca) !== undefined;
     const isOnServer = !asksRemote && "path" in chosen && (await canExportHere(call, chosen.path));
     if (!isOnServer) return withServer(call, (server) => download(server, folder, force));
     terminal.err(
@@ -72,7 +80,7 @@ async function runExport(call: ExportCall): Promise<Outcome> {
   }
 
   if ("error" in chosen) return { misuse: chosen.error };
-  return printReport(call, await actions.exportFiles(chosen.path, folder, force));
+  return printReport(call, await actions.exportFiles(chosen.path, folder, force, checkout));
 }
 
 async function canExportHere({ actions, terminal }: ExportCall, config: string): Promise<boolean> {
@@ -108,11 +116,16 @@ function printReport(call: VerbContext, report: ExportReport | Refusal): number 
   return exitCodes.GOOD;
 }
 
+const CHECKOUT_HINT =
+  "For git, export into a new folder with --checkout, which leaves out this server's section `node` and files.";
+
 function reportText(report: ExportReport): string {
-  const { config, resources, zones, links, warnings } = report;
+  const { config, revision, resources, zones, links, warnings } = report;
+  const isBoundToOneServer = revision > 0 && links.length > 0;
   const lines = [
     ...warnings.map((text) => `Warning: ${text}`),
     ...links.map((path) => `${path} is a symbolic link to this server's file, not a copy.`),
+    ...(isBoundToOneServer ? [CHECKOUT_HINT] : []),
     `${config} is written. Changed resources: ${resources}. Changed zones: ${zones}.`,
   ];
   return lines.map((line) => `${printable(line)}\n`).join("");

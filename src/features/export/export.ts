@@ -4,7 +4,7 @@
  *
  * Invariants
  *   X1  Everything is read before anything is written, so an error leaves the folder as it was.
- *   X2  No secret gets more readers. A checkout has none. In the export of a single server the configuration
+ *   X2  No secret gets more readers. A checkout has none. In a whole export the configuration
  *       keeps its mode, and other files are linked.
  *   X3  While nothing that it contains changes, each export has the same bytes.
  */
@@ -12,7 +12,7 @@ import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { textOf } from "../../base/text.ts";
-import { withCheckoutLine } from "../../config/checkout.ts";
+import { isCheckoutFile, withCheckoutLine } from "../../config/checkout.ts";
 import { withExportMark } from "../../config/export-mark.ts";
 import { readInlineSecrets, withoutSecrets } from "../../config/inline-secrets.ts";
 import { type Loaded, loadConfig } from "../../config/load.ts";
@@ -63,20 +63,22 @@ export interface ExportReport {
   /** How many differ from the files. */
   readonly resources: number;
   readonly zones: number;
-  /** Databases, secrets and other files that a single server names by a relative path. */
+  /** Databases, secrets and other files that the server names by a relative path. */
   readonly links: readonly string[];
   readonly warnings: readonly string[];
 }
 
-/**
- * `by-server`: with section `node` for a single server, else a checkout.
- * `nodeFrom`: the same, but a cluster's export gets the section `node` of that file.
- */
-type Form = "checkout" | "by-server" | { readonly nodeFrom: string };
+/** A checkout has no section `node`. In a whole export of a cluster, that section comes from the file `nodeFrom`. */
+type Form = "checkout" | { readonly nodeFrom: string };
+
+export interface ExportOptions {
+  /** Write a checkout. A folder that already has one gets one in any case. */
+  readonly checkout?: boolean;
+  readonly needsMerged?: boolean;
+}
 
 interface Export extends ExportContent, Omit<ExportReport, "config" | "links"> {
   readonly loaded: Loaded;
-  readonly isCheckout: boolean;
 }
 
 /** Milliseconds. */
@@ -84,8 +86,10 @@ const MERGE_WAIT_MS = 20_000;
 const MERGE_POLL_MS = 500;
 const MERGING: Refusal = { error: "the server is still merging its changes with the files" };
 
-export function exportWhenMerged(config: string, folder: string, force: boolean) {
-  return retryUntilMerged(config, (needsMerged) => exportFiles(config, folder, force, needsMerged));
+export function exportWhenMerged(config: string, folder: string, force: boolean, checkout = false) {
+  return retryUntilMerged(config, (needsMerged) =>
+    exportFiles(config, folder, force, { checkout, needsMerged }),
+  );
 }
 
 /** A running server merges its rows with new files a moment after it serves them. Edits of an earlier export could be lost. */
@@ -107,34 +111,61 @@ export function exportFiles(
   config: string,
   folder: string,
   force: boolean,
-  needsMerged = false,
+  { checkout = false, needsMerged = false }: ExportOptions = {},
 ): ExportReport | Refusal {
   const refusal = refuseFullFolder(folder, force);
   if (refusal !== null) return refusal;
 
+  // A whole export into a checkout would put secrets into git.
+  const checkoutFile = resolve(folder, SHARED_CONFIG_NAME);
+  return checkout || isCheckoutFile(checkoutFile)
+    ? exportCheckout(config, checkoutFile, needsMerged)
+    : exportWhole(config, folder, needsMerged);
+}
+
+function exportCheckout(
+  config: string,
+  target: string,
+  needsMerged: boolean,
+): ExportReport | Refusal {
+  if (isSameFile(config, target)) {
+    return {
+      error: `${target} is the configuration of this server, and would lose its section \`node\` and its secrets: export the checkout into another folder`,
+    };
+  }
+
+  const content = readExport(config, "checkout", needsMerged);
+  if ("error" in content) return content;
+
+  const written = writeCheckout(target, content);
+  if ("error" in written) return written;
+
+  const { revision, resources, zones } = content;
+  const warnings = [...content.warnings, ...written.warnings];
+  return { config: target, revision, resources, zones, links: [], warnings };
+}
+
+/** With section `node`, secrets and links, so that `check`, `what-if` and `apply` work in the folder as on the server. */
+function exportWhole(config: string, folder: string, needsMerged: boolean): ExportReport | Refusal {
   const file = resolve(config);
   const target = resolve(folder, basename(file));
-  // A file that names the same state folder may be the server's own, or an export of release 0.4.0 by which
-  // scripts find the server. Both need their section node.
-  const isOwnFile = [file, target].every(existsSync) && realpathSync(file) === realpathSync(target);
-  const keepsNode = isOwnFile || namesSameState(file, target);
-  const content = readExport(config, keepsNode ? { nodeFrom: target } : "by-server", needsMerged);
+  // If `config` is only a copy, the target may be the file that the server runs on. It must keep its section node.
+  const nodeFrom = namesSameState(file, target) ? target : file;
+  const content = readExport(config, { nodeFrom }, needsMerged);
   if ("error" in content) return content;
 
   const { loaded, revision, resources, zones, warnings } = content;
-  const report = { config: target, revision, resources, zones, links: [], warnings };
-  if (!content.isCheckout) {
-    writeExport(target, content, statSync(file).mode & 0o777);
-    const links = linkFiles(dirname(file), folder, loaded);
-    if (!loaded.node.cluster || readInlineSecrets(content.text).size === 0)
-      return { ...report, links };
+  writeExport(target, content, statSync(file).mode & 0o777);
+  const links = linkFiles(dirname(file), folder, loaded);
+  const report = { config: target, revision, resources, zones, links, warnings };
+  if (!loaded.node.cluster || readInlineSecrets(content.text).size === 0) return report;
 
-    const warning = `${target} keeps its section node and has TSIG secrets: for git, export into a folder without that section`;
-    return { ...report, links, warnings: [...warnings, warning] };
-  }
+  const warning = `${target} has TSIG secrets: for git, export into a new folder with --checkout`;
+  return { ...report, warnings: [...warnings, warning] };
+}
 
-  const written = writeCheckout(target, content);
-  return "error" in written ? written : { ...report, warnings: [...warnings, ...written.warnings] };
+function isSameFile(file: string, other: string): boolean {
+  return [file, other].every(existsSync) && realpathSync(file) === realpathSync(other);
 }
 
 function namesSameState(file: string, other: string): boolean {
@@ -152,16 +183,15 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
   if (loaded.awaitsRevision) return { error: "this server has no revision of its cluster yet, so there is nothing to export" };
 
   const { stateFolder, cluster } = loaded.node;
-  const isCheckout = form === "checkout" || (form === "by-server" && Boolean(cluster));
-  const nodeFile = typeof form === "object" && cluster ? form.nodeFrom : file;
+  let nodeFile: string | null = null;
+  if (form !== "checkout") nodeFile = cluster ? form.nodeFrom : file;
+
   // Throws for a user who may not read it, who would otherwise export the files alone.
   if (existsSync(stateFolder)) readdirSync(stateFolder);
   const reader = openStoreReader(stateFolder);
   let content: ReturnType<typeof readContent>;
   try {
-    content = reader.consistently(() =>
-      readContent(file, loaded, reader, isCheckout ? null : nodeFile),
-    );
+    content = reader.consistently(() => readContent(file, loaded, reader, nodeFile));
   } finally {
     reader.close();
   }
@@ -170,7 +200,7 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
   const { isMerging, ...rest } = content;
   const isUnsettled = isMerging || hasOtherRevision(loaded);
   if (needsMerged && isUnsettled && serverIn(stateFolder) !== null) return MERGING;
-  return { ...rest, loaded, isCheckout, revision: loaded.revision ?? 0 };
+  return { ...rest, loaded, revision: loaded.revision ?? 0 };
 }
 
 /** The next revision has arrived while the files were read, so they may be a mixture of both. */

@@ -101,7 +101,7 @@ function isWorkingPath(path: string): boolean {
   return isInside(path) && !path.toLowerCase().split("/").includes(".git");
 }
 
-/** Those that `linkFiles` has made, as it did for clusters in release 0.4.0. */
+/** Those that `linkFiles` has made for a whole export. */
 function findEarlierLinks(config: string): string[] {
   const { value } = loadConfig(config, { defaultCountryFile: "", anywhere: true });
   if (value === null) return [];
@@ -113,7 +113,7 @@ function findEarlierLinks(config: string): string[] {
     .filter((path) => isAbsolute(readlinkSync(path)));
 }
 
-/** For a single server: `check` reads its secrets and databases, and a copy would give them more readers. */
+/** For a whole export: `check` reads its secrets and databases, and a copy would give them more readers. */
 export function linkFiles(from: string, to: string, loaded: Loaded): readonly string[] {
   return listNamedFiles(from, loaded).flatMap((path) => {
     const [file, link] = [join(from, path), join(to, path)];

@@ -17,6 +17,9 @@ const NODE = `node:
   cluster: { servers: { ns1: "127.0.0.1:5301" }, certificate: c, key: k, ca: c }
 `;
 
+const INLINE_KEY = `keys:\n  k:\n    secret: ${btoa("secret".repeat(6))}\n`;
+const CHECKOUT = { checkout: true };
+
 function createDownload(files: Readonly<Record<string, string>>, removed: readonly string[] = []) {
   const rows = Object.entries({ "azimuth.yaml": "zones: {}\n", ...files }).map(([path, text]) => {
     return { path, data: Buffer.from(text).toString("base64") };
@@ -37,7 +40,7 @@ test("the checkout of a revision gives that revision again, with its geofeed", (
   write("own.csv", "198.51.100.0/24,US\n");
   write("k", "a private key");
 
-  const report = exportFiles(write("azimuth.yaml", NODE), join(folder, "out"), false);
+  const report = exportFiles(write("azimuth.yaml", NODE), join(folder, "out"), false, CHECKOUT);
   assert.ok("config" in report, JSON.stringify(report));
   assert.equal(report.revision, 3);
   assert.deepEqual(readdirSync(join(folder, "out")).sort(), Object.keys(revision).sort());
@@ -106,12 +109,12 @@ test("a local export follows only links that stay in the checkout", (t) => {
   symlinkSync(outside, join(out, ".azimuth.yaml.tmp"));
 
   symlinkSync("../outside", link);
-  assert.match(exportFiles(config, out, true).error, /nothing was written.*zones is a link/);
+  assert.match(exportFiles(config, out, true, CHECKOUT).error, /nothing was written.*zones is a link/);
   assert.ok(!existsSync(join(out, "azimuth.yaml")));
 
   unlinkSync(link);
   symlinkSync("dns", link);
-  assert.ok("config" in exportFiles(config, out, true));
+  assert.ok("config" in exportFiles(config, out, true, CHECKOUT));
   assert.equal(readFileSync(inside, "utf8"), ZONE);
   assert.equal(readFileSync(outside, "utf8"), "untouched");
 });
@@ -142,7 +145,7 @@ test("an export keeps the section node of a file that names the server's state f
   assert.equal(readFileSync(live, "utf8"), text);
 
   const other = write("other/azimuth.yaml", `${NODE}zones: {}\n`);
-  assert.match(exportFiles(other, join(folder, "live"), true).error, /a server on this machine/);
+  assert.match(exportFiles(other, join(folder, "live"), true, CHECKOUT).error, /a server on this machine/);
   assert.equal(readFileSync(live, "utf8"), text);
 });
 
@@ -152,10 +155,41 @@ test("secrets stay out of a checkout, also in comments, and a whole export warns
   const keys = `keys:\n  k: { name: k.example, algorithm: hmac-sha256, secret: "${present}" }\n  # old: { secret: "${former}" }, older: { secret: ${former} }\n  # Sent as ${present}. The secret: ask us.\n`;
   const config = write("azimuth.yaml", `${NODE}${keys}zones: {}\n`);
 
-  const report = exportFiles(config, join(folder, "out"), false);
+  const report = exportFiles(config, join(folder, "out"), false, CHECKOUT);
   assert.ok("config" in report, JSON.stringify(report));
   const checkout = readFileSync(report.config, "utf8");
   assert.deepEqual([checkout.includes(present), checkout.includes(former)], [false, false]);
   assert.match(checkout, /The secret: ask us/);
   assert.match(String(exportFiles(config, folder, true).warnings), /has TSIG secrets/);
+});
+
+test("an export on a server has section node, secrets and links, as in release 0.4.0", (t) => {
+  const { folder, write } = createFolder(t);
+  const text = `${NODE}${INLINE_KEY}zones: {}\n`;
+  write("k", "a private key");
+
+  const report = exportFiles(write("azimuth.yaml", text), join(folder, "out"), false);
+  assert.ok("config" in report, JSON.stringify(report));
+  assert.equal(readFileSync(report.config, "utf8"), text);
+  assert.deepEqual(report.links, [join(folder, "out/k")]);
+});
+
+test("a checkout stays one, also when a single server exports into it", (t) => {
+  const { folder, write } = createFolder(t);
+  const config = write("ns1.yaml", `node: { name: ns1 }\n${INLINE_KEY}zones: {}\n`);
+  const checkout = write("out/azimuth.yaml", withCheckoutLine("zones: {}\n"));
+
+  assert.ok("config" in exportFiles(config, join(folder, "out"), true));
+  assert.deepEqual(readdirSync(join(folder, "out")), ["azimuth.yaml"]);
+  assert.match(readFileSync(checkout, "utf8"), /secret: kept-on-servers/);
+  assert.doesNotMatch(readFileSync(checkout, "utf8"), /^node:/m);
+});
+
+test("a checkout does not replace the file from which it is made", (t) => {
+  const { folder, write } = createFolder(t);
+  const text = `${INLINE_KEY}zones: {}\n`;
+  const config = write("azimuth.yaml", text);
+
+  assert.match(exportFiles(config, folder, true, CHECKOUT).error, /configuration of this server/);
+  assert.equal(readFileSync(config, "utf8"), text);
 });
