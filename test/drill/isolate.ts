@@ -115,6 +115,7 @@ export function installPrograms(checkout: string, dist: string, folder: string):
       canMove: existsSync(join(checkout, "src/features/setup/move.ts")),
       canSteer,
       canInviteOnce: existsSync(join(checkout, "src/features/setup/invitations.ts")),
+      canExportByApi: existsSync(join(checkout, "src/features/export/routes.ts")),
       canReplace: existsSync(join(checkout, "src/features/resources/machine-plan.ts")),
     };
   });

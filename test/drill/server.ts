@@ -138,15 +138,37 @@ export async function stop(server: Server, how: "SIGKILL" | "SIGTERM"): Promise<
 }
 
 /** Runs the command line on the host of the server. */
-export async function command(
+export function command(
   world: World,
   server: Server,
   args: readonly string[],
   program = server.program,
 ): Promise<Outcome> {
   const line = commandLine(world, server, [...args, "--config", server.config], program);
-  const outcome = await run(line, { timeoutMs: 4 * PATIENCE_MS * slowdown(), env: server.env });
-  const what = `${server.name}: azimuth ${args.join(" ")}`;
+  return runCommand(world, line, `${server.name}: azimuth ${args.join(" ")}`, server.env);
+}
+
+/** Runs the command line on another host, which has only the server's address, a token and the certificate. */
+export function commandByApi(
+  world: World,
+  server: Server,
+  args: readonly string[],
+): Promise<Outcome> {
+  const line = [process.execPath, world.programs[0]!.launcher, ...args];
+  return runCommand(world, line, `by the API of ${server.name}: azimuth ${args.join(" ")}`, {
+    AZIMUTH_SERVER: `https://${server.host.v4}:8443`,
+    AZIMUTH_TOKEN_FILE: join(world.folder, "token"),
+    AZIMUTH_CA: join(world.folder, `${server.name}.pem`),
+  });
+}
+
+async function runCommand(
+  world: World,
+  line: readonly string[],
+  what: string,
+  env: object,
+): Promise<Outcome> {
+  const outcome = await run(line, { timeoutMs: 4 * PATIENCE_MS * slowdown(), env });
   world.note(`${what} → ${outcome.code}: ${outcome.text.split("\n").slice(-3).join(" / ")}`);
   if (outcome.code === null) throw new Broken("D2", "a command ends", `${what} hangs`);
   if (outcome.code === 70) throw new Broken("D6", "a command has no internal error", outcome.text);

@@ -28,6 +28,7 @@ export interface Program {
   /** Its `steer add` takes addresses. */
   readonly canSteer: boolean;
   readonly canInviteOnce: boolean;
+  readonly canExportByApi: boolean;
   /** It has `endpoint replace`. */
   readonly canReplace: boolean;
 }

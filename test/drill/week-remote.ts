@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The steps of an ordinary week that run on machines outside the cluster: the job of CI, and servers that want to join. */
+import { mkdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { command, commandByApi, type Server } from "./server.ts";
+import type { Week } from "./week.ts";
+import { deciders } from "./world.ts";
+
+/** CI exports by API, from any server, and applies the checkout through a voter. No answer may change. */
+export async function applyFromGit(week: Week): Promise<void> {
+  const { world, dice } = week;
+  if (!world.programs[0].canExportByApi) return;
+
+  const folder = join(world.folder, `git${dice.seed()}`);
+  const file = join(folder, "azimuth.yaml");
+  const revision = Number.parseInt((await week.run("revision")).text, 10);
+  const run = (servers: readonly Server[], words: string) =>
+    week.expect({}, () => commandByApi(world, dice.pick(servers), words.split(" ")));
+
+  if ((await run(world.servers, `export ${folder}`)) === null) return;
+  if (/^node:/m.test(readFileSync(file, "utf8"))) week.object("a checkout has no node", file);
+
+  await run(deciders(world), `apply ${file} --markdown --keep-addresses`);
+  const applied = await run(deciders(world), `apply ${file} --yes --keep-addresses`);
+  // The other steps edit files of their own, which lack what the API has changed.
+  if (applied !== null) await week.change({}, `rollback ${revision} --yes`);
+}
+
+/** Two servers show one single-use token to two voters at the same time. */
+export async function raceForInvitation(week: Week): Promise<void> {
+  const { world, dice } = week;
+  if (!world.shape.hasTokens || !world.programs[0].canInviteOnce) return;
+
+  const invited = await week.expect({}, () => week.run("invite follower --once --quiet"));
+  if (invited === null) return;
+
+  const joins = dice.some(deciders(world), 2).map(async (voter, index) => {
+    const name = `guest${index}-${dice.seed()}`;
+    const folder = join(world.folder, name);
+    mkdirSync(folder);
+
+    // The guest never starts, so it can borrow the voter's machine.
+    const guest = { ...voter, config: join(folder, "azimuth.yaml") };
+    const options = `--name ${name} --listen 127.0.0.1:5353 --api 127.0.0.1:8444 --start no`;
+    const words = ["join", voter.host.v4, invited.text, ...options.split(" ")];
+    return { name, ...(await command(world, guest, words)) };
+  });
+  const outcomes = await Promise.all(joins);
+
+  const admitted = outcomes.filter(({ code }) => code === 0);
+  if (admitted.length !== 1)
+    week.object("exactly one server gets in", outcomes.map(({ text }) => text).join("\n"));
+  for (const { name } of admitted) await week.expect({}, () => week.run(`fleet remove ${name}`));
+}
