@@ -187,11 +187,14 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
     assert.match(server.read("azimuth.yaml"), /^node:/m);
   });
 
-  await t.test("without --checkout, commands in an export find its server, as in 0.4.0", async () => {
-    const own = server.read("azimuth.yaml").replace(/state: .*/, `state: ${server.state}`);
-    writeFileSync(join(server.folder, "azimuth.yaml"), own);
+  await t.test(
+    "without --checkout, commands in an export find its server, as in 0.4.0",
+    async () => {
+      const own = server.read("azimuth.yaml").replace(/state: .*/, `state: ${server.state}`);
+      writeFileSync(join(server.folder, "azimuth.yaml"), own);
 
-    assert.match(await onServer("azimuth export whole"), /For git, export .* --checkout/);
-    await onServer("cd whole && azimuth check && azimuth apply azimuth.yaml --yes");
-  });
+      assert.match(await onServer("azimuth export whole"), /For git, export .* --checkout/);
+      await onServer("cd whole && azimuth check && azimuth apply azimuth.yaml --yes");
+    },
+  );
 });

@@ -51,7 +51,10 @@ async function moveWithFollower(one: Newcomer, edge: Newcomer): Promise<void> {
   assert.match(await edge.run("move 203.0.113.9"), /Nothing changes/);
 
   const { code, err } = await one.call(`move ${NEW_HOST}`);
-  assert.match(err, /not reconnected: edge\. Run `azimuth move 127\.0\.0\.64:\d+ --of ns1` on them/);
+  assert.match(
+    err,
+    /not reconnected: edge\. Run `azimuth move 127\.0\.0\.64:\d+ --of ns1` on them/,
+  );
   assert.equal(code, 1);
   await edge.run(`move ${NEW_HOST} --of ns1`);
 

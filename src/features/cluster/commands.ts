@@ -313,8 +313,8 @@ async function apply(call: ClusterCall): Promise<Outcome> {
   if (staged !== undefined && "misuse" in staged) return staged;
   if (options.markdown && options.json) return { misuse: "choose either --markdown or --json" };
 
-  const run = options.markdown ? runMarkdownPreview : runApply;
-  return withServer(call, (server) => run(server, chosen.path, options, staged));
+  if (options.markdown) return runMarkdownPreview(call, chosen.path, staged);
+  return withServer(call, (server) => runApply(server, chosen.path, options, staged));
 }
 
 async function revision(call: ClusterCall): Promise<Outcome> {

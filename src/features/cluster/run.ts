@@ -30,6 +30,7 @@ import {
   wasInForce,
 } from "../../revision/revision.ts";
 import { busyText } from "../../revision/rollout.ts";
+import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
 import { jsonText, printDocument, printFaults, refuse } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
@@ -37,7 +38,7 @@ import { exitCodes } from "../../terminal/verb-rows.ts";
 import { restoreKeptSecrets } from "./kept-secrets.ts";
 import { confirmReview, type ReviewOptions } from "./review.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
-import { ask, type ClusterContext, endWith } from "./run-context.ts";
+import { ask, type ClusterActions, type ClusterContext, endWith } from "./run-context.ts";
 import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
 import { clusterText, diffText, historyText } from "./text.ts";
 
@@ -85,27 +86,34 @@ export function runApply(
 
 /** A dry run of `apply`. A refusal is printed as Markdown too, so that the pull request shows its reason. */
 export async function runMarkdownPreview(
-  context: ClusterContext,
+  call: Call<ChangeOptions, ClusterActions>,
   config: string,
-  options: ChangeOptions,
   staged?: StagesRequest,
-): Promise<number> {
-  const { terminal } = context;
+): Promise<Outcome> {
+  const { terminal, options } = call;
   const preview = new (await import("./markdown-preview.ts")).MarkdownPreview();
   const note = (text: string): void => {
     preview.addNotes(text);
     terminal.err(text);
   };
-  const collecting: ClusterContext = {
-    ...context,
+  const collecting: typeof call = {
+    ...call,
     color: "never",
     terminal: { ...terminal, out: note, err: note },
-    onDiff: (path, lines) => preview.addFile(path, lines),
   };
 
-  const code = await runApply(collecting, config, { ...options, dryRun: true }, staged);
-  terminal.out(preview.text(code === exitCodes.GOOD));
-  return code;
+  // Finding the server can fail too, for example if the job has not been given its token.
+  const outcome = await withServer(collecting, (server) => {
+    const context: ClusterContext = {
+      ...server,
+      onDiff: (path, lines) => preview.addFile(path, lines),
+    };
+    return runApply(context, config, { ...options, dryRun: true }, staged);
+  });
+  if (typeof outcome !== "number") preview.addNotes(`azimuth: ${printable(outcome.misuse)}\n`);
+
+  terminal.out(preview.text(outcome === exitCodes.GOOD));
+  return outcome;
 }
 
 async function readSharedFiles(context: ClusterContext, config: string) {

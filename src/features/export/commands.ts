@@ -71,7 +71,8 @@ async function runExport(call: ExportCall): Promise<Outcome> {
 
   if (chooseRemote(terminal, options) !== null) {
     // A script on a server may set AZIMUTH_SERVER for other commands, and count on the export of release 0.4.0.
-    const asksRemote = checkout || (options.server ?? options.tokenFile ?? options.ca) !== undefined;
+    const asksRemote =
+      checkout || (options.server ?? options.tokenFile ?? options.ca) !== undefined;
     const isOnServer = !asksRemote && "path" in chosen && (await canExportHere(call, chosen.path));
     if (!isOnServer) return withServer(call, (server) => download(server, folder, force));
     terminal.err(

@@ -13,7 +13,9 @@ export function saveDownload(document: unknown, folder: string): ExportReport | 
   const files = new Map(data?.files.map((file) => [file.path, Buffer.from(file.data, "base64")]));
   const configOctets = files.get(SHARED_CONFIG_NAME);
   if (data === undefined || configOctets === undefined)
-    return { error: "the server's export cannot be read: use the same version of Azimuth as the server" };
+    return {
+      error: "the server's export cannot be read: use the same version of Azimuth as the server",
+    };
 
   files.delete(SHARED_CONFIG_NAME);
   const config = join(folder, SHARED_CONFIG_NAME);

@@ -180,7 +180,10 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
     served: true,
   });
   if (loaded === null) return { error: `${config} has errors`, faults };
-  if (loaded.awaitsRevision) return { error: "this server has no revision of its cluster yet, so there is nothing to export" };
+  if (loaded.awaitsRevision)
+    return {
+      error: "this server has no revision of its cluster yet, so there is nothing to export",
+    };
 
   const { stateFolder, cluster } = loaded.node;
   let nodeFile: string | null = null;

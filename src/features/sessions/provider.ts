@@ -50,7 +50,10 @@ export function beginFlow(flow: Flow): Promise<string> {
 export async function finishFlow(flow: Flow, query: URLSearchParams): Promise<Person> {
   const { state, nonce, verifier } = deriveValues(flow);
   if (query.get("state") !== state) {
-    throw new SignInFailure(400, "The provider's reply does not belong to the last sign-in that began in this browser. Try again in a single tab.");
+    throw new SignInFailure(
+      400,
+      "The provider's reply does not belong to the last sign-in that began in this browser. Try again in a single tab.",
+    );
   }
 
   return withProvider(flow, async (provider) => {

@@ -33,7 +33,10 @@ export const routes: readonly RouteRow[] = [
     params: { session: "Id of the session." },
     doc: "Ends one of the sessions that you can list.",
     query: noQuery,
-    replies: [one(SESSION, "The session has ended."), one("Problem", "There is no such session.", 404)],
+    replies: [
+      one(SESSION, "The session has ended."),
+      one("Problem", "There is no such session.", 404),
+    ],
     handle(sessions, _, request) {
       const id = request.params["session"];
       const found = listVisible(sessions, request).find((session) => session.id === id);

@@ -41,7 +41,9 @@ export function runEnd(call: Call): Promise<Outcome> {
       print({ user, endedHere, unserved }) {
         const lines = [
           `Ended the sessions of ${user}; this server had ${endedHere || "none"}.`,
-          ...unserved.map(({ name, reason }) => `${name} may still have sessions of this user: ${reason}.`),
+          ...unserved.map(
+            ({ name, reason }) => `${name} may still have sessions of this user: ${reason}.`,
+          ),
         ];
         return lines.map((line) => `${printable(line)}\n`).join("");
       },

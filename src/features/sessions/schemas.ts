@@ -22,7 +22,9 @@ export const signOutShape = z.looseObject({
   endedHere: z.int().nonnegative().describe("Number of sessions that have ended on this server."),
   unserved: z
     .array(z.looseObject({ name: text, reason: text }))
-    .describe("Servers and followers that may still have sessions of the user. They end them when they catch up."),
+    .describe(
+      "Servers and followers that may still have sessions of the user. They end them when they catch up.",
+    ),
 });
 
 export type SessionDocument = Plain<z.infer<typeof sessionShape>>;

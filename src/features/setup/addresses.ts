@@ -25,7 +25,9 @@ export function voterAddress(text: string, usualPort = CLUSTER_PORT): string {
   const { host, port } = splitAddress(text, usualPort);
   const address = lastAddress(`${isIPv6(host) ? `[${host}]` : host}:${port}`);
   if (address === null || address.every || port === 0)
-    throw new Error(`${text} is not an address that others can reach: give an IP address, such as --address 192.0.2.53`);
+    throw new Error(
+      `${text} is not an address that others can reach: give an IP address, such as --address 192.0.2.53`,
+    );
   return listenText(address);
 }
 

@@ -144,8 +144,16 @@ const verbs: readonly Verb<SetupActions>[] = [
     summary: "set up this server as a part of a cluster",
     doc: "Gets a certificate from a voter, writes the configuration, starts the server, and waits until it serves what the cluster does. The token decides whether it becomes a voter or a follower. The command can be repeated.",
     arguments: [
-      { name: "address", required: true, doc: "Address of any voter, with a port if that is not 5301." },
-      { name: "token", required: true, doc: "The join token from `azimuth invite`, or `-` to read it from standard input." },
+      {
+        name: "address",
+        required: true,
+        doc: "Address of any voter, with a port if that is not 5301.",
+      },
+      {
+        name: "token",
+        required: true,
+        doc: "The join token from `azimuth invite`, or `-` to read it from standard input.",
+      },
     ],
     options: [
       ...ofNewServer,
@@ -222,7 +230,10 @@ const verbs: readonly Verb<SetupActions>[] = [
     ],
     negative: "there is another configuration or token already, or the agent did not start",
     examples: [
-      { line: "azimuth install-agent - --ports 443", doc: "on each edge server, with the token as input" },
+      {
+        line: "azimuth install-agent - --ports 443",
+        doc: "on each edge server, with the token as input",
+      },
     ],
     run: (call: Call<AgentSetupOptions, SetupActions>) =>
       attempt(call, () => call.actions.runInstallAgent(call)),

@@ -37,7 +37,9 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
   const canBeService = file === AGENT_CONFIG && canUseSystemd();
   const start = options.start ?? (canBeService ? "service" : "background");
   if (start === "service" && !canBeService)
-    throw new Error(`--start service needs root, systemd and the configuration ${AGENT_CONFIG}: use --start background`);
+    throw new Error(
+      `--start service needs root, systemd and the configuration ${AGENT_CONFIG}: use --start background`,
+    );
 
   const keyFile = join(dirname(file), "keys", KEY_NAME);
   const text = composeConfig(

@@ -47,7 +47,9 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   if (cluster) requireIssued(site);
   // In a container the server has another process number, so only its socket shows it.
   if (!existsSync(socketOf(site)) || (!cluster && !isRunning(site))) {
-    terminal.err(`azimuth: ${printable(`no server is running with the state folder ${stateFolder}: start it first`)}\n`);
+    terminal.err(
+      `azimuth: ${printable(`no server is running with the state folder ${stateFolder}: start it first`)}\n`,
+    );
     return exitCodes.UNREACHABLE;
   }
   if (options.quiet && json) warn(call, "--quiet has no effect with --json");
@@ -93,7 +95,9 @@ function choosePrintedAddress(call: Call<SetupOptions>, advertised: string): str
 
 export function requireIssued({ loaded: { node } }: Site): void {
   if (node.cluster && "etcd" in node.cluster)
-    throw new Error("this cluster uses etcd: to add a server, give it the same node.cluster.etcd and start it");
+    throw new Error(
+      "this cluster uses etcd: to add a server, give it the same node.cluster.etcd and start it",
+    );
   if (node.cluster && !isIssued(node.stateFolder, node.cluster.files))
     throw new Error("this cluster has your own certificates: add servers with `azimuth fleet add`");
 }

@@ -65,7 +65,9 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const [place, text] = call.args as [string, string];
   const token = parseToken(text === "-" ? readFileSync(0, "utf8") : text);
   if (token === null)
-    throw new Error("the join token is incomplete or mistyped: `azimuth invite` on a voter prints one");
+    throw new Error(
+      "the join token is incomplete or mistyped: `azimuth invite` on a voter prints one",
+    );
   const found = await withPublicNames(call, await findSite(call), token.role === "voter");
   const name = options.name ?? found.loaded.node.name;
   refuseSite(found, token, name, options);
@@ -205,7 +207,8 @@ async function findCluster(
   const { value: proof, key } = await askVoter({ ...voter, ca }, question).catch((error) =>
     refuseCall(place, error),
   );
-  if (proof !== proofOf(rowKey, key)) throw new Error(`${NO_VOTER}: use the address of another voter`);
+  if (proof !== proofOf(rowKey, key))
+    throw new Error(`${NO_VOTER}: use the address of another voter`);
   return { ...voter, ca, key, ownHost };
 }
 

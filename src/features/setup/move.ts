@@ -89,7 +89,10 @@ async function moveServer(
     ? ""
     : await waitFor(async () => {
         const trouble = await findTrouble(site);
-        return trouble || (isMoving(stateFolder, name) ? "the cluster has not confirmed the new address" : "");
+        return (
+          trouble ||
+          (isMoving(stateFolder, name) ? "the cluster has not confirmed the new address" : "")
+        );
       });
   if (lack !== "") {
     const remedy = plan.isVoter
@@ -109,7 +112,9 @@ async function moveServer(
   const redirect = `azimuth move ${quoteAddress(address)} --of ${name}`;
   const cutOff = await waitFor(() => findUnconnected(site, untold), { waitMs: FOLLOWERS_MS });
   if (cutOff !== "")
-    throw new Error(`${name} has moved, but these followers have not reconnected: ${cutOff}. Run \`${redirect}\` on them`);
+    throw new Error(
+      `${name} has moved, but these followers have not reconnected: ${cutOff}. Run \`${redirect}\` on them`,
+    );
 
   print(`${name} has moved to ${plan.isVoter ? address : plan.address.address}.`);
   if (cluster && ("etcd" in cluster ? cluster.publish : cluster.listen))

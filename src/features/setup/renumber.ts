@@ -163,7 +163,9 @@ async function findFormerHost(
     const { host } = splitAddress(voterAddress(from));
     if (isBound(host) || host === voter?.address || editor.list(API_NAMES).includes(host))
       return host;
-    throw new Error(`the configuration does not name ${host} as an address to listen on: omit --from`);
+    throw new Error(
+      `the configuration does not name ${host} as an address to listen on: omit --from`,
+    );
   }
 
   // What listens on loopback must not become public.

@@ -121,7 +121,10 @@ function isServiceAlive(): boolean {
 }
 
 export function announceDelay({ terminal }: Call, isWorking: boolean): boolean {
-  if (isWorking) terminal.err("Still waiting for the server. It keeps starting if you interrupt this command.\n");
+  if (isWorking)
+    terminal.err(
+      "Still waiting for the server. It keeps starting if you interrupt this command.\n",
+    );
   return isWorking;
 }
 

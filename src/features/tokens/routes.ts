@@ -25,7 +25,9 @@ const body = z.strictObject({
     )
     .describe("Name of the token, as the audit log shows it."),
   role: z.enum(roles).describe("What the token may do. The roles are those of `node.apiAccess`."),
-  rights: rightsField("Limits the token to zones, names and types, and denies it all other routes."),
+  rights: rightsField(
+    "Limits the token to zones, names and types, and denies it all other routes.",
+  ),
   for: z
     .string()
     .refine((text) => parseDuration(text) !== null, `is not a duration ${DURATION_WORDS}`)

@@ -19,10 +19,15 @@ const ruleShape = z.looseObject({
 export const tokenShape = z.looseObject({
   name: text,
   role: z.enum(roles),
-  rights: z.array(ruleShape).optional().describe("Omitted if the token may do everything that its role allows."),
+  rights: z
+    .array(ruleShape)
+    .optional()
+    .describe("Omitted if the token may do everything that its role allows."),
   source: z
     .enum(["store", "configuration"])
-    .describe("`configuration`: it is in `node.apiAccess` of this server, and valid only on this server."),
+    .describe(
+      "`configuration`: it is in `node.apiAccess` of this server, and valid only on this server.",
+    ),
   createdAt: text.nullable().describe("ISO 8601 in UTC; null for a token of the configuration."),
   expiresAt: text.nullable().describe("ISO 8601 in UTC; null if it does not expire."),
   isExpired: z.boolean(),
@@ -31,7 +36,9 @@ export const tokenShape = z.looseObject({
 const outcome = {
   unserved: z
     .array(z.looseObject({ name: text, reason: text }))
-    .describe("Servers and followers that do not have the change yet. They get it when they catch up."),
+    .describe(
+      "Servers and followers that do not have the change yet. They get it when they catch up.",
+    ),
   warnings: texts,
 };
 

@@ -61,6 +61,20 @@ test("apply --markdown changes nothing, and reports a refusal too", async () => 
   assert.equal((await run("apply --socket s --markdown --json", actions)).code, 2);
 });
 
+test("apply --markdown has the reason if it cannot ask the server", async () => {
+  const { actions } = clusterOf(["a\n"], "b\n");
+  const openRemote = async () => "ci.token: no such file";
+
+  const words = "apply new.yaml --markdown --server";
+  const withoutToken = await run(`${words} https://ns1.example.net`, { ...actions, openRemote });
+  assert.match(withoutToken.out, /^### DNS preview: failed\n.*ci\.token: no such file/s);
+  assert.equal(withoutToken.code, 1);
+
+  const mistyped = await run(`${words} ftp://ns1.example.net`, actions);
+  assert.match(mistyped.out, /^### DNS preview: failed\n.*is not a server/s);
+  assert.equal(mistyped.code, 2);
+});
+
 test("a secret that no revision has is named, and nothing is applied", async () => {
   const { actions, texts } = clusterOf(
     ["zones: {}\n"],

@@ -109,7 +109,10 @@ test("a local export follows only links that stay in the checkout", (t) => {
   symlinkSync(outside, join(out, ".azimuth.yaml.tmp"));
 
   symlinkSync("../outside", link);
-  assert.match(exportFiles(config, out, true, CHECKOUT).error, /nothing was written.*zones is a link/);
+  assert.match(
+    exportFiles(config, out, true, CHECKOUT).error,
+    /nothing was written.*zones is a link/,
+  );
   assert.ok(!existsSync(join(out, "azimuth.yaml")));
 
   unlinkSync(link);
@@ -145,7 +148,10 @@ test("an export keeps the section node of a file that names the server's state f
   assert.equal(readFileSync(live, "utf8"), text);
 
   const other = write("other/azimuth.yaml", `${NODE}zones: {}\n`);
-  assert.match(exportFiles(other, join(folder, "live"), true, CHECKOUT).error, /a server on this machine/);
+  assert.match(
+    exportFiles(other, join(folder, "live"), true, CHECKOUT).error,
+    /a server on this machine/,
+  );
   assert.equal(readFileSync(live, "utf8"), text);
 });
 
