@@ -108,7 +108,7 @@ test("T1, T2: files are replaced only with leave and without a server, and are k
   assert.match(await restore(site.configFile, { overwrites: true }), /Stop it first/);
   release();
   rmSync(outside);
-  assert.match(await restore(site.configFile, { overwrites: true }), /net\.zone\. --outside/);
+  assert.match(await restore(site.configFile, { overwrites: true }), /net\.zone\. Use --outside/);
   assert.equal(textOf(site.path("z/hosts")), "now");
 
   assert.equal(await restore(site.configFile, { overwrites: true, writesOutside: true }), "");
