@@ -54,7 +54,7 @@ test("a survivor that is behind, and later a backup, become a cluster again", as
   await serve(["ns1"], kept);
   await cluster.until("ns1", ({ trouble }) => /no majority/.test(trouble));
   assert.equal((await world.put("ns1", "early", "192.0.2.22")).status, 503);
-  assert.match(await run("ns1", "fleet", "recover", "--yes"), /Removed.*: ns2, ns3/);
+  assert.match(await run("ns1", "fleet", "recover", "--yes"), /servers are removed.*: ns2, ns3/);
   await serve(["ns1", ...EDGES], { ...kept, lost: "" });
   await allHaveOneSerialAbove(["ns1", ...EDGES], before);
   await untilFollowing(cluster, "edge", ({ generation }) => generation.startsWith("1000."));
