@@ -46,7 +46,10 @@ test("an empty server gets a signed, steered and probed name", async (t) => {
   const serves = (...wanted: string[]) =>
     until(`www has ${wanted}`, async () => (await answers("www")).join() === wanted.join());
 
-  assert.match(await run(`${steer} --yes`, 1), /^azimuth: No zone .*`azimuth zone add`\.\n$/);
+  assert.match(
+    await run(`${steer} --yes`, 1),
+    /^azimuth: The name .* is in no zone .*`azimuth zone add`\.\n$/,
+  );
   await run("zone add example.org --nameservers ns.invalid --dnssec on");
   await run("record set example.org www A 192.0.2.1");
   await run("record set example.org www AAAA 2001:db8::1");
