@@ -34,27 +34,30 @@ endif()
 
 # What the addon is made of, without Node. Built into each user, since each has options of its own.
 set(azimuth_sources
-  native/src/admission.cc native/src/batch.cc native/src/cpus.cc native/src/pump.cc
-  native/src/proxy_header.cc native/src/socket.cc native/src/stream_pump.cc
-  native/src/stream_serve.cc native/src/triage.cc)
+  native/src/stream/admission.cc native/src/udp/batch.cc native/src/udp/cpus.cc
+  native/src/udp/pump.cc native/src/stream/proxy_header.cc native/src/udp/socket.cc
+  native/src/stream/stream_pump.cc native/src/stream/stream_serve.cc native/src/udp/triage.cc)
 set(kernel_sources
-  native/src/answer.cc native/src/cached.cc native/src/chaos.cc native/src/choose.cc
-  native/src/affinity.cc native/src/cookie.cc native/src/draw.cc native/src/members.cc
-  native/src/denial.cc native/src/denial_search.cc native/src/edns.cc native/src/hints.cc
-  native/src/identity.cc native/src/judge.cc native/src/kernel.cc
-  native/src/limit.cc native/src/locate.cc native/src/lookup.cc native/src/options.cc
-  native/src/parse.cc native/src/pick.cc native/src/records.cc native/src/reflect.cc
-  native/src/respond.cc native/src/settings.cc
-  native/src/sha1.cc native/src/slow.cc native/src/throttle.cc native/src/transfer.cc
-  native/src/variants.cc native/src/writer.cc)
+  native/src/kernel/answer.cc native/src/kernel/cached.cc native/src/kernel/chaos.cc
+  native/src/kernel/choose.cc native/src/kernel/affinity.cc native/src/kernel/cookie.cc
+  native/src/kernel/draw.cc native/src/kernel/members.cc native/src/kernel/denial.cc
+  native/src/kernel/denial_search.cc native/src/kernel/edns.cc native/src/kernel/hints.cc
+  native/src/kernel/identity.cc native/src/kernel/judge.cc native/src/kernel/kernel.cc
+  native/src/kernel/limit.cc native/src/kernel/locate.cc native/src/kernel/lookup.cc
+  native/src/kernel/options.cc native/src/kernel/parse.cc native/src/kernel/pick.cc
+  native/src/kernel/records.cc native/src/kernel/reflect.cc native/src/kernel/respond.cc
+  native/src/kernel/settings.cc native/src/kernel/sha1.cc native/src/kernel/slow.cc
+  native/src/kernel/throttle.cc native/src/kernel/transfer.cc native/src/kernel/variants.cc
+  native/src/kernel/writer.cc)
 set(image_sources
-  native/src/image.cc native/src/image_chain.cc native/src/image_denial.cc
-  native/src/image_map.cc native/src/image_steering.cc native/src/image_variants.cc
-  native/src/image_zone.cc)
+  native/src/image/image.cc native/src/image/image_chain.cc native/src/image/image_denial.cc
+  native/src/image/image_map.cc native/src/image/image_steering.cc
+  native/src/image/image_variants.cc native/src/image/image_zone.cc)
 set(zone_sources
-  native/src/sha256.cc native/src/small_zone.cc native/src/small_zone_build.cc
-  native/src/small_zone_check.cc native/src/small_zone_fields.cc native/src/small_zone_nodes.cc
-  native/src/small_zone_params.cc native/src/small_zone_scan.cc)
+  native/src/zones/sha256.cc native/src/zones/small_zone.cc native/src/zones/small_zone_build.cc
+  native/src/zones/small_zone_check.cc native/src/zones/small_zone_fields.cc
+  native/src/zones/small_zone_nodes.cc native/src/zones/small_zone_params.cc
+  native/src/zones/small_zone_scan.cc)
 
 # The kernel is many small functions in many files. No -march: one file serves every x86-64 and
 # arm64, and what the kernel does is not what wide registers are good at.
@@ -66,10 +69,13 @@ check_ipo_supported(RESULT have_ipo OUTPUT ipo_output LANGUAGES CXX)
 set(common_headers <algorithm> <array> <atomic> <bit> <memory> <optional> <span>)
 
 if(EXISTS "${NODE_API_HEADERS}/node_api.h" AND EXISTS "${NODE_ADDON_API}/napi.h")
-  set(handle_sources native/src/addon.cc native/src/notice.cc native/src/spawn.cc native/src/kernel_handle.cc native/src/pump_handle.cc
-    native/src/image_handle.cc native/src/bpf.cc native/src/xdp_program.cc native/src/ecdsa.cc
-    native/src/http2.cc native/src/icmp.cc native/src/pacer.cc native/src/sessions_handle.cc native/src/tls.cc
-    native/src/stream_handle.cc native/src/xdp_handle.cc native/src/zone_handle.cc)
+  set(handle_sources
+    native/src/addon/addon.cc native/src/addon/notice.cc native/src/addon/spawn.cc
+    native/src/addon/kernel_handle.cc native/src/addon/pump_handle.cc
+    native/src/addon/image_handle.cc native/src/addon/bpf.cc native/src/addon/xdp_program.cc
+    native/src/addon/ecdsa.cc native/src/stream/http2.cc native/src/addon/icmp.cc
+    native/src/addon/pacer.cc native/src/addon/sessions_handle.cc native/src/stream/tls.cc
+    native/src/addon/stream_handle.cc native/src/addon/xdp_handle.cc native/src/addon/zone_handle.cc)
   set(addon_sources ${handle_sources} ${azimuth_sources} ${kernel_sources} ${image_sources} ${zone_sources})
   add_library(azimuth MODULE ${addon_sources})
   # Known to be wrong in one comparison: test/parity must find it. Built by that test alone.
@@ -129,7 +135,7 @@ include(CheckCXXSourceCompiles)
 # Little optimisation: the sanitizers lose nothing, and it compiles in half the time.
 set(sanitize -O1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer)
 # These call hooks of the addon, which has no type information for the check of virtual calls.
-set_source_files_properties(native/src/stream_pump.cc native/src/stream_serve.cc
+set_source_files_properties(native/src/stream/stream_pump.cc native/src/stream/stream_serve.cc
   PROPERTIES COMPILE_OPTIONS -fno-sanitize=vptr)
 set(CMAKE_REQUIRED_FLAGS "-fsanitize=address,undefined")
 check_cxx_source_compiles("int main() { return 0; }" have_sanitizers)
@@ -162,7 +168,7 @@ foreach(name IN ITEMS cpus pacer socket pump triage)
   set_tests_properties(${name} PROPERTIES TIMEOUT 60)
 endforeach()
 # It starts a thread, which the library may not.
-target_sources(pacer_test PRIVATE native/src/pacer.cc)
+target_sources(pacer_test PRIVATE native/src/addon/pacer.cc)
 
 set(golden_images "${CMAKE_CURRENT_SOURCE_DIR}/test/golden/image")
 add_executable(kernel_test native/test/kernel_test.cc)
@@ -188,7 +194,7 @@ unset(CMAKE_REQUIRED_FLAGS)
 if(have_libfuzzer)
   target_compile_options(azimuth_checked PRIVATE -fsanitize=fuzzer-no-link)
   # A map has 2 × 65,537 buckets: to tell the fuzzer of each comparison takes most of its time.
-  set_source_files_properties(native/src/image_map.cc PROPERTIES COMPILE_OPTIONS
+  set_source_files_properties(native/src/image/image_map.cc PROPERTIES COMPILE_OPTIONS
     "-fno-sanitize-coverage=trace-cmp;-Wno-unused-command-line-argument")
 endif()
 # A run of `image` opens a whole table.
@@ -229,19 +235,20 @@ foreach(name IN ITEMS parse lookup respond cached image zone stream)
   endif()
   set_tests_properties(fuzz_${name} PROPERTIES TIMEOUT 120)
 endforeach()
-target_sources(fuzz_stream PRIVATE native/src/http2.cc)
+target_sources(fuzz_stream PRIVATE native/src/stream/http2.cc)
 target_link_libraries(fuzz_stream PRIVATE ${CMAKE_DL_LIBS})
 if(have_libfuzzer)
   target_compile_options(fuzz_stream PRIVATE -fsanitize=fuzzer-no-link)
 endif()
 # Known to lack a bound check each: the fuzzers must find it. Built by test/fuzz alone. The file that
 # lacks it stands in front of the library's.
-foreach(pair IN ITEMS "parse:options" "image:image_zone" "image:image_steering")
+foreach(pair IN ITEMS "parse:kernel:options" "image:image:image_zone" "image:image:image_steering")
   string(REPLACE ":" ";" pair "${pair}")
   list(GET pair 0 name)
-  list(GET pair 1 source)
+  list(GET pair 1 folder)
+  list(GET pair 2 source)
   add_fuzzer(planted_${source} ${name})
-  target_sources(planted_${source} PRIVATE native/src/${source}.cc)
+  target_sources(planted_${source} PRIVATE native/src/${folder}/${source}.cc)
   target_compile_definitions(planted_${source} PRIVATE AZIMUTH_PLANTED_FAULT)
   # The check that is left out may be the only caller of a function.
   target_compile_options(planted_${source} PRIVATE -Wno-unused-function)

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "./native/cmake.ts";
 
-const SOURCES = ["verify/init.cc", "src/xdp_program.cc", "src/bpf.cc"];
+const SOURCES = ["verify/init.cc", "src/addon/xdp_program.cc", "src/addon/bpf.cc"];
 const LINES_MAX = 40;
 
 const linux = process.argv[2];

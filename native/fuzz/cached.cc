@@ -4,7 +4,7 @@
 // overwritten: the kernel stays inside of the memories, and a request that it passes on is unchanged.
 //
 // Input: a Choice, a rule, the request, and the message of the entry for that request.
-#include "src/cached.hh"
+#include "src/kernel/cached.hh"
 
 #include "fuzz/subject.hh"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Golden images with some of their words changed: the opener refuses them, or the kernel answers
-// every question from them without a read beside the memories (O2 of src/image.hh).
+// every question from them without a read beside the memories (O2 of src/image/image.hh).
 //
 //   octet 0   the image; 0x10 the rest is a whole table, 0x40 the family, 0x80 the transport
 //   octet 1   how many changes follow, 8 octets each: width and place, segment, offset, value

@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <vector>
 
-#include "src/kernel.hh"
+#include "src/kernel/kernel.hh"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace azimuth;

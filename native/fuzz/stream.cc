@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "fuzz/subject.hh"
-#include "src/http2.hh"
-#include "src/proxy_header.hh"
+#include "src/stream/http2.hh"
+#include "src/stream/proxy_header.hh"
 #include "test/stream_thread.hh"
 
 namespace azimuth {

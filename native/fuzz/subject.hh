@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "src/image.hh"
+#include "src/image/image.hh"
 #include "src/overload.hh"
-#include "src/triage.hh"
+#include "src/udp/triage.hh"
 #include "test/image.hh"
 
 namespace azimuth {

@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <vector>
 
-#include "src/small_zone.hh"
+#include "src/zones/small_zone.hh"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace azimuth;

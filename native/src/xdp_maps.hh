@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the program at XDP and its loader (native/src/xdp_program.cc) both know: which maps there
+// What the program at XDP and its loader (native/src/addon/xdp_program.cc) both know: which maps there
 // are, and what stands in those that nobody else reads.
 //
 // Table, plans, control block, settings, the limiter's buckets and overload memory are not copied: the

@@ -15,7 +15,7 @@
 #include <new>
 #include <utility>
 
-#include "src/pump.hh"
+#include "src/udp/pump.hh"
 #include "test/image.hh"
 
 namespace {

@@ -2,7 +2,7 @@
 //
 // Pinning, and the program that spreads datagrams by processor: on loopback a datagram is received by
 // the processor that sent it.
-#include "src/cpus.hh"
+#include "src/udp/cpus.hh"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -15,7 +15,7 @@
 #include <cerrno>
 #include <cstdio>
 
-#include "src/socket.hh"
+#include "src/udp/socket.hh"
 #include "test/check.hh"
 
 namespace azimuth {

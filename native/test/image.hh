@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "src/image.hh"
-#include "src/kernel.hh"
+#include "src/image/image.hh"
+#include "src/kernel/kernel.hh"
 #include "test/check.hh"
 
 namespace azimuth {

@@ -9,8 +9,8 @@
 #include <initializer_list>
 
 #include "src/hash.hh"
-#include "src/sha1.hh"
-#include "src/sha256.hh"
+#include "src/kernel/sha1.hh"
+#include "src/zones/sha256.hh"
 #include "test/image.hh"
 
 namespace azimuth {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // When the pacer runs, and when it does not. Work is measured in processor time, so load does not matter.
-#include "src/pacer.hh"
+#include "src/addon/pacer.hh"
 
 #include <sched.h>
 
@@ -11,7 +11,7 @@
 #include <string>
 #include <thread>
 
-#include "src/cpus.hh"
+#include "src/udp/cpus.hh"
 #include "test/check.hh"
 
 namespace azimuth {

@@ -2,7 +2,7 @@
 //
 // The pump over real sockets on loopback, with an answerer that is easily foreseen: it sends each
 // request back with one octet changed. Where the memories end, the sanitizers watch.
-#include "src/pump.hh"
+#include "src/udp/pump.hh"
 
 #include <arpa/inet.h>
 #include <sys/eventfd.h>

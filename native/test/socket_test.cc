@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What a socket was asked to be, the system says it is.
-#include "src/socket.hh"
+#include "src/udp/socket.hh"
 
 #include <netinet/in.h>
 #include <sys/socket.h>

@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "src/stream_pump.hh"
+#include "src/stream/stream_pump.hh"
 
 namespace azimuth {
 

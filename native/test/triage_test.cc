@@ -2,7 +2,7 @@
 //
 // Which requests have priority, and the order in which a late pump answers them. The queues are filled
 // before the pump runs, so nothing depends on time.
-#include "src/triage.hh"
+#include "src/udp/triage.hh"
 
 #include <arpa/inet.h>
 #include <unistd.h>
@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "src/overload.hh"
-#include "src/pump.hh"
+#include "src/udp/pump.hh"
 #include "test/image.hh"
 
 namespace azimuth {

@@ -6,7 +6,7 @@
 
 #include <cstdio>
 
-#include "src/xdp_program.hh"
+#include "src/addon/xdp_program.hh"
 
 int main() {
   using namespace azimuth;

@@ -11,7 +11,7 @@
 // Invariants
 //   X1  Until the last step that can fail the frame is as it came: the answer is made in the lane.
 //   X2  A query is counted once: here if it is answered here, else by the worker that gets it.
-//   X3  The root is taken once, at the beginning (K2 of src/kernel.hh). When the system says that all
+//   X3  The root is taken once, at the beginning (K2 of src/kernel/kernel.hh). When the system says that all
 //       runs have ended that began before some moment, nobody is in an older table (P3).
 //   X4  Every loop has a constant bound. Beyond it the query is passed.
 //

@@ -10,7 +10,7 @@ namespace azimuth::xdp {
 
 constexpr uint32_t row_words = (sizeof(Plan) + plan_entries_max * sizeof(PlanEntry)) / 4;
 constexpr uint32_t row_mask = (1u << plan_row_bits) - 1;
-// As src/members.hh has them.
+// As src/kernel/members.hh has them.
 constexpr uint32_t part_shift = 25;
 constexpr uint32_t weight_mask = 0x1fffff;
 constexpr uint32_t answers_shift = 21;

@@ -8,7 +8,7 @@
 
 namespace azimuth::xdp {
 
-// As src/pick.cc has them.
+// As src/kernel/pick.cc has them.
 constexpr uint32_t stage_salt = 0x57a6ed00;
 constexpr uint32_t branch_salt = 0x6272616e;
 constexpr uint32_t trial_salt = 0x74726961;

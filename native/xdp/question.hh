@@ -22,7 +22,7 @@ AZIMUTH_INLINE uint32_t message_u16(Lane* lane, uint32_t at) {
   return swap16(load<uint16_t>(message_at(lane, at)));
 }
 
-// Eight octets at once in lower case, as src/parse.cc has it. Length octets are below every letter.
+// Eight octets at once in lower case, as src/kernel/parse.cc has it. Length octets are below every letter.
 AZIMUTH_INLINE uint64_t lower_eight(uint64_t octets) {
   constexpr uint64_t each = 0x0101010101010101u;
   const uint64_t low = octets & each * 0x7f;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The authority section of a delegation: authority_referral of src/respond.cc, and shorten_servers of
-// src/writer.cc. Its glue is added like other addresses (respond.hh).
+// The authority section of a delegation: authority_referral of src/kernel/respond.cc, and shorten_servers of
+// src/kernel/writer.cc. Its glue is added like other addresses (respond.hh).
 #pragma once
 #include "xdp/denial.hh"
 

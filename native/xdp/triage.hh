@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Drops queries of unknown clients while a processor gets more than it can answer, so that the queue of
-// the network card has room for the others. Also takes samples, as native/src/sampler.hh does.
+// the network card has room for the others. Also takes samples, as native/src/udp/sampler.hh does.
 //
 // A program sees no queue and cannot put a frame aside. So each processor has a budget of queries per
 // second, which src/dataplane/xdp/budget.ts sets. All queries are charged to it. Unknown clients get what

@@ -16,7 +16,7 @@
  *       name that was asked under a wildcard, the target after a CNAME. An ALIAS has the machines of its target.
  *   N5  Where answers must stay within a bundle (choose.ts R5), they have one endpoint.
  *
- * Twin: native/src/affinity.cc.
+ * Twin: native/src/kernel/affinity.cc.
  */
 import { mixHash } from "../base/hash.ts";
 import { PICKER_RENDEZVOUS } from "../layout/gen/enums.ts";

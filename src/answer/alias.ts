@@ -2,7 +2,7 @@
 /**
  * Writes one link of a chain: a CNAME, static or steered, or a DNAME with its synthesized CNAME.
  *
- * RFC 1034 §4.3.2, step 3a; RFC 6672 §3.2. Twin: part of native/src/answer.cc.
+ * RFC 1034 §4.3.2, step 3a; RFC 6672 §3.2. Twin: part of native/src/kernel/answer.cc.
  */
 
 import { COUNTER_ALIAS, COUNTER_SYNTHESIZED } from "../layout/gen/counters.ts";

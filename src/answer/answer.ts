@@ -13,7 +13,7 @@
  *   E3  RCODE and the negative proof are about the last name of a chain, and AA is about the first
  *       (RFC 6604 §3, RFC 2308 §2).
  *
- * RFC 1034 §4.3.2. Twin: native/src/answer.cc, which also holds the twins of the other three files
+ * RFC 1034 §4.3.2. Twin: native/src/kernel/answer.cc, which also holds the twins of the other three files
  * and of count.ts.
  */
 

@@ -8,7 +8,7 @@
  * The records are first copied behind the request, because the entry may turn out to be overwritten.
  * Then the request must still be whole for the slow path.
  *
- * Twin: native/src/cached.cc.
+ * Twin: native/src/kernel/cached.cc.
  */
 
 import { elapsedMs, readMs } from "../base/wrapping.ts";

@@ -4,7 +4,7 @@
  * identity, `version.server` and `version.bind` its version (RFC 4892 §3, §3.1).
  *
  * Values that are turned off, and all other names of that class, are REFUSED. Twin:
- * native/src/chaos.cc.
+ * native/src/kernel/chaos.cc.
  */
 import { COUNTER_CHAOS } from "../layout/gen/counters.ts";
 import {

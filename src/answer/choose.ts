@@ -24,7 +24,7 @@
  *       (src/steer/bundles.ts). Its first endpoint is the one that `answers: 1` would give.
  *
  * Thaler and Ravishankar 1998 (rendezvous); Mosko et al. and Schindelhauer 2005 (weighted form).
- * Twin: native/src/choose.cc.
+ * Twin: native/src/kernel/choose.cc.
  */
 import { mixHash } from "../base/hash.ts";
 import {

@@ -3,7 +3,7 @@
  * Writes the end of a chain: static or steered data, a negative answer or a referral, with their
  * proofs. An answer that does not fit is truncated.
  *
- * RFC 1034 §4.3.2, step 3. Twin: part of native/src/answer.cc.
+ * RFC 1034 §4.3.2, step 3. Twin: part of native/src/kernel/answer.cc.
  */
 
 import {

@@ -15,7 +15,7 @@
  *       Otherwise the client gets a new one.
  *   C3  The time of a comparison does not depend on where two hashes differ.
  *
- * RFC 7873 §5.2; RFC 9018 §4, §5. Twin: native/src/cookie.cc.
+ * RFC 7873 §5.2; RFC 9018 §4, §5. Twin: native/src/kernel/cookie.cc.
  */
 
 import { get32 } from "../dns/sink.ts";

@@ -2,7 +2,7 @@
 /**
  * The counters that every request changes (answer.ts E1).
  *
- * Twin: part of native/src/answer.cc.
+ * Twin: part of native/src/kernel/answer.cc.
  */
 
 import {

@@ -14,7 +14,7 @@
  *        entry.
  *   DS2  At most DENIAL_SEARCH_STEPS_MAX steps, whatever the keys are.
  *
- * Perl, Itai and Avni 1978 (interpolation search). Twin: native/src/denial_search.cc.
+ * Perl, Itai and Avni 1978 (interpolation search). Twin: native/src/kernel/denial_search.cc.
  */
 import { compareOctets } from "../base/octets.ts";
 import {

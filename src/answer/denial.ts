@@ -13,7 +13,7 @@
  *        for this client, a second version of its record, without that type, stands for the first
  *        everywhere in the answer: validators refuse an answer that has both.
  *
- * RFC 4035 §3.1.3, RFC 5155 §7.2. Twin: native/src/denial.cc.
+ * RFC 4035 §3.1.3, RFC 5155 §7.2. Twin: native/src/kernel/denial.cc.
  */
 import { hashLabel } from "../base/hash.ts";
 import { compareOctets } from "../base/octets.ts";

@@ -14,7 +14,7 @@
  *   V3  After GROUP_DRAWS_MAX draws all members are compared, so that the last working one is
  *       found. This is slow, but happens only when nearly all members are down.
  *
- * Chawla, Reed, Juhnke and Syed 2011 (SPOCA). Twin: native/src/draw.cc.
+ * Chawla, Reed, Juhnke and Syed 2011 (SPOCA). Twin: native/src/kernel/draw.cc.
  */
 import { mixHash } from "../base/hash.ts";
 import { PICKER_RENDEZVOUS, PICKER_WRR } from "../layout/gen/enums.ts";

@@ -12,7 +12,7 @@
  *   E3  Padding is last, because it depends on the length of everything before it.
  *
  * RFC 5001, RFC 7314, RFC 7828, RFC 7830 and 8467, RFC 7873, RFC 8914, RFC 9567, RFC 9660. Twin:
- * native/src/edns.cc.
+ * native/src/kernel/edns.cc.
  */
 import { COUNTER_EXTENDED_ERRORS } from "../layout/gen/counters.ts";
 import { SETTINGS_FLAG_EXTENDED_ERRORS } from "../layout/gen/enums.ts";

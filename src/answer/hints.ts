@@ -18,7 +18,7 @@
  *       steered hints, and these are addresses of one endpoint: the first that is picked. The other
  *       family is left out unless its own pick has that endpoint too.
  *
- * RFC 9460 §2.2, §2.5.2, §7.3. Twin: native/src/hints.cc.
+ * RFC 9460 §2.2, §2.5.2, §7.3. Twin: native/src/kernel/hints.cc.
  */
 import { get16 } from "../dns/sink.ts";
 import { COUNTER_STEERED, COUNTER_STEERED_ALL_DOWN } from "../layout/gen/counters.ts";

@@ -7,7 +7,7 @@
  * Invariants
  *   ID1  At most IDENTITY_SIZE_MAX bytes, for which OPT has room. The rest is cut off.
  *
- * RFC 5001 §3.1, RFC 4892 §3. Twin: native/src/identity.cc.
+ * RFC 5001 §3.1, RFC 4892 §3. Twin: native/src/kernel/identity.cc.
  */
 import { IDENTITY_MARK_REVISION, IDENTITY_MARK_WORKER } from "../layout/gen/enums.ts";
 import { DIRECTORY_REVISION_LOW, SEGMENT_SIZE } from "../layout/gen/table.ts";

@@ -3,7 +3,7 @@
  * Checks a parsed request against the transport and the settings, which the parser does not know:
  * whether its options are valid, whether it is slow, and whether a cookie is missing.
  *
- * RFC 1995 §4; RFC 5936 §4.2; RFC 7828 §3.2.1; RFC 7873 §5. Twin: native/src/judge.cc.
+ * RFC 1995 §4; RFC 5936 §4.2; RFC 7828 §3.2.1; RFC 7873 §5. Twin: native/src/kernel/judge.cc.
  */
 import {
   SETTINGS_FLAG_DEMAND_COOKIE,

@@ -16,7 +16,7 @@
  *   T3  Clients on the allow list are neither limited nor charged, so their neighbours do not pay
  *       for them.
  *
- * As Knot's time-rate-limit, and with its rate. Twin: native/src/limit.cc.
+ * As Knot's time-rate-limit, and with its rate. Twin: native/src/kernel/limit.cc.
  */
 
 import { toMicros, type WrappedMs, wordAfter } from "../base/wrapping.ts";

@@ -21,7 +21,7 @@
  *   L4  Other threads may change words between two reads. Any mix of them is a valid state: at
  *       worst there is one answer too many or too few.
  *
- * Rates, prefixes and multipliers are those of Knot's rrl module. Twin: native/src/limit.cc.
+ * Rates, prefixes and multipliers are those of Knot's rrl module. Twin: native/src/kernel/limit.cc.
  */
 
 import {

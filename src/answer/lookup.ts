@@ -17,7 +17,7 @@
  * names that exist. So it is found like any other zone, and the result is EXPIRED.
  *
  * RFC 1034 §4.3.2 the algorithm; RFC 4592 §2.2, §3.3.1 wildcards; RFC 6672 §3.2 DNAME;
- * RFC 4035 §3.1.4.1 DS at the parent's side. Twin: native/src/lookup.cc.
+ * RFC 4035 §3.1.4.1 DS at the parent's side. Twin: native/src/kernel/lookup.cc.
  */
 import { hashLabel, mixHash } from "../base/hash.ts";
 import {

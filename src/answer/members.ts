@@ -3,7 +3,7 @@
  * The endpoints of the groups that serve a client: which of them work, the share of each, and how
  * the picked endpoint is written into the answer.
  *
- * Twin: native/src/members.cc. The writer of the memory is src/table/groups.ts.
+ * Twin: native/src/kernel/members.cc. The writer of the memory is src/table/groups.ts.
  */
 import { mixHash } from "../base/hash.ts";
 import { LOG2 } from "../layout/gen/log2.ts";

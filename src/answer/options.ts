@@ -11,7 +11,7 @@
  *       malformed, because the location of the client would be ambiguous.
  *
  * RFC 5001 §2.1; RFC 7314 §2; RFC 7828 §3.2.1; RFC 7830 §3; RFC 7871 §7.1.2; RFC 7873 §5.2;
- * RFC 9660 §3.1. Twin: native/src/options.cc.
+ * RFC 9660 §3.1. Twin: native/src/kernel/options.cc.
  */
 import { VERDICT_FORMERR, VERDICT_OK } from "../layout/gen/enums.ts";
 import { ECS_V4_BITS_MAX, ECS_V6_BITS_MAX } from "../layout/limits.ts";

@@ -14,7 +14,7 @@
  *       signed with TSIG.
  *
  * RFC 1035 §4.1; RFC 6891 §6.1; RFC 7873 §5.4; RFC 8490 §5.4; RFC 8945 §5.1; RFC 9619.
- * Twin: native/src/parse.cc.
+ * Twin: native/src/kernel/parse.cc.
  */
 import { hashLabel, NAME_HASH_ROOT } from "../base/hash.ts";
 import { get16 } from "../dns/sink.ts";

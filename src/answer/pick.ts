@@ -28,7 +28,7 @@
  *   D8  A denial keeps the client's scope if other clients may get an answer: the first row says so
  *       (src/steer/denials.ts). While a change is staged that is assumed, since two policies answer.
  *
- * Twin: native/src/pick.cc. The pickers are in src/answer/choose.ts.
+ * Twin: native/src/kernel/pick.cc. The pickers are in src/answer/choose.ts.
  */
 import { mixHash } from "../base/hash.ts";
 import { POLICY_TALLIES_AT } from "../layout/gen/counters.ts";

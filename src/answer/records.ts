@@ -8,7 +8,7 @@
  * Invariants
  *   N1  No record is repeated in an answer, even if several endpoints have it (RFC 2181 §5).
  *
- * Twin: native/src/records.cc.
+ * Twin: native/src/kernel/records.cc.
  */
 import { get16 } from "../dns/sink.ts";
 import { ENDPOINT_FLAG_RECORDS, RRSET_FLAG_ADDITIONAL } from "../layout/gen/enums.ts";

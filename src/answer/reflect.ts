@@ -12,7 +12,7 @@
  *   scope-is-source    The scope is the whole client subnet, also in a denial, so no cache passes it on to
  *                      another network (RFC 7871 §7.3.1).
  *
- * The data is described in src/dns/fields-reflect.ts. Twin: native/src/reflect.cc.
+ * The data is described in src/dns/fields-reflect.ts. Twin: native/src/kernel/reflect.cc.
  */
 import { get16, get32 } from "../dns/sink.ts";
 import { PACKET_SLOT_CLIENT, PACKET_SLOT_FAMILY } from "../layout/gen/slab.ts";

@@ -3,7 +3,7 @@
  * Looks the name up, and again for each alias inside our zones, until the chain ends. The invariant
  * E3 is that of answer.ts.
  *
- * RFC 1034 §4.3.2. Twin: part of native/src/answer.cc.
+ * RFC 1034 §4.3.2. Twin: part of native/src/kernel/answer.cc.
  */
 
 import {

@@ -11,7 +11,7 @@
  *   A2  Records of a negative answer come from `negativeSoa`, whose TTL is already the lesser of
  *       the SOA's TTL and MINIMUM (RFC 2308 §3); for steered names it is capped by the policy.
  *
- * Twin: native/src/respond.cc.
+ * Twin: native/src/kernel/respond.cc.
  */
 import {
   RRSET_FLAG_ADDITIONAL,

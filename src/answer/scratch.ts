@@ -11,7 +11,7 @@
  *       own counter block, the buckets of the rate limiter, and the marks of used cache entries.
  *   K2  `root` changes only between batches (observeRoot), so a query sees one table.
  *
- * Twin: native/src/kernel.hh.
+ * Twin: native/src/kernel/kernel.hh.
  */
 
 import {

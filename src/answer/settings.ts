@@ -8,7 +8,7 @@
  *   S1  The copy is whole: the words between two equal, even values of the sequence.
  *   S2  While the writer is at work, the old copy stays in use; nothing waits.
  *
- * Writer: src/dataplane/settings.ts. Twin: native/src/settings.cc.
+ * Writer: src/dataplane/settings.ts. Twin: native/src/kernel/settings.cc.
  */
 import {
   SETTINGS_AGENT_SIZE,

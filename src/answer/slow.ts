@@ -7,7 +7,7 @@
  * Transfers and requests with TSIG get REFUSED. OPT is as in other answers, with cookie and NSID
  * (RFC 6891 §6.1.1, RFC 7873 §5.2), and the transfer thread copies it from here.
  *
- * Twin: native/src/slow.cc.
+ * Twin: native/src/kernel/slow.cc.
  */
 import { COUNTER_NOTIMP, COUNTER_OCTETS_OUT, COUNTER_REFUSED } from "../layout/gen/counters.ts";
 import { VERDICT_SLOW } from "../layout/gen/enums.ts";

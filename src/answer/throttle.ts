@@ -8,7 +8,7 @@
  *
  * Only datagrams without a valid cookie are limited, because a valid cookie proves the address.
  *
- * Twin: native/src/throttle.cc.
+ * Twin: native/src/kernel/throttle.cc.
  */
 
 import { readMs } from "../base/wrapping.ts";

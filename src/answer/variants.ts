@@ -7,7 +7,7 @@
  *   VA1  In a signed zone, a client that sets DO never gets such an RRset without its signatures.
  *   VA2  RRset and RRSIGs have one TTL, which is at most the original TTL (RFC 4034 §3, §3.1.4).
  *
- * Twin: native/src/variants.cc.
+ * Twin: native/src/kernel/variants.cc.
  */
 import { get16, get32 } from "../dns/sink.ts";
 import { RRSET_FLAG_VARIANTS } from "../layout/gen/enums.ts";

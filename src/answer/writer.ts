@@ -12,7 +12,7 @@
  *   W2  Records are whole: an RRset is copied entirely or not at all (RFC 2181 §9).
  *   W3  Compression pointers lead backwards, to offsets below 2^14 (RFC 1035 §4.1.4).
  *
- * Twin: native/src/writer.cc.
+ * Twin: native/src/kernel/writer.cc.
  */
 import { get16, get32 } from "../dns/sink.ts";
 import { RRSET_COUNT, RRSET_FIXUP_COUNT, RRSET_LENGTH, RRSET_SIZE } from "../layout/gen/table.ts";

@@ -3,7 +3,7 @@
  * SHA-1, only for the owners of NSEC3 records (RFC 5155 §11): it protects no secret.
  *
  * Why our own: both kernels use it in the middle of a query, where they may not allocate memory or
- * call a module of the runtime, and their results must agree. Twin: native/src/sha1.cc. FIPS 180-4
+ * call a module of the runtime, and their results must agree. Twin: native/src/kernel/sha1.cc. FIPS 180-4
  * §6.1.
  */
 

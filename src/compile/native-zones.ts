@@ -3,7 +3,7 @@
  * The addon's compiler of small, usual zones. It declines every zone that could get a finding, so all
  * messages come from src/zone.
  *
- * Other side: native/src/zone_handle.hh.
+ * Other side: native/src/addon/zone_handle.hh.
  */
 import type { NativeAddon } from "../dataplane/native.ts";
 import { currentAddon } from "../dataplane/native-sources.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Durations in the buckets of a histogram (src/layout/counters.ts). Twin: `add_durations` in
- * native/src/batch.hh.
+ * native/src/udp/batch.hh.
  */
 import { DURATION_BOUNDS_MICROS } from "../layout/counters.ts";
 import { HISTOGRAM_WORDS } from "../layout/gen/counters.ts";

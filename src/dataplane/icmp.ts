@@ -3,7 +3,7 @@
  * Opens the addon's sockets for ICMP echo. A ping socket needs a group in `net.ipv4.ping_group_range`
  * (icmp(7)), for IPv6 too. Without that a raw socket is tried, which needs CAP_NET_RAW.
  *
- * Other side: native/src/icmp.cc.
+ * Other side: native/src/addon/icmp.cc.
  */
 import { getSystemErrorName } from "node:util";
 import type { IcmpSocket, OpenIcmp } from "../plugins/probe.ts";

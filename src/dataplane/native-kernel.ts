@@ -11,7 +11,7 @@
  *       answerBatch of src/answer/kernel.ts. test/parity holds it.
  *   N2  The memories live for as long as the kernel does; nothing is allocated after its making.
  *
- * Other side: native/src/kernel_handle.cc.
+ * Other side: native/src/addon/kernel_handle.cc.
  */
 import { LIMIT_MEMORY_WORDS } from "../answer/limit.ts";
 import { type KernelMemory, type KernelOptions, STAGES } from "../answer/scratch.ts";

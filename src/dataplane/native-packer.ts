@@ -4,7 +4,7 @@
  *
  * The zone was verified when it was published, so its content is trusted.
  *
- * Other side: native/src/transfer.cc.
+ * Other side: native/src/kernel/transfer.cc.
  */
 import { assert } from "../base/assert.ts";
 import { PACK_PLACE_SIZE } from "../layout/gen/transfer.ts";

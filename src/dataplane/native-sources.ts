@@ -9,7 +9,7 @@
  */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { type LoadedNative, loadNative, type NativeAddon, refuse } from "./native.ts";
 
 /** Beside the addon: what the last build was made of. */
@@ -24,7 +24,10 @@ export function sourcesDigest(root: string): string {
   };
   put("CMakeLists.txt");
   for (const folder of ["native/gen", "native/src"]) {
-    for (const name of readdirSync(join(root, folder)).sort()) put(`${folder}/${name}`);
+    const entries = readdirSync(join(root, folder), { recursive: true, withFileTypes: true });
+    const files = entries.filter((entry) => !entry.isDirectory());
+    const paths = files.map(({ parentPath, name }) => relative(root, join(parentPath, name)));
+    for (const path of paths.sort()) put(path);
   }
   return hash.digest("hex");
 }

@@ -16,7 +16,7 @@
  *   A4  Nothing is loaded that is neither in this package nor in the one for its platform.
  *
  * `AZIMUTH_NATIVE`: `off` goes without, a path takes that file and no other.
- * Other side: native/src/addon.cc.
+ * Other side: native/src/addon/addon.cc.
  */
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -92,7 +92,7 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
   readonly packShard: (table: Uint8Array, message: Uint8Array, place: Uint32Array) => number;
   /** For src/compile/stamps.ts; "" where Node.js is to be asked. */
   readonly stampFiles: (files: readonly string[]) => string[];
-  /** For src/keys/ecdsa.ts; native/src/ecdsa.hh says what it does. */
+  /** For src/keys/ecdsa.ts; native/src/addon/ecdsa.hh says what it does. */
   readonly signEcdsa: (
     pkcs8: Uint8Array,
     hashBits: number,
@@ -126,7 +126,7 @@ export interface NativeKernelHandle {
   answerTimed(root: number, slab: Uint8Array, at: number, times: Float64Array): void;
 }
 
-/** native/src/icmp.cc says what each does. */
+/** native/src/addon/icmp.cc says what each does. */
 export interface NativeIcmpHandle {
   open(family: 4 | 6, isRaw: boolean): number;
   send(address: Uint8Array, packet: Uint8Array): number;
@@ -134,7 +134,7 @@ export interface NativeIcmpHandle {
   close(): void;
 }
 
-/** native/src/zone_handle.hh says what each does. */
+/** native/src/addon/zone_handle.hh says what each does. */
 interface NativeZoneCompiler {
   compileText(apex: string, text: string, octets: Uint8Array, place: Uint32Array): void;
   compileFile(
@@ -145,7 +145,7 @@ interface NativeZoneCompiler {
   ): string | undefined;
 }
 
-/** native/src/xdp_handle.hh says what each gives. */
+/** native/src/addon/xdp_handle.hh says what each gives. */
 export interface NativeXdpHandle {
   load(
     table: number,

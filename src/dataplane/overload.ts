@@ -68,7 +68,7 @@ function hashOf(key: number, network: Network): number {
 
 /**
  * Gives a function that is called with each slot that was answered, and takes samples of them.
- * Twin: native/src/sampler.hh, whose invariant holds here too.
+ * Twin: native/src/udp/sampler.hh, whose invariant holds here too.
  */
 export function createSampler(
   words: Uint32Array,

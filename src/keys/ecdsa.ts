@@ -3,7 +3,7 @@
  * Batches of ECDSA signatures. With the addon they depend on key and message alone (RFC 6979), so
  * all signers of a cluster make the same octets. Without it they are random, and just as valid.
  *
- * Other side: native/src/ecdsa.hh.
+ * Other side: native/src/addon/ecdsa.hh.
  */
 import { sign } from "node:crypto";
 import type { NativeAddon } from "../dataplane/native.ts";

@@ -6,7 +6,7 @@
  * All readers share the buckets of the rate limiter, in both languages, so all must use the same
  * clock. `performance.now()` counts from the start of each thread. A restarted thread would be
  * behind, find every bucket full for that long, and refuse its clients. The native pump reads the
- * same clock (native/src/batch.cc).
+ * same clock (native/src/udp/batch.cc).
  */
 
 /** Whole milliseconds. */

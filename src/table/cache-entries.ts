@@ -11,7 +11,7 @@
  *   C2  `oldest` passes an entry before any of its octets is overwritten.
  *   C3  Whatever is read as the head of an entry, its name and data lie in the memory.
  *
- * Twin: part of native/src/cached.cc.
+ * Twin: part of native/src/kernel/cached.cc.
  */
 import { hashLabel, mixHash } from "../base/hash.ts";
 import {

@@ -11,7 +11,7 @@
  * search would have to split two names. Keys are compared octet by octet, and one search works for
  * both forms.
  *
- * Twins: native/src/denial.cc, native/src/denial_key.hh.
+ * Twins: native/src/kernel/denial.cc, native/src/kernel/denial_key.hh.
  */
 
 /**

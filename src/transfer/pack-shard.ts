@@ -6,7 +6,7 @@
  * A template is wire form whose owner is a pointer to octet 12 (layout/table.ts T4). In every
  * message of a transfer the apex is at that position (pack.ts). So a record consists of the labels
  * before the apex and the template. There may be a million records, so one call fills a message,
- * and native/src/transfer.cc does the same in a tenth of the time.
+ * and native/src/kernel/transfer.cc does the same in a tenth of the time.
  *
  * Invariants
  *   S1  Both implementations write the same octets.

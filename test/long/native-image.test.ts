@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * One verdict of two openers: the golden images, the bad ones, and golden ones with a few octets
- * changed are put to src/table/open*.ts and to native/src/image*.cc, which must find the same first
+ * changed are put to src/table/open and to native/src/image, which must find the same first
  * fault at the same place. The native one runs under sanitizers.
  *
  * Each change is of a kind that is nearly right, because what is all wrong is refused by the first
@@ -38,7 +38,7 @@ const GOLDEN = join(ROOT, "test/golden");
 const skip = missingTool() ?? false;
 if (skip === false) console.log(`two openers, SEED=${SEED}`);
 
-/** TableFault of native/src/image.hh, in order. */
+/** TableFault of native/src/image/image.hh, in order. */
 const KEYS = [
   "",
   "TABLE_IMAGE",

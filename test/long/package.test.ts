@@ -90,7 +90,7 @@ test("an install in a checkout builds the addon, or gives the reason in one line
   assert.equal(prepare(folder, tools), "azimuth: the addon is built\n");
   assert.equal(prepare(folder, tools), "", "nothing to do, nothing to say");
   // Contents count, and not times: a checkout gives every file a new one.
-  const source = join(folder, "native/src/parse.cc");
+  const source = join(folder, "native/src/kernel/parse.cc");
   writeFileSync(source, readFileSync(source));
   assert.equal(prepare(folder, tools), "");
   writeFileSync(source, `${readFileSync(source, "utf8")}\n`);

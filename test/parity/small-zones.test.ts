@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Z1 of native/src/small_zone.hh: what the addon compiles, the reference compiles alike and without a finding. */
+/** Z1 of native/src/zones/small_zone.hh: what the addon compiles, the reference compiles alike and without a finding. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

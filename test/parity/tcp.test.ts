@@ -119,7 +119,7 @@ test("a connection that leaves the pump loses and repeats nothing", { skip }, as
 });
 
 test("only the native pump holds its connections in an epoll of its own", { skip }, async (t) => {
-  // The mark of a listener in native/src/stream_pump.cc. A descriptor may be closed meanwhile.
+  // The mark of a listener in native/src/stream/stream_pump.cc. A descriptor may be closed meanwhile.
   const watched = async (): Promise<number> => {
     const infos = readdirSync("/proc/self/fdinfo").map((fd) =>
       readFile(`/proc/self/fdinfo/${fd}`, "utf8").catch(() => ""),

@@ -469,7 +469,7 @@ test("this Node.js lends its libraries, so the pump has the listeners of all rol
       return "";
     }
   });
-  // The events of listeners in native/src/stream_pump.cc, with the role in front.
+  // The events of listeners in native/src/stream/stream_pump.cc, with the role in front.
   const events = infos.join("").matchAll(/data: +(?:(\d)0)?1[0-9a-f]{8} /g);
   assert.deepEqual([...new Set([...events].map(([, role = "0"]) => role))].sort(), [
     "0",

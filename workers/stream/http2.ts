@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * HTTP/2: by the addon for a connection that has left the pump, else by Node.js. Twin of the second:
- * native/src/http2.cc, with the same limits.
+ * native/src/stream/http2.cc, with the same limits.
  *
  * A request waits while its connection has too many unread answers or slow requests. Reading goes on
  * meanwhile, because the client's window updates come the same way.

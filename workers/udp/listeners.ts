@@ -10,7 +10,7 @@ import { createSocketSet, type HeldSocket } from "../sockets.ts";
 import { type Pump, startPump as startDgramPump } from "./dgram.ts";
 import { startPump as startNativePump } from "./native.ts";
 
-/** `sockets_max` of native/src/pump.hh. Further addresses are served by node:dgram. */
+/** `sockets_max` of native/src/udp/pump.hh. Further addresses are served by node:dgram. */
 const NATIVE_SOCKETS_MAX = 64;
 
 export interface UdpListeners {

@@ -7,7 +7,7 @@
  * and the event loop runs between two turns. Without traffic the addon also waits for the
  * descriptor of the event loop, so a message wakes an idle thread at once.
  *
- * Invariants (the rest is in native/src/pump.hh)
+ * Invariants (the rest is in native/src/udp/pump.hh)
  *   N1  Other JavaScript runs only between turns, and then the reader is offline.
  *   N2  Datagrams that were received before `close` are answered, and so are those that one more
  *       turn receives. The rest stays in the queue, for another process that has the socket.

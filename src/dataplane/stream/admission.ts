@@ -7,7 +7,7 @@
  * zone: NSD up to 128 at a time.
  *
  * The counts are in shared memory, in a hash table for each stream thread. Twin, with the reasons:
- * native/src/admission.hh.
+ * native/src/stream/admission.hh.
  */
 import { randomInt } from "node:crypto";
 import { mixHash } from "../../base/hash.ts";

@@ -2,7 +2,7 @@
 /**
  * The native pump for streams as TypeScript sees it. Arguments are checked here.
  *
- * Other side: native/src/stream_handle.cc. native/src/stream_pump.hh says what the pump does.
+ * Other side: native/src/addon/stream_handle.cc. native/src/stream/stream_pump.hh says what the pump does.
  */
 import type { Socket } from "node:net";
 import { assert } from "../../base/assert.ts";
@@ -20,7 +20,7 @@ import { OVERLOAD_MEMORY_SIZE } from "../overload.ts";
 import type { Admission, AdmissionLimits, Admitted } from "./admission.ts";
 import type { Sessions } from "./native-sessions.ts";
 
-/** What a listener is for. Twin: `Role` of native/src/stream_pump.hh. */
+/** What a listener is for. Twin: `Role` of native/src/stream/stream_pump.hh. */
 export const STREAM_ROLES = ["tcp", "tls", "https", "proxy", "proxy-tls", "proxy-https"] as const;
 export type StreamRole = (typeof STREAM_ROLES)[number];
 
@@ -56,7 +56,7 @@ export interface StreamPumpHooks {
   makeRoom(): void;
   /** The first step of a handover. It must do nothing else: the pump closes the descriptor if it fails. */
   socketOf(descriptor: number): Socket;
-  /** The connection leaves the pump. `Handover` of native/src/stream_pump.hh explains the arguments. */
+  /** The connection leaves the pump. `Handover` of native/src/stream/stream_pump.hh explains the arguments. */
   handOver(
     socket: Socket,
     role: number,

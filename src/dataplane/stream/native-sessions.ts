@@ -3,13 +3,13 @@
  * TLS and HTTP/2 of the addon as TypeScript sees them: the certificate in force, and the sessions of
  * connections that have left the pump. A session converts octets, and never touches its socket.
  *
- * Other side: native/src/sessions_handle.cc. It trusts that a session has not been released, and that
+ * Other side: native/src/addon/sessions_handle.cc. It trusts that a session has not been released, and that
  * only one of HTTP/2 is asked for requests.
  */
 import type { LoadedTls } from "../../net/tls-files.ts";
 import type { HttpQuery } from "./https-query.ts";
 
-/** What is spoken in a session. Twin: `Protocol` of native/src/session.hh. */
+/** What is spoken in a session. Twin: `Protocol` of native/src/stream/session.hh. */
 export const PROTOCOLS = ["handshake", "frames", "http/1.1", "h2"] as const;
 
 export interface Http2Request extends HttpQuery {

@@ -3,7 +3,7 @@
  * The TypeScript interface to the XDP program. Arguments for the addon are checked here, because
  * here an error can be explained.
  *
- * Other side: native/src/xdp_handle.cc. The program itself: native/xdp/answer.cc.
+ * Other side: native/src/addon/xdp_handle.cc. The program itself: native/xdp/answer.cc.
  */
 import { getSystemErrorName } from "node:util";
 import { assert } from "../../base/assert.ts";
@@ -77,7 +77,7 @@ export function loadXdp(
   answerSizeMax: number,
   worker = 0,
 ): XdpProgram | string {
-  // As the map is (native/src/xdp_program.cc): an offset is bounded by one `and`.
+  // As the map is (native/src/addon/xdp_program.cc): an offset is bounded by one `and`.
   const reach = 2 ** Math.ceil(Math.log2(tableOctets));
   assert(reach <= XDP_TABLE_MIB.max * 1024 * 1024, "the system lets a program reach so far");
   assert(answerSizeMax >= UDP_PLAIN_SIZE_MAX, "512 octets may always be sent");

@@ -5,7 +5,7 @@
  * Of an NSEC's key only the bounds are checked, because a kernel ignores a key that is not an
  * owner. The builder ensures that the owner has a node.
  *
- * Twin: native/src/image_denial.cc.
+ * Twin: native/src/image/image_denial.cc.
  */
 import type { Fault } from "../../base/faults.ts";
 import { compareOctets } from "../../base/octets.ts";

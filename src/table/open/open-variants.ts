@@ -3,7 +3,7 @@
  * Verifies a block of variants (layout/table.ts T10): all of it lies in the shard, and each variant
  * is where a lookup goes. Its NODATA record is verified like other RRsets, in open-zone.ts.
  *
- * Twin: native/src/image_variants.cc.
+ * Twin: native/src/image/image_variants.cc.
  */
 import type { Fault } from "../../base/faults.ts";
 import { RRSET_FLAG_HINTS, RRSET_FLAG_STEERED } from "../../layout/gen/enums.ts";

@@ -27,7 +27,7 @@ test("an addon is outdated when its sources are others than it was built from", 
   stamp({ sources: sourcesDigest(top) });
   write("native/src/a.cc", "native/src/a.cc");
   assert.ok(!isOutdated(addon), "contents count, not times");
-  write("native/src/b.cc", "");
+  write("native/src/kernel/b.cc", "");
   assert.ok(isOutdated(addon));
   rmSync(join(top, "native/src"), { recursive: true });
   assert.ok(!isOutdated(addon), "an installed package has no sources");

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The Node-API surface and nothing else: unwrap, call, return a number. Arguments are checked in
+// src/dataplane/native.ts, where a wrong one can be explained. Here they are trusted.
+//
+// There is no state of the process: every worker thread loads the addon for itself, and what it
+// makes ends with its environment.
+#include <napi.h>
+
+#include <string>
+#include <vector>
+
+#ifdef __GLIBC__
+#include <malloc.h>
+#endif
+
+#include "gen/layout.hh"
+#include "src/udp/cpus.hh"
+#include "src/addon/ecdsa.hh"
+#include "src/addon/icmp.hh"
+#include "src/addon/image_handle.hh"
+#include "src/addon/kernel_handle.hh"
+#include "src/addon/notice.hh"
+#include "src/addon/pump_handle.hh"
+#include "src/addon/sessions_handle.hh"
+#include "src/addon/spawn.hh"
+#include "src/addon/stream_handle.hh"
+#include "src/kernel/transfer.hh"
+#include "src/addon/xdp_handle.hh"
+#include "src/addon/zone_handle.hh"
+
+namespace azimuth {
+
+namespace {
+
+Napi::Value LayoutFingerprint(const Napi::CallbackInfo& info) {
+  return Napi::Number::New(info.Env(), layout_fingerprint);
+}
+
+// cpuAt(index): the number of that processor among those this thread may use, or -1.
+Napi::Value CpuAt(const Napi::CallbackInfo& info) {
+  return Napi::Number::New(info.Env(), cpu_at(info[0].As<Napi::Number>().Uint32Value()));
+}
+
+// pinThread(cpu): 0 or an errno.
+Napi::Value PinThread(const Napi::CallbackInfo& info) {
+  return Napi::Number::New(info.Env(), pin_thread(info[0].As<Napi::Number>().Int32Value()));
+}
+
+// trimMemory(): gives what the C library holds and nobody uses back to the system; whether there was
+// any. One heap for each thread that ever ran keeps what their starts took.
+Napi::Value TrimMemory(const Napi::CallbackInfo& info) {
+#ifdef __GLIBC__
+  // malloc_trim leaves the end of a thread's heap alone, and after one large buffer the library would
+  // let that end grow to 64 MiB. Fixed thresholds prevent it.
+  constexpr int kept_size_max = 2 << 20;
+  mallopt(M_MMAP_THRESHOLD, kept_size_max);
+  mallopt(M_TRIM_THRESHOLD, kept_size_max);
+  return Napi::Boolean::New(info.Env(), malloc_trim(0) != 0);
+#else
+  return Napi::Boolean::New(info.Env(), false);
+#endif
+}
+
+// packShard(table, message, place): one of packStops.
+Napi::Value PackShard(const Napi::CallbackInfo& info) {
+  const Table table = {.octets = info[0].As<Napi::Uint8Array>().Data()};
+  auto& place = *reinterpret_cast<PackPlace*>(info[2].As<Napi::Uint32Array>().Data());
+  const PackStop stop = pack_shard(table, info[1].As<Napi::Uint8Array>().Data(), place);
+  return Napi::Number::New(info.Env(), static_cast<uint32_t>(stop));
+}
+
+std::vector<std::string> texts_of(Napi::Value list) {
+  const auto array = list.As<Napi::Array>();
+  std::vector<std::string> texts;
+  for (uint32_t i = 0; i < array.Length(); i += 1) {
+    texts.push_back(Napi::Value(array[i]).As<Napi::String>().Utf8Value());
+  }
+  return texts;
+}
+
+std::vector<char*> pointers_to(std::vector<std::string>& texts) {
+  std::vector<char*> pointers;
+  for (std::string& text : texts) pointers.push_back(text.data());
+  pointers.push_back(nullptr);
+  return pointers;
+}
+
+// startProgram(arguments: string[], environment: string[], descriptors: Int32Array): the number of the
+// process and the descriptor of the link to it, or an errno alone.
+Napi::Value StartProgram(const Napi::CallbackInfo& info) {
+  std::vector<std::string> arguments = texts_of(info[0]);
+  std::vector<std::string> environment = texts_of(info[1]);
+  const auto descriptors = info[2].As<Napi::Int32Array>();
+  const Started started = start_program(pointers_to(arguments).data(),
+                                        pointers_to(environment).data(),
+                                        {descriptors.Data(), descriptors.ElementLength()});
+  if (started.error != 0) return Napi::Number::New(info.Env(), started.error);
+  Napi::Array both = Napi::Array::New(info.Env(), 2);
+  both.Set(0u, Napi::Number::New(info.Env(), started.pid));
+  both.Set(1u, Napi::Number::New(info.Env(), started.link));
+  return both;
+}
+
+// sendNotice(path: string, text: string): 0 or an errno.
+Napi::Value SendNotice(const Napi::CallbackInfo& info) {
+  const std::string path = info[0].As<Napi::String>();
+  const std::string text = info[1].As<Napi::String>();
+  return Napi::Number::New(info.Env(), send_notice(path, text));
+}
+
+template <Napi::Value (*function)(const Napi::CallbackInfo&)>
+void set(Napi::Object& exports, const char* name) {
+  exports.Set(name, Napi::Function::New<function>(exports.Env(), name));
+}
+
+}  // namespace
+
+}  // namespace azimuth
+
+// Outside of the namespace: the macro makes an identifier of its name.
+static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
+  using namespace azimuth;
+  set<LayoutFingerprint>(exports, "layoutFingerprint");
+  set<CpuAt>(exports, "cpuAt");
+  set<PinThread>(exports, "pinThread");
+  set<TrimMemory>(exports, "trimMemory");
+  set<PackShard>(exports, "packShard");
+  set<StartProgram>(exports, "startProgram");
+  set<SendNotice>(exports, "sendNotice");
+  set<stamp_files>(exports, "stampFiles");
+  set<sign_ecdsa>(exports, "signEcdsa");
+  set<verify_image>(exports, "verifyImage");
+  set<lay_memory_call>(exports, "layMemory");
+  set<wait_for_runs_call>(exports, "waitForRuns");
+  exports.Set("slabSize", Napi::Number::New(env, slab_size));
+  exports.Set("slowAt", Napi::Number::New(env, slow_at));
+  exports.Set("slowMax", Napi::Number::New(env, slow_max));
+  exports.Set("Pump", PumpHandle::define(env));
+  exports.Set("StreamPump", StreamHandle::define(env));
+  exports.Set("Sessions", SessionsHandle::define(env));
+  exports.Set("Kernel", KernelHandle::define(env));
+  exports.Set("IcmpSocket", define_icmp_socket(env));
+  exports.Set("Xdp", XdpHandle::define(env));
+  exports.Set("ZoneCompiler", define_zone_compiler(env));
+  return exports;
+}
+
+NODE_API_MODULE(azimuth, init_azimuth)

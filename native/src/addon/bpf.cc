@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "src/addon/bpf.hh"
+
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+namespace azimuth {
+
+namespace {
+
+// Commands and arguments as the system has them; what is behind the last field is zero for it. The
+// headers of old distributions lack some of them.
+enum class Command : long {
+  map_create = 0,
+  map_update = 2,
+  map_delete = 3,
+  program_load = 5,
+  program_run = 10,
+  types_load = 18,
+  link_create = 28,
+};
+
+constexpr uint32_t flag_no_preallocation = 1u << 0;
+constexpr uint32_t flag_mappable = 1u << 10;
+constexpr uint32_t program_type_xdp = 6;
+constexpr uint32_t attach_type_xdp = 37;
+constexpr uint32_t mode_generic = 1u << 1;
+constexpr uint32_t mode_native = 1u << 2;
+constexpr int barrier_query = 0;
+constexpr int barrier_global = 1;
+
+struct MapCreate {
+  uint32_t type;
+  uint32_t key_size;
+  uint32_t value_size;
+  uint32_t entries;
+  uint32_t flags;
+  uint32_t inner_map;
+  uint32_t numa_node;
+  char name[16];
+};
+
+struct MapEntry {
+  uint32_t map;
+  uint32_t gap;
+  uint64_t key;
+  uint64_t value;
+  uint64_t flags;
+};
+
+struct TypesLoad {
+  uint64_t types;
+  uint64_t log;
+  uint32_t types_size;
+  uint32_t log_size;
+  uint32_t log_level;
+  uint32_t gap;
+};
+
+struct ProgramLoad {
+  uint32_t type;
+  uint32_t instruction_count;
+  uint64_t instructions;
+  uint64_t licence;
+  uint32_t log_level;
+  uint32_t log_size;
+  uint64_t log;
+  uint32_t system_version;
+  uint32_t flags;
+  char name[16];
+  uint32_t interface;
+  uint32_t attach_type;
+  uint32_t types;
+  uint32_t function_size;
+  uint64_t functions;
+  uint32_t function_count;
+  uint32_t line_size;
+  uint64_t lines;
+  uint32_t line_count;
+  uint32_t attach_types[2];
+  uint32_t relocation_count;
+  uint64_t maps;
+};
+static_assert(offsetof(ProgramLoad, functions) == 80 && offsetof(ProgramLoad, maps) == 120);
+
+struct ProgramRun {
+  uint32_t program;
+  uint32_t action;
+  uint32_t size_in;
+  uint32_t size_out;
+  uint64_t in;
+  uint64_t out;
+  uint32_t repeat;
+  uint32_t nanoseconds;
+};
+
+struct LinkCreate {
+  uint32_t program;
+  uint32_t interface;
+  uint32_t attach_type;
+  uint32_t flags;
+};
+
+uint64_t pointer(const void* at) noexcept { return reinterpret_cast<uintptr_t>(at); }
+
+// What the system gives, or a negative errno.
+template <typename Arguments>
+int call(Command command, Arguments& arguments) noexcept {
+  static_assert(sizeof(Arguments) % 4 == 0);
+  const long given = syscall(SYS_bpf, command, &arguments, sizeof arguments);
+  return given < 0 ? -errno : static_cast<int>(given);
+}
+
+int load_types(std::span<const uint8_t> types) noexcept {
+  TypesLoad arguments = {};
+  arguments.types = pointer(types.data());
+  arguments.types_size = static_cast<uint32_t>(types.size());
+  return call(Command::types_load, arguments);
+}
+
+int change_entry(Command command, int map, const void* key, const void* value) noexcept {
+  MapEntry arguments = {};
+  arguments.map = static_cast<uint32_t>(map);
+  arguments.key = pointer(key);
+  arguments.value = pointer(value);
+  return -call(command, arguments);
+}
+
+}  // namespace
+
+Descriptor& Descriptor::operator=(Descriptor&& other) noexcept {
+  reset();
+  fd_ = other.release();
+  return *this;
+}
+
+void Descriptor::reset() noexcept {
+  if (fd_ >= 0) close(fd_);
+  fd_ = -1;
+}
+
+int Descriptor::release() noexcept { return std::exchange(fd_, -1); }
+
+int create_map(const MapShape& shape) noexcept {
+  MapCreate arguments = {};
+  arguments.type = static_cast<uint32_t>(shape.type);
+  arguments.key_size = shape.key_size;
+  arguments.value_size = shape.value_size;
+  arguments.entries = shape.entries;
+  // No BPF_F_RDONLY_PROG: the system refuses to map such memory for writing.
+  arguments.flags = shape.shared ? flag_mappable : 0;
+  if (shape.type != MapType::array) arguments.flags |= flag_no_preallocation;
+  std::strncpy(arguments.name, shape.name, sizeof arguments.name - 1);
+  return call(Command::map_create, arguments);
+}
+
+int lay_map(int map, void* at, size_t size) noexcept {
+  constexpr int access = PROT_READ | PROT_WRITE;
+  return mmap(at, size, access, MAP_SHARED | MAP_FIXED, map, 0) == MAP_FAILED ? errno : 0;
+}
+
+int set_entry(int map, const void* key, const void* value) noexcept {
+  return change_entry(Command::map_update, map, key, value);
+}
+
+int delete_entry(int map, const void* key) noexcept {
+  return change_entry(Command::map_delete, map, key, nullptr);
+}
+
+int load_program(const ProgramParts& parts, uint32_t log_level, std::string& log) noexcept {
+  const Descriptor types(load_types(parts.types));
+  if (types.get() < 0) return types.get();
+  ProgramLoad arguments = {};
+  arguments.type = program_type_xdp;
+  arguments.instruction_count = static_cast<uint32_t>(parts.instructions.size());
+  arguments.instructions = pointer(parts.instructions.data());
+  arguments.licence = pointer("Apache-2.0");
+  std::strncpy(arguments.name, "azimuth", sizeof arguments.name - 1);
+  arguments.attach_type = attach_type_xdp;
+  arguments.types = static_cast<uint32_t>(types.get());
+  arguments.function_size = sizeof parts.functions[0];
+  arguments.functions = pointer(parts.functions.data());
+  arguments.function_count = static_cast<uint32_t>(parts.functions.size());
+  arguments.maps = pointer(parts.maps.data());
+  arguments.log_level = log_level;
+  arguments.log_size = static_cast<uint32_t>(log.capacity());
+  log.resize(log.capacity());
+  arguments.log = pointer(log.data());
+  const int program = call(Command::program_load, arguments);
+  log.resize(std::strlen(log.c_str()));
+  return program;
+}
+
+int run_program(int program, std::span<const uint8_t> frame, std::span<uint8_t> out,
+                uint32_t repeat, TestRun& result) noexcept {
+  ProgramRun arguments = {};
+  arguments.program = static_cast<uint32_t>(program);
+  arguments.size_in = static_cast<uint32_t>(frame.size());
+  arguments.in = pointer(frame.data());
+  arguments.size_out = static_cast<uint32_t>(out.size());
+  arguments.out = pointer(out.data());
+  arguments.repeat = repeat;
+  const int error = -call(Command::program_run, arguments);
+  result = {arguments.action, arguments.size_out, arguments.nanoseconds};
+  return error;
+}
+
+int link_program(int program, uint32_t interface, bool native) noexcept {
+  LinkCreate arguments = {};
+  arguments.program = static_cast<uint32_t>(program);
+  arguments.interface = interface;
+  arguments.attach_type = attach_type_xdp;
+  arguments.flags = native ? mode_native : mode_generic;
+  return call(Command::link_create, arguments);
+}
+
+int wait_for_runs() noexcept {
+  return syscall(SYS_membarrier, barrier_global, 0, 0) == 0 ? 0 : errno;
+}
+
+bool can_wait_for_runs() noexcept {
+  const long known = syscall(SYS_membarrier, barrier_query, 0, 0);
+  return known > 0 && (known & barrier_global) != 0;
+}
+
+}  // namespace azimuth

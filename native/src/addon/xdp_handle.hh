@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The program at XDP as JavaScript holds it. Arguments are checked in src/dataplane/xdp/program.ts and trusted here.
+#pragma once
+#include <napi.h>
+
+#include "src/addon/netlink.hh"
+#include "src/addon/xdp_program.hh"
+
+namespace azimuth {
+
+// layMemory(memory: Uint8Array, name, octets): a descriptor, or a negative errno.
+Napi::Value lay_memory_call(const Napi::CallbackInfo& info);
+// waitForRuns(): 0 or an errno.
+Napi::Value wait_for_runs_call(const Napi::CallbackInfo& info);
+
+class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
+ public:
+  static Napi::Function define(Napi::Env env);
+
+  // new Xdp()
+  explicit XdpHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<XdpHandle>(info) {}
+
+ private:
+  // load(table, plans, control, settings, limits, overload, tableOctets, answerSizeMax, worker): why
+  // not, or "".
+  Napi::Value Load(const Napi::CallbackInfo& info);
+  // log(): the last words of the verifier.
+  Napi::Value Log(const Napi::CallbackInfo& info);
+  // changeEntry(isRoute, key: Uint8Array, value: Uint8Array | null): 0 or an errno.
+  Napi::Value ChangeEntry(const Napi::CallbackInfo& info);
+  // askNetlink(request: Uint8Array, sizeMax): the reply, or an errno.
+  Napi::Value AskNetlink(const Napi::CallbackInfo& info);
+  // hasNetworkChanged(): since the last call.
+  Napi::Value HasNetworkChanged(const Napi::CallbackInfo& info);
+  // attach(interface, native): 0 or a negative errno.
+  Napi::Value Attach(const Napi::CallbackInfo& info);
+  void Detach(const Napi::CallbackInfo&) { program_.detach(); }
+  // addCounters(counters: Float64Array, outcomes: Float64Array)
+  void AddCounters(const Napi::CallbackInfo& info);
+  // takeBusiest(): queries of the busiest processor since the last call.
+  Napi::Value TakeBusiest(const Napi::CallbackInfo& info);
+  // setTime(unixSecs)
+  void SetTime(const Napi::CallbackInfo& info);
+  // run(frame: Uint8Array, out: Uint8Array, repeat, chance, clockMs): [action, size, nanoseconds], or
+  // an errno.
+  Napi::Value Run(const Napi::CallbackInfo& info);
+  // cursor(row): steps of that plan row.
+  Napi::Value Cursor(const Napi::CallbackInfo& info);
+
+  XdpProgram program_;
+  NetworkWatch watch_;
+};
+
+}  // namespace azimuth

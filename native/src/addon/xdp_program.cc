@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "src/addon/xdp_program.hh"
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <bit>
+#include <cerrno>
+#include <cstring>
+#include <random>
+
+#include "gen/layout.hh"
+#include "gen/log2.hh"
+#include "gen/xdp.hh"
+
+namespace azimuth {
+
+namespace {
+
+using xdp::MapNumber;
+
+// Enough for the last words of the verifier, and for an error with what led to it.
+constexpr size_t log_size = 64 * 1024;
+
+std::string failure(const char* what, int error) {
+  return std::string(what) + ": " + std::strerror(error);
+}
+
+// The memory of a map, or an empty span.
+template <typename T>
+std::span<T> view(int map, size_t count) noexcept {
+  void* at = mmap(nullptr, count * sizeof(T), PROT_READ | PROT_WRITE, MAP_SHARED, map, 0);
+  if (at == MAP_FAILED) return {};
+  return {static_cast<T*>(at), count};
+}
+
+template <typename T>
+void forget(std::span<T> memory) noexcept {
+  if (!memory.empty()) munmap(memory.data(), memory.size_bytes());
+}
+
+// `and` of the largest table becomes that of the table at hand (V1 of xdp/bpf.hh).
+std::vector<uint64_t> fit_table(uint32_t table_octets) {
+  constexpr uint64_t and_with_constant = 0x57;
+  std::vector<uint64_t> program(std::begin(xdp::program_instructions),
+                                std::end(xdp::program_instructions));
+  for (size_t i = 0; i < program.size(); i += 1) {
+    const uint64_t code = program[i] & 0xff;
+    if (code == and_with_constant && program[i] >> 32 == xdp::table_octets_max - 1) {
+      program[i] = (program[i] & 0xffffffff) | uint64_t{table_octets - 1} << 32;
+    }
+    // The second half of a long constant is no instruction.
+    if (code == 0x18) i += 1;
+  }
+  return program;
+}
+
+}  // namespace
+
+int lay_memory(std::span<uint8_t> memory, const char* name, uint32_t octets) noexcept {
+  const auto size = static_cast<uint32_t>(std::max<size_t>(memory.size(), octets));
+  const MapShape shape = {
+      .name = name,
+      .type = MapType::array,
+      .key_size = 4,
+      .value_size = std::bit_ceil(size) + xdp::page_size,
+      .entries = 1,
+      .shared = true,
+  };
+  Descriptor map(create_map(shape));
+  if (map.get() < 0) return map.get();
+  const int error = lay_map(map.get(), memory.data(), memory.size());
+  return error == 0 ? map.release() : -error;
+}
+
+XdpProgram::~XdpProgram() {
+  forget(lanes_);
+  forget(tallies_);
+  forget(cursors_);
+  forget(constants_);
+}
+
+std::string XdpProgram::make_maps(uint32_t answer_size_max) {
+  const auto processors = static_cast<uint32_t>(std::max(1L, sysconf(_SC_NPROCESSORS_CONF)));
+  const auto value = [](const char* name, uint32_t size, uint32_t entries) {
+    return MapShape{name, MapType::array, 4, size, entries, true};
+  };
+  const std::pair<MapNumber, MapShape> shapes[] = {
+      {MapNumber::constants, value("azimuth_numbers", sizeof(xdp::Constants), 1)},
+      {MapNumber::cursors, value("azimuth_cursors", xdp::cursors_octets + xdp::page_size, 1)},
+      {MapNumber::tallies, value("azimuth_tallies", xdp::tallies_octets + xdp::page_size, 1)},
+      {MapNumber::lanes, value("azimuth_lanes", sizeof(xdp::Lane), processors)},
+      {MapNumber::doors,
+       {"azimuth_doors", MapType::hash, sizeof(xdp::Door), sizeof(xdp::DoorValue), xdp::entries_max, false}},
+      {MapNumber::routes,
+       {"azimuth_routes", MapType::longest_prefix, sizeof(xdp::RouteKey), sizeof(xdp::Route),
+        xdp::entries_max, false}},
+  };
+  for (const auto& [map, shape] : shapes) {
+    const int made = create_map(shape);
+    if (made < 0) return failure("a map cannot be made", -made);
+    own_[static_cast<size_t>(map)] = Descriptor(made);
+  }
+  const auto made = [&](MapNumber map) { return own_[static_cast<size_t>(map)].get(); };
+  lanes_ = view<xdp::Lane>(made(MapNumber::lanes), processors);
+  tallies_ = view<uint64_t>(made(MapNumber::tallies), tallies_max);
+  cursors_ = view<uint32_t>(made(MapNumber::cursors), xdp::cursors_octets / 4);
+  constants_ = view<xdp::Constants>(made(MapNumber::constants), 1);
+  if (lanes_.empty() || tallies_.empty() || cursors_.empty() || constants_.empty()) {
+    return failure("a map cannot be seen", errno);
+  }
+  std::copy(std::begin(log2_steps), std::end(log2_steps), constants_[0].log2_steps);
+  constants_[0].answer_size_max = answer_size_max;
+  constants_[0].clock_mask = ~uint64_t{0};
+  taken_.resize(lanes_.size());
+  std::random_device chance;
+  for (xdp::Lane& lane : lanes_) lane.chance = chance();
+  return {};
+}
+
+std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
+                             uint32_t answer_size_max, uint32_t worker) {
+  if (xdp::program_fingerprint != layout_fingerprint) return "it was compiled for another layout";
+  if (!can_wait_for_runs()) return "membarrier is not available; boot Linux without nohz_full";
+  std::string refusal = make_maps(answer_size_max);
+  if (!refusal.empty()) return refusal;
+  constants_[0].worker = worker;
+  std::array<int, static_cast<size_t>(MapNumber::count)> maps;
+  for (size_t i = 0; i < maps.size(); i += 1) maps[i] = own_[i].get();
+  maps[static_cast<size_t>(MapNumber::table)] = memory.table;
+  maps[static_cast<size_t>(MapNumber::plans)] = memory.plans;
+  maps[static_cast<size_t>(MapNumber::control)] = memory.control;
+  maps[static_cast<size_t>(MapNumber::settings)] = memory.settings;
+  maps[static_cast<size_t>(MapNumber::limits)] = memory.limits;
+  maps[static_cast<size_t>(MapNumber::overload)] = memory.overload;
+  const std::vector<uint64_t> instructions = fit_table(table_octets);
+  const auto* types = reinterpret_cast<const uint8_t*>(xdp::program_types);
+  const ProgramParts parts = {
+      .instructions = instructions,
+      .types = {types, xdp::program_types_size},
+      .functions = xdp::program_functions,
+      .maps = maps,
+  };
+  log_.reserve(log_size);
+  const int program = load_program(parts, log_sums, log_);
+  if (program < 0) {
+    // Once more, for whoever has to find out why.
+    load_program(parts, log_steps, log_);
+    return failure("the system does not take the program", -program);
+  }
+  program_ = Descriptor(program);
+  return {};
+}
+
+int XdpProgram::change_entry(MapNumber number, const void* key, const void* value) noexcept {
+  const int map = own_[static_cast<size_t>(number)].get();
+  const int error = value == nullptr ? delete_entry(map, key) : set_entry(map, key, value);
+  // Behind the change: the program asks for the turn before it looks (enter_door).
+  std::atomic_ref(constants_[0].door_turn).fetch_add(1);
+  return error;
+}
+
+int XdpProgram::attach(uint32_t interface, bool native) noexcept {
+  Descriptor link(link_program(program_.get(), interface, native));
+  if (link.get() < 0) return link.get();
+  links_.push_back(std::move(link));
+  return 0;
+}
+
+void XdpProgram::set_time(uint32_t unix_secs) noexcept {
+  std::atomic_ref(constants_[0].unix_secs).store(unix_secs, std::memory_order_relaxed);
+}
+
+void XdpProgram::add_counters(std::span<double> counters, std::span<double> outcomes) noexcept {
+  for (size_t i = 0; i < xdp::counter_words; i += 1) {
+    uint64_t sum = 0;
+    for (xdp::Lane& lane : lanes_) {
+      sum += std::atomic_ref(lane.counters[i]).load(std::memory_order_relaxed);
+    }
+    if (sum != before_[i]) counters[i] += static_cast<double>(sum - before_[i]);
+    before_[i] = sum;
+  }
+  for (size_t i = 0; i < outcomes_.size(); i += 1) {
+    uint64_t sum = 0;
+    for (xdp::Lane& lane : lanes_) {
+      sum += std::atomic_ref(lane.outcomes[i]).load(std::memory_order_relaxed);
+    }
+    if (sum == outcomes_[i]) continue;
+    const auto more = static_cast<double>(sum - outcomes_[i]);
+    outcomes_[i] = sum;
+    counters[xdp::first_outcome + i % xdp::outcomes_max] += more;
+    outcomes[i] += more;
+  }
+  for (size_t i = 0; i < types_.size(); i += 1) {
+    uint64_t sum = 0;
+    for (xdp::Lane& lane : lanes_) {
+      sum += std::atomic_ref(lane.types[i]).load(std::memory_order_relaxed);
+    }
+    if (sum != types_[i]) counters[type_words[i]] += static_cast<double>(sum - types_[i]);
+    types_[i] = sum;
+  }
+  for (size_t i = 0; i < zones_.size(); i += 1) {
+    uint64_t sum = 0;
+    for (xdp::Lane& lane : lanes_) {
+      sum += std::atomic_ref(lane.zones[i]).load(std::memory_order_relaxed);
+    }
+    if (sum != zones_[i]) counters[zone_tallies_at + i] += static_cast<double>(sum - zones_[i]);
+    zones_[i] = sum;
+  }
+  size_t count = 0;
+  for (xdp::Lane& lane : lanes_) {
+    count = std::max<size_t>(count, std::atomic_ref(lane.tally_end).load(std::memory_order_relaxed));
+  }
+  count = std::min({count, tallies_.size(), counters.size() - policy_tallies_at});
+  for (size_t i = 0; i < count; i += 1) {
+    if (tallies_[i] == 0) continue;
+    const uint64_t more = std::atomic_ref(tallies_[i]).exchange(0, std::memory_order_relaxed);
+    counters[policy_tallies_at + i] += static_cast<double>(more);
+  }
+}
+
+uint32_t XdpProgram::take_busiest() noexcept {
+  uint32_t most = 0;
+  for (size_t i = 0; i < lanes_.size(); i += 1) {
+    const uint32_t taken = std::atomic_ref(lanes_[i].taken).load(std::memory_order_relaxed);
+    most = std::max(most, taken - taken_[i]);
+    taken_[i] = taken;
+  }
+  return most;
+}
+
+int XdpProgram::run(std::span<const uint8_t> frame, std::span<uint8_t> out, uint32_t repeat,
+                    uint32_t chance, uint32_t clock_ms, TestRun& result) noexcept {
+  constants_[0].clock_mask = clock_ms == 0 ? ~uint64_t{0} : 0;
+  constants_[0].clock_ns = uint64_t{clock_ms} * 1'000'000;
+  for (xdp::Lane& lane : lanes_) lane.chance = chance;
+  return run_program(program_.get(), frame, out, repeat, result);
+}
+
+}  // namespace azimuth

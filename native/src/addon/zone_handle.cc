@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "src/addon/zone_handle.hh"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <charconv>
+#include <climits>
+#include <cstring>
+#include <memory>
+
+#include "src/zones/small_zone.hh"
+
+namespace azimuth {
+
+namespace {
+
+using small::Octets;
+
+// A string in UTF-8 with a zero behind it; empty if it is too long for a path or has a zero of its own.
+class ShortText {
+ public:
+  explicit ShortText(Napi::Value value) noexcept {
+    napi_get_value_string_utf8(value.Env(), value, chars_.data(), chars_.size(), &size_);
+    if (size_ >= PATH_MAX || std::memchr(chars_.data(), 0, size_) != nullptr) size_ = 0;
+    chars_[size_] = 0;
+  }
+  const char* chars() const noexcept { return chars_.data(); }
+  Octets octets() const noexcept { return {reinterpret_cast<const uint8_t*>(chars()), size_}; }
+
+ private:
+  // With room for one more character, so that a text which was cut is too long.
+  std::array<char, PATH_MAX + 5> chars_;
+  size_t size_ = 0;
+};
+
+// Node.js has signed numbers. What they make of others is left to it.
+bool has_stamp(const struct stat& found) noexcept {
+  return found.st_mtim.tv_sec >= 0 && found.st_ctim.tv_sec >= 0 && found.st_ino <= INT64_MAX;
+}
+
+// The digits of a 64-bit number at most.
+constexpr size_t digits_max = 20;
+
+char* put_number(char* at, auto number) noexcept { return std::to_chars(at, at + digits_max, number).ptr; }
+
+// In nanoseconds, which may not fit into 64 bits.
+char* put_time(char* at, const timespec& time) noexcept {
+  if (time.tv_sec == 0) return put_number(at, time.tv_nsec);
+  char* const end = put_number(at, time.tv_sec);
+  // A leading 1 keeps the zeros, and stands in the place of the last digit of the seconds.
+  const char last = end[-1];
+  at = put_number(end - 1, time.tv_nsec + 1'000'000'000);
+  end[-1] = last;
+  return at;
+}
+
+Napi::Value stamp_of(Napi::Env env, const struct stat& found) {
+  std::array<char, 8 * digits_max> text;
+  char* at = put_time(text.data(), found.st_mtim);
+  *at++ = '-';
+  at = put_number(at, found.st_size);
+  *at++ = '-';
+  at = put_time(at, found.st_ctim);
+  *at++ = '-';
+  at = put_number(at, found.st_ino);
+  napi_value stamp = nullptr;
+  napi_create_string_latin1(env, text.data(), static_cast<size_t>(at - text.data()), &stamp);
+  return {env, stamp};
+}
+
+// One octet more than a text may have, so that a longer one shows, and a zero behind it.
+using TextRoom = std::array<uint8_t, small::text_size_max + 2>;
+
+// Empty unless it is a small regular file that keeps its size. Never waits for a pipe.
+Octets read_file(const char* path, struct stat& found, TextRoom& room) noexcept {
+  const int file = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC | O_NOCTTY);
+  if (file < 0) return {};
+  const bool is_small = fstat(file, &found) == 0 && S_ISREG(found.st_mode) &&
+                        static_cast<uint64_t>(found.st_size) <= small::text_size_max;
+  const bool is_whole = is_small && read(file, room.data(), room.size()) == found.st_size;
+  close(file);
+  return is_whole ? Octets(room).first(static_cast<size_t>(found.st_size)) : Octets();
+}
+
+class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
+ public:
+  using ObjectWrap::ObjectWrap;
+
+  static Napi::Function define(Napi::Env env) {
+    return DefineClass(env, "ZoneCompiler",
+                       {InstanceMethod<&ZoneCompiler::compile_text>("compileText"),
+                        InstanceMethod<&ZoneCompiler::compile_file>("compileFile"),
+                        StaticValue("zoneSizeMax", Napi::Number::New(env, small::zone_size_max))});
+  }
+
+ private:
+  void compile_text(const Napi::CallbackInfo& info) {
+    size_t size = 0;
+    char* const to = reinterpret_cast<char*>(memory_->text.data());
+    napi_get_value_string_latin1(info.Env(), info[1], to, memory_->text.size(), &size);
+    compile(info, Octets(memory_->text).first(size));
+  }
+
+  Napi::Value compile_file(const Napi::CallbackInfo& info) {
+    struct stat found;
+    const Octets text = read_file(ShortText(info[1]).chars(), found, memory_->text);
+    uint32_t* const place = text.empty() || !has_stamp(found) ? nullptr : compile(info, text);
+    if (place == nullptr) return info.Env().Undefined();
+    place[1] = text.back() == '\n';
+    return stamp_of(info.Env(), found);
+  }
+
+  // Gives the words of `place`; null if the zone is declined.
+  uint32_t* compile(const Napi::CallbackInfo& info, Octets text) {
+    uint32_t* const place = info[3].As<Napi::Uint32Array>().Data();
+    const Octets zone = small::compile(memory_->draft, ShortText(info[0]).octets(), text, place[0]).octets;
+    if (zone.empty()) return nullptr;
+    std::ranges::copy(zone, info[2].As<Napi::Uint8Array>().Data() + place[0]);
+    place[0] += static_cast<uint32_t>(zone.size());
+    return place;
+  }
+
+  struct Memory {
+    TextRoom text;
+    small::Draft draft;
+  };
+  // Not zeroed: most of its pages are never touched.
+  std::unique_ptr<Memory> memory_{new Memory};
+};
+
+}  // namespace
+
+Napi::Value stamp_files(const Napi::CallbackInfo& info) {
+  const Napi::Env env = info.Env();
+  const auto files = info[0].As<Napi::Array>();
+  const uint32_t count = files.Length();
+  Napi::Array stamps = Napi::Array::New(env, count);
+  for (uint32_t i = 0; i < count; i += 1) {
+    const Napi::HandleScope scope(env);
+    struct stat found;
+    const bool is_known = stat(ShortText(files.Get(i)).chars(), &found) == 0 && has_stamp(found);
+    stamps.Set(i, is_known ? stamp_of(env, found) : Napi::String::New(env, ""));
+  }
+  return stamps;
+}
+
+Napi::Function define_zone_compiler(Napi::Env env) { return ZoneCompiler::define(env); }
+
+}  // namespace azimuth

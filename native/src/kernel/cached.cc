@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Twin of src/answer/cached.ts and src/table/cache-entries.ts: answers for forwarded zones from their
+// cache. An entry may be overwritten while it is read, so its head is copied once, and nothing of it
+// is used for an answer before is_intact.
+#include "src/kernel/cached.hh"
+
+#include <algorithm>
+#include <cstring>
+
+#include "src/hash.hh"
+
+namespace azimuth {
+
+namespace {
+
+// In the fourth octet of a message.
+constexpr uint32_t flag_ra = 0x80;
+constexpr uint32_t flag_cd = 0x10;
+
+struct Entry {
+  uint32_t place;  // 0 if there is none.
+  ForwardEntry head;
+  const uint8_t* data;
+};
+
+template <typename T>
+T load(T& word, std::memory_order order = std::memory_order_relaxed) noexcept {
+  return std::atomic_ref(word).load(order);
+}
+
+Entry find_entry(std::span<uint8_t> cache, const EntryKey& key) noexcept {
+  const uint32_t hash = hash_of(cache, key);
+  auto* ways = reinterpret_cast<ForwardWay*>(&cache[sizeof(ForwardRing)]);
+  for (ForwardWay& way : std::span(ways + (hash & (forward_sets - 1)) * forward_ways, forward_ways)) {
+    if (load(way.tag) != hash >> 16) continue;
+    const uint32_t place = load(way.place, std::memory_order_acquire);
+    if (place == 0) continue;
+    const uint8_t* at = &cache[forward_entries_at + (place & (forward_octets - 4))];
+    ForwardEntry head;
+    std::memcpy(&head, at, sizeof head);
+    const uint8_t* name = at + sizeof head;
+    if (head.question != key.question || head.variant != key.variant) continue;
+    if (head.name_size != key.name.size()) continue;
+    if (std::memcmp(name, key.name.data(), key.name.size()) != 0) continue;
+    // A store for each query would move the line from processor to processor.
+    if (load(way.used) == 0) std::atomic_ref(way.used).store(1, std::memory_order_relaxed);
+    return {place, head, name + key.name.size()};
+  }
+  return {};
+}
+
+// Whether all that was read of the entry is valid (C2).
+bool is_intact(std::span<uint8_t> cache, const Entry& entry) noexcept {
+  std::atomic_thread_fence(std::memory_order_acquire);
+  const uint32_t oldest = load(reinterpret_cast<ForwardRing*>(cache.data())->oldest);
+  return static_cast<int32_t>(entry.place - oldest) > 0;
+}
+
+bool matches(const ForwardRule& rule, const PacketSlot& slot) noexcept {
+  if (rule.family != 0 && rule.family != slot.family) return false;
+  if (rule.tls != 0 && slot.transport != static_cast<uint8_t>(Transport::Tls)) return false;
+  const int bits = std::min<int>(rule.bits, 128);
+  for (int i = 0; i * 8 < bits; i += 1) {
+    if ((rule.address[i] ^ slot.client[i]) >> std::max(i * 8 + 8 - bits, 0) != 0) return false;
+  }
+  return true;
+}
+
+std::span<const uint8_t> name_from(const NameScratch& name, uint32_t label) noexcept {
+  return std::span(name.octets).first(name.size).subspan(name.label_at[label]);
+}
+
+bool is_allowed(Kernel& k) noexcept {
+  const auto apex = name_from(*k.name, k.name->label_count - k.found.apex_labels);
+  const Entry rules = find_entry(k.forwarded, {apex, 0, static_cast<uint32_t>(ForwardFlag::Rules)});
+  for (size_t i = 0; i < rules.head.data_size / sizeof(ForwardRule); i += 1) {
+    ForwardRule rule;
+    std::memcpy(&rule, rules.data + i * sizeof rule, sizeof rule);
+    if (matches(rule, *k.slot)) return is_intact(k.forwarded, rules);
+  }
+  return false;
+}
+
+Entry find_answer(Kernel& k, uint32_t cd) noexcept {
+  const Question& q = *k.question;
+  uint32_t variant = k.found.apex_labels << 8;
+  if (q.dnssec_ok != 0) variant |= static_cast<uint32_t>(ForwardFlag::DnssecOk);
+  if (cd != 0) variant |= static_cast<uint32_t>(ForwardFlag::CheckingDisabled);
+  return find_entry(k.forwarded, {name_from(*k.name, 0), q.type << 16 | q.class_, variant});
+}
+
+// False if the records are not as many as `out` has counted.
+bool lower_ttls(const Writer& out, std::span<uint8_t> records, uint32_t age_secs) noexcept {
+  uint32_t at = 0;
+  for (uint32_t left = out.answers + out.authorities + out.additionals; left > 0; left -= 1) {
+    at = skip_name(records, at);
+    if (at == 0 || at + 10 > records.size()) return false;
+    const uint32_t ttl = std::max(read_u32(&records[at + 4]), age_secs) - age_secs;
+    write_u16(&records[at + 4], ttl >> 16);
+    write_u16(&records[at + 6], ttl);
+    at += 10 + read_u16(&records[at + 8]);
+  }
+  return at == records.size();
+}
+
+// Writes the records of a fresh entry behind the question, or truncates.
+bool copy_answer(Kernel& k, Question& q, const Entry& entry) noexcept {
+  Writer& out = k.out;
+  const PacketSlot& slot = *k.slot;
+  const uint32_t age_secs = slot.now_ms.since(entry.head.stored_ms) / 1000;
+  if (entry.head.data_size < q.end || age_secs >= entry.head.ttl_secs) return false;
+  const uint32_t size = entry.head.data_size - q.end;
+  out.rcode = entry.data[3] & 15u;
+  if (q.edns != 0) {
+    // Only our own zones have these options, so they need no room.
+    q.options &= ~(has_zoneversion | has_expire);
+    out.reserve = reserve_opt(k);
+  }
+  if (!fits(out, size)) {
+    clear(out, q.end);
+    out.truncated = 1;
+    return is_intact(k.forwarded, entry);
+  }
+  if (slot.size_in + size > slot.room) return false;
+  uint8_t* draft = out.message + slot.size_in;
+  std::memcpy(draft, entry.data + q.end, size);
+  out.answers = read_u16(entry.data + 6);
+  out.authorities = read_u16(entry.data + 8);
+  out.additionals = read_u16(entry.data + 10);
+  if (!is_intact(k.forwarded, entry) || !lower_ttls(out, {draft, size}, age_secs)) return false;
+  std::memmove(out.message + q.end, draft, size);
+  out.at = q.end + size;
+  return true;
+}
+
+}  // namespace
+
+uint32_t hash_of(std::span<const uint8_t> cache, const EntryKey& key) noexcept {
+  const uint32_t seed = reinterpret_cast<const ForwardRing*>(cache.data())->seed;
+  return mix_hash(mix_hash(hash_label(seed, key.name) ^ key.question) ^ key.variant);
+}
+
+bool answer_cached(Kernel& k, Question& q) noexcept {
+  if (k.forwarded.size() < forward_memory_size || !is_allowed(k)) return false;
+  Writer& out = k.out;
+  const uint32_t cd = out.message[3] & flag_cd;
+  const Entry entry = find_answer(k, cd);
+  if (entry.place == 0 || !copy_answer(k, q, entry)) return false;
+  if (q.edns != 0) {
+    k.opt.error = ExtendedError::none;
+    write_opt(out, q, 0, k.answer_size_max, 0);
+    append_options(k);
+  }
+  k.slot->size_out = finish(out, q);
+  out.message[3] = static_cast<uint8_t>(flag_ra | cd | out.rcode);
+  k.slot->verdict = static_cast<uint8_t>(Verdict::Ok);
+  k.count(offsetof(Counters, forward_cached));
+  return true;
+}
+
+}  // namespace azimuth

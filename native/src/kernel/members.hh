@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the pickers share: the words of plans and groups, and how a member gets into the answer.
+#pragma once
+#include "src/kernel/kernel.hh"
+#include "src/mix.hh"
+
+namespace azimuth {
+
+constexpr uint32_t row_mask = (1u << plan_row_bits) - 1;
+// Where an entry says which part of the group's weight counts.
+constexpr uint32_t part_shift = 25;
+// Parts of a member's share: its weight, the families it lives in, those it has.
+constexpr uint32_t weight_mask = 0x1fffff;
+constexpr uint32_t answers_shift = 21;
+constexpr uint32_t own_shift = 24;
+// Parts of its `accept`: the draws that it takes, and the next member of its bundle.
+constexpr uint32_t accept_mask = 0xffff;
+constexpr uint32_t next_shift = 16;
+constexpr uint32_t first_member = sizeof(Group) / 4;
+constexpr uint32_t member_words = sizeof(GroupMember) / 4;
+
+// A group by its words in plan memory; empty if it does not lie there.
+struct GroupView {
+  uint32_t first = 0;  // The first member,
+  uint32_t slots = 0;  // and what lies behind the last.
+  uint32_t slot_bits = 0;
+};
+
+GroupView group_at(const Kernel& k, uint32_t entry) noexcept;
+uint32_t gather(Kernel& k, bool dead) noexcept;
+uint32_t gather_bundle(Kernel& k, bool itself) noexcept;
+void take(Kernel& k, Ref endpoints, uint32_t member) noexcept;
+uint64_t cost_at(const Kernel& k, uint32_t member, uint32_t key) noexcept;
+uint64_t cost_of(uint32_t seed, uint32_t key) noexcept;
+void keep_group(Kernel& k) noexcept;
+uint32_t next_step(Kernel& k) noexcept;
+
+inline bool is_endpoint(const Kernel& k, uint32_t member) noexcept {
+  return k.plans.word(member + offsetof(GroupMember, endpoint) / 4) < k.picked.endpoint_count;
+}
+
+// weight × part / plan_part_all, rounded up.
+inline uint32_t part_of(uint32_t weight, uint32_t part) noexcept {
+  return static_cast<uint32_t>((uint64_t{weight} * part + plan_part_all - 1) / plan_part_all);
+}
+
+// Pickers that keep clients on their machines compare up to so many members. Most clients move
+// where draws begin, and half of them when the table of slots doubles.
+constexpr uint32_t compared_max = 8 * group_scan_max;
+static_assert(compared_max <= plan_entries_max * group_scan_max, "they fit into Kernel::members");
+
+// draw.cc
+bool is_drawn(const Kernel& k, Picker picker) noexcept;
+void pick_group(Kernel& k, uint32_t key) noexcept;
+void draw(Kernel& k, Picker picker, uint32_t answers, Ref endpoints, uint32_t key,
+          bool dead) noexcept;
+
+}  // namespace azimuth

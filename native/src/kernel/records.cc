@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Twin of src/answer/records.ts: steered answers of all types that are neither addresses nor CNAME. Its
+// invariant N1 holds here too.
+#include <cstring>
+
+#include "src/kernel/kernel.hh"
+
+namespace azimuth {
+
+namespace {
+
+// N1: whether a record that was written from message offset `first` on has the data at `from`.
+bool is_written(const Writer& out, uint32_t first, const uint8_t* from, uint32_t size) noexcept {
+  for (uint32_t at = first; at < out.at;) {
+    const uint8_t* data = out.message + at + rr_head_size;
+    const uint32_t written = read_u16(data - 2);
+    if (written == size && std::memcmp(data, from, size) == 0) return true;
+    at += rr_head_size + written;
+  }
+  return false;
+}
+
+}  // namespace
+
+// RRsetRef of the records of `type` that an endpoint has, or 0.
+Ref find_records(const Table& table, Ref steering, const Endpoint& endpoint,
+                 uint32_t type) noexcept {
+  if (!has(endpoint.flags, EndpointFlag::Records)) return 0;
+  const uint32_t size = (endpoint.target_size + 3u) & ~3u;
+  return find_rrset(table, steering + endpoint.target + size, type);
+}
+
+// Writes the records of all picked endpoints, which have some, into the answer section. Gives where in
+// their data the names stand whose addresses should follow, or `no_target` or `records_full`.
+uint32_t answer_records(Kernel& k, uint32_t type) noexcept {
+  const Table& table = k.table;
+  const Ref steering = table.segment<Directory>(k.root).steering;
+  const uint32_t owner = k.name->label_pos[0];
+  const uint32_t before = k.out.at;
+  uint32_t target_at = no_target;
+  uint32_t count = 0;
+  for (uint32_t i = 0; i < k.picked.count; i += 1) {
+    const auto& endpoint = table.at<Endpoint>(k.picked.endpoints[i]);
+    const auto& ref = table.at<RRsetRef>(find_records(table, steering, endpoint, type));
+    const Ref rrset = steering + ref.data;
+    const auto& head = table.at<RRset>(rrset);
+    if (has(ref.flags, RRsetFlag::Additional)) target_at = head.target_at;
+    const uint8_t* from = table.octets + rrset + sizeof(RRset) + rr_head_size;
+    for (uint32_t n = 0; n < head.count; n += 1) {
+      const uint32_t size = read_u16(from - 2);
+      if (i == 0 || !is_written(k.out, before, from, size)) {
+        uint8_t* data = begin_rr(k.out, owner, type, k.picked.ttl, size);
+        if (data == nullptr) {
+          k.out.at = before;
+          return records_full;
+        }
+        std::memcpy(data, from, size);
+        count += 1;
+      }
+      from += size + rr_head_size;
+    }
+  }
+  k.out.answers += count;
+  return target_at;
+}
+
+}  // namespace azimuth

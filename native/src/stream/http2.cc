@@ -1,0 +1,394 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "src/stream/http2.hh"
+
+#include <sys/types.h>
+
+#include <algorithm>
+#include <cstring>
+#include <ctime>
+#include <utility>
+
+#include "src/host_library.hh"
+#include "src/kernel/kernel.hh"
+
+namespace azimuth {
+
+namespace {
+
+// All of the following is the same in every nghttp2 1.
+using Peer = Nghttp2Session;
+struct Callbacks;
+// The beginning of every frame.
+struct Frame {
+  size_t length;
+  int32_t stream;
+  uint8_t type;
+  uint8_t flags;
+};
+struct NameValue {
+  const char* name;
+  const char* value;
+  size_t name_size;
+  size_t value_size;
+  uint8_t flags;
+};
+struct Setting {
+  int32_t id;
+  uint32_t value;
+};
+struct Provider {
+  void* source;
+  ssize_t (*read)(Peer*, int32_t, uint8_t*, size_t, uint32_t*, void**, void*);
+};
+
+using OnFrame = int(Peer*, const Frame*, void*);
+using OnField = int(Peer*, const Frame*, const char*, size_t, const char*, size_t, uint8_t, void*);
+using OnData = int(Peer*, uint8_t, int32_t, const uint8_t*, size_t, void*);
+using OnClose = int(Peer*, int32_t, uint32_t, void*);
+
+struct Nghttp2 : HostLibrary {
+  int (*callbacks_new)(Callbacks**) = find("nghttp2_session_callbacks_new");
+  void (*on_begin)(Callbacks*, OnFrame*) =
+      find("nghttp2_session_callbacks_set_on_begin_headers_callback");
+  void (*on_field)(Callbacks*, OnField*) = find("nghttp2_session_callbacks_set_on_header_callback");
+  void (*on_data)(Callbacks*, OnData*) =
+      find("nghttp2_session_callbacks_set_on_data_chunk_recv_callback");
+  void (*on_frame)(Callbacks*, OnFrame*) =
+      find("nghttp2_session_callbacks_set_on_frame_recv_callback");
+  void (*on_close)(Callbacks*, OnClose*) =
+      find("nghttp2_session_callbacks_set_on_stream_close_callback");
+  void (*on_invalid_field)(Callbacks*, OnField*) =
+      find("nghttp2_session_callbacks_set_on_invalid_header_callback");
+  void (*callbacks_free)(Callbacks*) = find("nghttp2_session_callbacks_del");
+  int (*server_new)(Peer**, const Callbacks*, void*) = find("nghttp2_session_server_new");
+  ssize_t (*receive)(Peer*, const uint8_t*, size_t) = find("nghttp2_session_mem_recv");
+  ssize_t (*send)(Peer*, const uint8_t**) = find("nghttp2_session_mem_send");
+  int (*wants_read)(Peer*) = find("nghttp2_session_want_read");
+  int (*wants_write)(Peer*) = find("nghttp2_session_want_write");
+  int (*settings)(Peer*, uint8_t, const Setting*, size_t) = find("nghttp2_submit_settings");
+  int (*respond)(Peer*, int32_t, const NameValue*, size_t, const Provider*) =
+      find("nghttp2_submit_response");
+  int (*reset)(Peer*, uint8_t, int32_t, uint32_t) = find("nghttp2_submit_rst_stream");
+  int (*terminate)(Peer*, uint32_t) = find("nghttp2_session_terminate_session");
+  int (*go_away)(Peer*, uint8_t, int32_t, uint32_t, const uint8_t*, size_t) =
+      find("nghttp2_submit_goaway");
+  int32_t (*last_received)(Peer*) = find("nghttp2_session_get_last_proc_stream_id");
+  void (*session_free)(Peer*) = find("nghttp2_session_del");
+};
+
+constexpr uint8_t frame_data = 0;
+constexpr uint8_t frame_headers = 1;
+constexpr uint8_t flag_end_stream = 1;
+constexpr uint32_t provided_all = 1;
+constexpr int skip_stream = -521;
+constexpr uint32_t enhance_your_calm = 11;
+// No push, requests at a time, and octets of their fields (RFC 9113 §6.5.2).
+constexpr Setting own_settings[] = {{2, 0}, {3, 100}, {6, 131'072}};
+
+// Of the requests of a connection that have no response yet. The longest one fits.
+constexpr size_t request_octets_max = 128 * 1024;
+constexpr size_t fields_max = 8;
+constexpr std::string_view message_type = "application/dns-message";
+
+const Nghttp2& nghttp2() noexcept {
+  static const Nghttp2 functions;
+  return functions;
+}
+
+int base64url_digit(char letter) noexcept {
+  if (letter >= 'A' && letter <= 'Z') return letter - 'A';
+  if (letter >= 'a' && letter <= 'z') return letter - 'a' + 26;
+  if (letter >= '0' && letter <= '9') return letter - '0' + 52;
+  return letter == '-' ? 62 : letter == '_' ? 63 : -1;
+}
+
+// Without padding (RFC 8484 §6). Empty if the text is anything else.
+std::vector<uint8_t> from_base64url(std::string_view text) {
+  if (text.size() % 4 == 1) return {};
+  std::vector<uint8_t> octets;
+  octets.reserve(text.size() * 3 / 4);
+  uint32_t bits = 0;
+  uint32_t count = 0;
+  for (const char letter : text) {
+    const int digit = base64url_digit(letter);
+    if (digit < 0) return {};
+    bits = bits << 6 | static_cast<uint32_t>(digit);
+    count += 6;
+    if (count < 8) continue;
+    count -= 8;
+    octets.push_back(static_cast<uint8_t>(bits >> count));
+  }
+  return octets;
+}
+
+// Beyond the message if the name does not end in it.
+size_t name_end_in(Bytes message, size_t at) noexcept {
+  while (at < message.size() && message[at] != 0 && message[at] < 0xc0) at += 1u + message[at];
+  return at + (at < message.size() && message[at] != 0 ? 2 : 1);
+}
+
+// Twin of src/answer/freshness.ts, for answers of the kernel.
+uint32_t freshness(Bytes message) noexcept {
+  constexpr uint32_t ttl_max = 0x7fff'ffff;
+  constexpr uint32_t nxdomain = 3;
+  constexpr uint32_t soa = 6;
+  if (message.size() < header_size) return 0;
+  if ((message[3] & 15u) != 0 && (message[3] & 15u) != nxdomain) return 0;
+  size_t at = header_size;
+  for (uint32_t i = read_u16(&message[4]); i > 0; i -= 1) at = name_end_in(message, at) + 4;
+  const uint32_t answers = read_u16(&message[6]);
+  const uint32_t count = answers + read_u16(&message[8]);
+  uint32_t least = count == 0 ? 0 : ttl_max;
+  for (uint32_t i = 0; i < count; i += 1) {
+    at = name_end_in(message, at);
+    if (at + 10 > message.size()) return 0;
+    const bool is_denial = i >= answers && read_u16(&message[at]) == soa;
+    const uint32_t ttl = read_u32(&message[at + 4]);
+    if (i < answers || answers == 0 || is_denial) least = std::min(least, ttl > ttl_max ? 0 : ttl);
+    at += 10 + read_u16(&message[at + 8]);
+    if (at > message.size()) return 0;
+    if (is_denial) least = std::min(least, read_u32(&message[at - 4]));
+  }
+  return least;
+}
+
+// RFC 9110 §5.6.7. Node.js never leaves the locale "C".
+std::string_view date_now() noexcept {
+  thread_local time_t known = 0;
+  thread_local char text[32] = {};
+  if (const time_t now = time(nullptr); now != known) {
+    known = now;
+    tm parts = {};
+    strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &parts));
+  }
+  return text;
+}
+
+}  // namespace
+
+struct Http2Callbacks {
+  static Http2& of(void* own) { return *static_cast<Http2*>(own); }
+
+  // Also for trailers.
+  static int begin(Peer*, const Frame* frame, void* own) {
+    of(own).streams_[frame->stream].id = frame->stream;
+    return 0;
+  }
+
+  // nghttp2 lets each pseudo-header pass only once.
+  static int field(Peer*, const Frame* frame, const char* name, size_t name_size, const char* value,
+                   size_t size, uint8_t, void* own) {
+    Http2::Stream* stream = of(own).find(frame->stream);
+    if (stream == nullptr || stream->is_answered) return 0;
+    const std::string_view which(name, name_size);
+    if (which == ":method") {
+      stream->method.assign(value, size);
+    } else if (which == ":path") {
+      stream->target.assign(value, size);
+    } else if (which == "content-type" && !stream->has_type) {
+      stream->content_type.assign(value, size);
+      stream->has_type = true;
+    } else {
+      return 0;
+    }
+    of(own).hold_request(*stream, size);
+    return 0;
+  }
+
+  // As Node.js does. nghttp2 would reset the stream.
+  static int ignore(Peer*, const Frame*, const char*, size_t, const char*, size_t, uint8_t, void*) {
+    return 0;
+  }
+
+  static int data(Peer*, uint8_t, int32_t id, const uint8_t* octets, size_t size, void* own) {
+    Http2::Stream* stream = of(own).find(id);
+    if (stream == nullptr || stream->is_whole || stream->is_answered) return 0;
+    const size_t taken = std::min(size, tcp_size_max + 1 - stream->body.size());
+    stream->body.insert(stream->body.end(), octets, octets + taken);
+    if (!of(own).hold_request(*stream, taken)) return 0;
+    stream->is_whole = stream->body.size() > tcp_size_max;
+    if (stream->is_whole) of(own).enqueue(*stream);
+    return 0;
+  }
+
+  static int frame(Peer*, const Frame* frame, void* own) {
+    if (frame->type != frame_headers && frame->type != frame_data) return 0;
+    Http2::Stream* stream = of(own).find(frame->stream);
+    if (stream == nullptr || stream->is_whole) return 0;
+    stream->is_whole = (frame->flags & flag_end_stream) != 0 || stream->method != "POST";
+    // An unusual POST may be refused without its body.
+    if (stream->is_whole || (frame->type == frame_headers && !of(own).is_usual_post(*stream))) {
+      of(own).enqueue(*stream);
+    }
+    return 0;
+  }
+
+  static int close(Peer*, int32_t id, uint32_t, void* own) {
+    if (Http2::Stream* stream = of(own).find(id)) {
+      of(own).drop_request(*stream);
+      of(own).drop_reply(*stream);
+    }
+    of(own).streams_.erase(id);
+    return 0;
+  }
+
+  static ssize_t provide(Peer*, int32_t id, uint8_t* octets, size_t room, uint32_t* flags, void**,
+                         void* own) {
+    Http2::Stream* stream = of(own).find(id);
+    if (stream == nullptr) return skip_stream;
+    const size_t size = std::min(room, stream->reply.size() - stream->sent);
+    std::memcpy(octets, stream->reply.data() + stream->sent, size);
+    stream->sent += size;
+    if (stream->sent == stream->reply.size()) {
+      *flags |= provided_all;
+      of(own).drop_reply(*stream);
+    }
+    return static_cast<ssize_t>(size);
+  }
+};
+
+bool Http2::is_available() noexcept { return nghttp2().is_whole; }
+
+Http2::Http2(std::string_view path) noexcept : path_(path) {
+  const Nghttp2& n = nghttp2();
+  Callbacks* callbacks = nullptr;
+  has_failed_ = n.callbacks_new(&callbacks) != 0;
+  if (has_failed_) return;
+  n.on_begin(callbacks, Http2Callbacks::begin);
+  n.on_field(callbacks, Http2Callbacks::field);
+  n.on_invalid_field(callbacks, Http2Callbacks::ignore);
+  n.on_data(callbacks, Http2Callbacks::data);
+  n.on_frame(callbacks, Http2Callbacks::frame);
+  n.on_close(callbacks, Http2Callbacks::close);
+  if (n.server_new(&session_, callbacks, this) != 0) session_ = nullptr;
+  n.callbacks_free(callbacks);
+  has_failed_ =
+      session_ == nullptr || n.settings(session_, 0, own_settings, std::size(own_settings)) != 0;
+}
+
+Http2::~Http2() { nghttp2().session_free(session_); }
+
+void Http2::receive(Bytes octets) noexcept {
+  has_failed_ = has_failed_ || nghttp2().receive(session_, octets.data(), octets.size()) < 0;
+}
+
+bool Http2::send(std::vector<uint8_t>& octets) noexcept {
+  const uint8_t* part = nullptr;
+  for (const size_t before = reply_octets_; !has_failed_;) {
+    const ssize_t size = nghttp2().send(session_, &part);
+    has_failed_ = size < 0;
+    if (size <= 0) break;
+    octets.insert(octets.end(), part, part + size);
+    if (reply_octets_ != before) return true;
+  }
+  return false;
+}
+
+void Http2::go_away() noexcept {
+  if (!has_failed_) nghttp2().terminate(session_, 0);
+}
+
+void Http2::refuse_more() noexcept {
+  if (!has_failed_) nghttp2().go_away(session_, 0, nghttp2().last_received(session_), 0, nullptr, 0);
+}
+
+bool Http2::has_ended() const noexcept {
+  return has_failed_ || (nghttp2().wants_read(session_) == 0 && nghttp2().wants_write(session_) == 0);
+}
+
+Http2::Stream* Http2::find(int32_t id) noexcept {
+  const auto found = streams_.find(id);
+  return found == streams_.end() ? nullptr : &found->second;
+}
+
+void Http2::enqueue(Stream& stream) noexcept {
+  if (!stream.is_queued) queue_.push_back(stream.id);
+  stream.is_queued = true;
+}
+
+// False if the request is reset, because the connection holds too much.
+bool Http2::hold_request(Stream& stream, size_t octets) noexcept {
+  stream.request_octets += octets;
+  request_octets_ += octets;
+  if (request_octets_ <= request_octets_max) return true;
+  drop_request(stream);
+  stream.is_answered = true;
+  nghttp2().reset(session_, 0, stream.id, enhance_your_calm);
+  return false;
+}
+
+void Http2::drop_request(Stream& stream) noexcept {
+  request_octets_ -= std::exchange(stream.request_octets, 0);
+  for (std::string* text : {&stream.method, &stream.target, &stream.content_type}) {
+    std::string().swap(*text);
+  }
+  stream.body = std::vector<uint8_t>();
+}
+
+void Http2::drop_reply(Stream& stream) noexcept {
+  reply_octets_ -= std::exchange(stream.reply, {}).size();
+}
+
+const HttpRequest* Http2::first() noexcept {
+  for (; queue_at_ < queue_.size() && !has_failed_; queue_at_ += 1) {
+    const Stream* stream = find(queue_[queue_at_]);
+    if (stream != nullptr && !stream->is_answered) return stream;
+  }
+  queue_.clear();
+  queue_at_ = 0;
+  return nullptr;
+}
+
+void Http2::take() noexcept {
+  last_taken_ = queue_[queue_at_++];
+  find(last_taken_)->is_queued = false;
+}
+
+bool Http2::is_usual_post(const HttpRequest& request) const noexcept {
+  return request.method == "POST" && request.target == path_ && request.content_type == message_type;
+}
+
+Bytes Http2::take_query() noexcept {
+  const HttpRequest* request = first();
+  if (request == nullptr || !request->is_whole) return {};
+  std::vector<uint8_t>& message = find(request->id)->body;
+  if (!is_usual_post(*request)) {
+    constexpr std::string_view key = "?dns=";
+    const std::string_view target = request->target;
+    if (request->method != "GET" || !target.starts_with(path_)) return {};
+    if (!target.substr(path_.size()).starts_with(key)) return {};
+    message = from_base64url(target.substr(path_.size() + key.size()));
+  }
+  if (message.size() < header_size || message.size() > tcp_size_max) return {};
+  take();
+  return message;
+}
+
+void Http2::respond_with(Bytes answer) noexcept {
+  const std::string age = "max-age=" + std::to_string(freshness(answer));
+  const HttpField ok[] = {{":status", "200"}, {"content-type", message_type}, {"cache-control", age}};
+  const HttpField bad[] = {{":status", "400"}};
+  respond(last_taken_, answer.empty() ? std::span<const HttpField>(bad) : ok, answer);
+}
+
+void Http2::respond(int32_t id, std::span<const HttpField> fields, Bytes body) noexcept {
+  Stream* stream = find(id);
+  if (stream == nullptr || stream->is_answered || has_failed_) return;
+  stream->is_answered = true;
+  stream->reply.assign(body.begin(), body.end());
+  reply_octets_ += body.size();
+  drop_request(*stream);
+  NameValue all[fields_max + 2];
+  size_t count = 0;
+  const auto add = [&all, &count](std::string_view name, std::string_view value) {
+    all[count++] = {name.data(), value.data(), name.size(), value.size(), 0};
+  };
+  for (const auto& [name, value] : fields.first(std::min(fields.size(), fields_max))) add(name, value);
+  const std::string length = std::to_string(body.size());
+  add("content-length", length);
+  add("date", date_now());
+  const Provider provider = {nullptr, Http2Callbacks::provide};
+  has_failed_ = nghttp2().respond(session_, id, all, count, body.empty() ? nullptr : &provider) != 0;
+}
+
+}  // namespace azimuth

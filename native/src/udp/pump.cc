@@ -1,0 +1,297 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "src/udp/pump.hh"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+
+namespace azimuth {
+
+Pump::Pump(std::span<uint8_t> slab, ControlWords control, CounterWords counters,
+           const PumpSettings& settings) noexcept
+    : slab_(slab),
+      control_(control),
+      counters_(counters),
+      settings_(settings),
+      chance_(settings.seed),
+      triage_(settings.triage, counters, settings.reader) {
+  settings_.socket.wait_ms = warm_wait_ms;
+  batches_[0].bind(slab_.first(batch_size));
+}
+
+OpenFailure Pump::add(const Address& address, uint16_t& bound) noexcept {
+  if (socket_count_ == sockets_max) return {ENOBUFS, "sockets_max"};
+  const OpenFailure failure = sockets_[socket_count_].open(address, settings_.socket);
+  if (failure.error == 0) added(bound);
+  return failure;
+}
+
+OpenFailure Pump::adopt(int fd, uint16_t& bound) noexcept {
+  if (socket_count_ == sockets_max) return {ENOBUFS, "sockets_max"};
+  const OpenFailure failure = sockets_[socket_count_].adopt(fd, settings_.socket);
+  if (failure.error == 0) added(bound);
+  return failure;
+}
+
+int Pump::descriptor(uint32_t socket) const noexcept {
+  return socket < socket_count_ ? sockets_[socket].fd() : -1;
+}
+
+void Pump::added(uint16_t& bound) noexcept {
+  const Socket& socket = sockets_[socket_count_];
+  bound = socket.port();
+  polled_[socket_count_] = {socket.fd(), POLLIN, 0};
+  socket_count_ += 1;
+  // A negative descriptor is passed over by poll.
+  polled_[socket_count_] = {settings_.loop_fd, POLLIN, 0};
+}
+
+void Pump::close() noexcept {
+  for (uint32_t i = 0; i < socket_count_; i += 1) sockets_[i].close();
+  socket_count_ = 0;
+  late_count_ = 0;
+  is_late_ = false;
+}
+
+Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
+  Turn turn;
+  if (socket_count_ == 0) return turn;
+  const uint64_t start = monotonic_ns();
+  uint64_t look = start + look_ns;
+  for (uint32_t i = 0; i < turn_batches_max; i += 1) {
+    uint32_t most_ms = i == 0 ? wait_ms : std::min<uint32_t>(wait_ms, warm_wait_ms);
+    // A slow request waits for the end of the turn, so the pump does not sleep on it.
+    if (slow_count_ != 0) most_ms = std::min(most_ms, is_gathering() ? gather_ms : 0);
+    Batch* batch = next(most_ms);
+    if (batch == nullptr) break;
+    const uint32_t root = observe_root(control_, settings_.reader);
+    const auto first = static_cast<uint32_t>(batch - batches_.data()) * batch_max;
+    turn.received += batch->count();
+    if (!answerer.answer(answerer.context, root, first, batch->count())) {
+      turn.breach = true;
+      break;
+    }
+    const uint64_t now = batch->send(counters_);
+    sent_ns_ = now;
+    // A late pump samples what it reads, since it answers only a part.
+    if (!is_late_) triage_.sample(*batch);
+    if (const Observer& to = settings_.observer; to.sent != nullptr) to.sent(to.context, now);
+    // Else the next batch might find no room.
+    if (slow_count_ + batch_max > slow_max) break;
+    if (now < look) continue;
+    if (now >= start + turn_ns_max) break;
+    // One that does not wait may be the last: it takes all that is there.
+    if (wait_ms != 0 && is_wanted()) break;
+    look = now + look_ns;
+  }
+  go_offline(control_, settings_.reader);
+  return turn;
+}
+
+// Whether the event loop has something to do, or a slow request waits to be handed over.
+bool Pump::is_wanted() noexcept {
+  return slow_count_ != 0 || poll(&polled_[socket_count_], 1, 0) > 0;
+}
+
+void Pump::keep_slow(uint32_t first, uint32_t count) noexcept {
+  for (uint32_t i = first; i < first + count && slow_count_ < slow_max; i += 1) {
+    uint8_t* from = slab_.data() + size_t{i} * slot_stride;
+    auto& slot = *reinterpret_cast<PacketSlot*>(from);
+    if (slot.verdict != static_cast<uint8_t>(Verdict::Slow)) continue;
+    uint8_t* to = slab_.data() + slow_at + size_t{slow_count_} * slot_stride;
+    std::memcpy(to, from, sizeof(PacketSlot) + std::min(slot.size_in, udp_size_max));
+    slow_sockets_[slow_count_] = socket_of(batches_[i / batch_max]);
+    slow_count_ += 1;
+    slot.verdict = static_cast<uint8_t>(Verdict::Drop);
+    slot.size_out = 0;
+  }
+}
+
+uint32_t Pump::take_slow(std::span<uint8_t> sockets) noexcept {
+  const uint32_t count = std::min(slow_count_, static_cast<uint32_t>(sockets.size()));
+  std::copy_n(slow_sockets_.begin(), count, sockets.begin());
+  slow_count_ = 0;
+  return count;
+}
+
+int Pump::send(uint32_t socket, const Address& to, std::span<const uint8_t> octets) noexcept {
+  if (socket >= socket_count_) return EBADF;
+  return sockets_[socket].send(to, octets);
+}
+
+uint8_t Pump::socket_of(const Batch& batch) const noexcept {
+  for (uint32_t i = 0; i < socket_count_; i += 1) {
+    if (sockets_[i].fd() == batch.fd()) return static_cast<uint8_t>(i);
+  }
+  return 0;
+}
+
+// The next batch, from whichever socket; null if nothing came in time.
+Batch* Pump::next(uint32_t wait_ms) noexcept {
+  if (is_late_) {
+    if (Batch* batch = next_late(); batch != nullptr) return batch;
+  }
+  if (is_finishing_) return nullptr;
+  if (Batch* batch = receive_ready(); batch != nullptr) return batch;
+  go_offline(control_, settings_.reader);
+  if (settings_.spin_us != 0 && wait_ms != 0) {
+    if (Batch* batch = spin(); batch != nullptr) return batch;
+  }
+  if (warm_ && due_ == 0 && socket_count_ == 1 && wait_ms != 0) return receive_one();
+  return sleep(wait_ms);
+}
+
+// A batch of one socket; null if it has nothing.
+Batch* Pump::receive(uint32_t index, int flags) noexcept {
+  current_ = index;
+  Batch& batch = batches_[0];
+  const int received = batch.receive(sockets_[index].fd(), flags, chance_, counters_);
+  // A batch that is not full has emptied the queue.
+  ready_[index] = received == static_cast<int>(batch_max);
+  if (ready_[index]) {
+    note_full(index);
+  } else {
+    full_count_[index] = 0;
+  }
+  return batch.count() == 0 ? nullptr : &batch;
+}
+
+// A batch of a socket that is known to have something; sockets take turns.
+Batch* Pump::receive_ready() noexcept {
+  for (uint32_t i = 1; i <= socket_count_; i += 1) {
+    const uint32_t index = (current_ + i) % socket_count_;
+    if (!ready_[index]) continue;
+    if (Batch* batch = receive(index, MSG_DONTWAIT); batch != nullptr) return batch;
+  }
+  return nullptr;
+}
+
+Batch* Pump::receive_one() noexcept {
+  Batch* batch = receive(0, MSG_WAITFORONE);
+  // Time is up, or a signal came: look after the event loop.
+  warm_ = batch != nullptr;
+  return batch;
+}
+
+Batch* Pump::spin() noexcept {
+  const uint64_t end = monotonic_ns() + uint64_t{settings_.spin_us} * 1000;
+  do {
+    for (uint32_t i = 0; i < socket_count_; i += 1) {
+      if (Batch* batch = receive(i, MSG_DONTWAIT); batch != nullptr) return batch;
+    }
+  } while (monotonic_ns() < end);
+  return nullptr;
+}
+
+Batch* Pump::sleep(uint32_t wait_ms) noexcept {
+  uint32_t count = socket_count_;
+  uint32_t most_ms = wait_ms;
+  if (is_gathering()) {
+    // Without the event loop, whose descriptor is readable as soon as the first reply is there.
+    most_ms = std::min(wait_ms, gather_ms);
+  } else if (warm_ && due_ == 0) {
+    most_ms = std::min<uint32_t>(wait_ms, warm_wait_ms);
+    // Unless something comes.
+    warm_ = false;
+  } else {
+    count += 1;
+  }
+  if (poll(polled_.data(), count, static_cast<int>(most_ms)) <= 0) return nullptr;
+  for (uint32_t i = 0; i < socket_count_; i += 1) ready_[i] = polled_[i].revents != 0;
+  Batch* batch = receive_ready();
+  warm_ = batch != nullptr;
+  return batch;
+}
+
+// Looks now and then whether the queue of a socket is long.
+void Pump::note_full(uint32_t index) noexcept {
+  full_count_[index] += 1;
+  if (full_count_[index] % full_max == 0 && sockets_[index].is_behind()) begin_late();
+}
+
+void Pump::begin_late() noexcept {
+  is_late_ = true;
+  begin_round();
+  if (late_bound_) return;
+  for (uint32_t i = 1; i <= late_max; i += 1) {
+    batches_[i].bind(slab_.subspan(i * batch_size, batch_size));
+  }
+  late_bound_ = true;
+}
+
+void Pump::begin_round() noexcept {
+  begin_draining(0);
+  has_taken_newest_ = false;
+  triage_.begin_round();
+}
+
+void Pump::begin_draining(uint32_t index) noexcept {
+  draining_ = index;
+  drains_left_ = drain_max;
+  late_room_ = 0;
+  has_put_aside_ = false;
+}
+
+// Requests with priority, or the newest batch of the others; null when none is left.
+Batch* Pump::next_late() noexcept {
+  while (draining_ < socket_count_ && !is_finishing_) {
+    while (drains_left_ != 0) {
+      if (Batch* batch = drain(); batch != nullptr) return batch;
+    }
+    const bool has_put_aside = has_put_aside_;
+    begin_draining(draining_ + 1);
+    if (!has_put_aside) continue;
+    // At once, or the batches of the next socket would cover it.
+    has_taken_newest_ = true;
+    return take_newest();
+  }
+  if (late_count_ == 0) {
+    is_late_ = false;
+    return nullptr;
+  }
+  const bool has_time = !has_taken_newest_;
+  begin_round();
+  return has_time ? take_newest() : next_late();
+}
+
+// Its place is taken by the next one, when it has been answered.
+Batch* Pump::take_newest() noexcept {
+  late_count_ -= 1;
+  return &late(late_count_);
+}
+
+// Takes one batch from the socket that the round has reached; gives its requests with priority, if any.
+Batch* Pump::drain() noexcept {
+  const uint32_t index = draining_;
+  Batch& batch = batches_[0];
+  const int received = batch.receive(sockets_[index].fd(), MSG_DONTWAIT, chance_, counters_);
+  triage_.sample(batch);
+  batch.filter([&](uint32_t i) {
+    if (triage_.admit(batch.slot(i))) return true;
+    put_aside(batch, i);
+    return false;
+  });
+  full_count_[index] = 0;
+  ready_[index] = received == static_cast<int>(batch_max);
+  drains_left_ = ready_[index] ? drains_left_ - 1 : 0;
+  return batch.count() == 0 ? nullptr : &batch;
+}
+
+// Lays a request on top of those that wait. The oldest batch gives way if there is no room.
+void Pump::put_aside(const Batch& batch, uint32_t index) noexcept {
+  if (late_room_ == 0) {
+    if (late_count_ == late_max) {
+      add_count(counters_, offsetof(Counters, dropped_late), late(0).count());
+      late_first_ = (late_first_ + 1) % late_max;
+      late_count_ -= 1;
+    }
+    late(late_count_).begin_like(batch);
+    late_count_ += 1;
+    late_room_ = batch_max;
+  }
+  late(late_count_ - 1).append(batch, index);
+  late_room_ -= 1;
+  has_put_aside_ = true;
+}
+
+}  // namespace azimuth

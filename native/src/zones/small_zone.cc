@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The whole way of a small zone in one view.
+#include "src/zones/small_zone.hh"
+
+#include "src/image/image_part.hh"
+
+namespace azimuth::small {
+
+namespace {
+
+// What is wrong in our own octets is found before a reader can meet it.
+bool verify(const Draft& draft, Octets segments, Ref base) noexcept {
+  const Part header = trusted_part(segments, 0);
+  if (!sound(check_zone(header))) return false;
+  ZoneContext zone = {
+      .apex_hash = draft.apex_hash,
+      .apex_size = static_cast<uint32_t>(draft.apex.size()),
+      .shard_bits = half(header, segment_size + offsetof(Zone, shard_bits)),
+  };
+  for (; zone.shard < 1u << zone.shard_bits; zone.shard += 1) {
+    const Ref ref = word(header, field(header, offsetof(Zone, shards)) + zone.shard * 4);
+    if (!sound(check_shard(trusted_part(segments, ref - base), zone))) return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+Compiled compile(Draft& draft, Octets apex, Octets text, Ref base) noexcept {
+  if (!scan(draft, apex, text) || !gather_nodes(draft) || !has_no_finding(draft)) return {};
+  const Octets segments = Octets(draft.out).first(build(draft, base));
+  if (segments.empty()) return {};
+  if (!verify(draft, segments, base)) return {.octets = {}, .is_unsound = true};
+  return {.octets = segments};
+}
+
+}  // namespace azimuth::small

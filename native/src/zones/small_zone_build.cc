@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Nodes to segments. Twin of rrset.ts, name-ends.ts, slots.ts, build-shard.ts and buildZoneHeader in
+// src/table, which say why the octets are as they are.
+#include <cstring>
+#include <utility>
+
+#include "src/image/image_part.hh"
+#include "src/mix.hh"
+#include "src/zones/sha256.hh"
+#include "src/zones/small_zone.hh"
+
+namespace azimuth::small {
+
+namespace {
+
+constexpr size_t digest_size = sizeof(Segment::digest);
+
+// Appends to `out` of a Draft, which has room (Z3).
+struct Out {
+  std::span<uint8_t> octets;
+  uint32_t at = 0;
+
+  // Leaves zeros, and gives the offset of the first.
+  uint32_t skip(size_t size) noexcept {
+    std::ranges::fill(octets.subspan(at, size), uint8_t{0});
+    return std::exchange(at, at + static_cast<uint32_t>(size));
+  }
+  void align(uint32_t width) noexcept { skip((width - at % width) % width); }
+  uint32_t append(Octets more) noexcept {
+    std::ranges::copy(more, octets.subspan(at, more.size()).begin());
+    return std::exchange(at, at + static_cast<uint32_t>(more.size()));
+  }
+  template <typename T>
+  void set(size_t offset, const T& value) noexcept {
+    std::memcpy(octets.subspan(offset, sizeof value).data(), &value, sizeof value);
+  }
+  template <typename T>
+  T get(size_t offset) const noexcept {
+    T value;
+    std::memcpy(&value, octets.subspan(offset, sizeof value).data(), sizeof value);
+    return value;
+  }
+};
+
+constexpr uint16_t narrow(size_t value) noexcept { return static_cast<uint16_t>(value); }
+
+// An RRset that is being written.
+struct Template {
+  // The rest of a name, whose last `tail` octets are the apex or the owner.
+  struct End {
+    const uint8_t* octets;
+    size_t size;
+    size_t tail;
+    uint32_t place;
+  };
+  uint32_t first;
+  size_t end_count;
+  size_t fixup_count;
+  std::array<End, 256> ends;
+  // One for each record, but two for the SOA, which is alone.
+  std::array<uint16_t, records_max> fixups;
+};
+
+constexpr uint32_t no_place = ~uint32_t{0};
+
+uint32_t own_place(const Draft& draft, const Record& record, Octets name) noexcept {
+  if (equal_folded(name, draft.apex)) return place_apex;
+  return equal_folded(name, record.owner) && !is_wildcard(name) ? place_owner : no_place;
+}
+
+uint32_t earlier_place(const Template& its, Octets name, size_t tail) noexcept {
+  for (const Template::End& end : std::span(its.ends).first(its.end_count)) {
+    if (end.size != name.size() || end.tail != tail) continue;
+    if (std::memcmp(end.octets, name.data(), name.size() - tail) == 0) return end.place;
+  }
+  return no_place;
+}
+
+void put_name(Out& out, Template& its, const Draft& draft, const Record& record, Octets name) noexcept {
+  uint32_t place = no_place;
+  Octets own = name;
+  for (; own[0] != 0; own = parent_of(own)) {
+    place = own_place(draft, record, own);
+    if (place != no_place) break;
+  }
+  const size_t tail = place == no_place ? 0 : own.size();
+  for (; name.size() > own.size(); name = parent_of(name)) {
+    if (const uint32_t earlier = earlier_place(its, name, tail); earlier != no_place) {
+      place = earlier;
+      break;
+    }
+    const uint32_t here = out.append(name.first(1u + name[0])) - its.first;
+    if (its.end_count == its.ends.size() || here > place_max) continue;
+    its.ends[its.end_count] = {name.data(), name.size(), tail, here};
+    its.end_count += 1;
+  }
+  if (place == no_place) {
+    out.skip(1);
+    return;
+  }
+  its.fixups[its.fixup_count] = narrow(out.at - its.first);
+  its.fixup_count += 1;
+  write_u16(&out.octets[out.skip(2)], 0xc000 | place);
+}
+
+void put_record(Out& out, Template& its, const Draft& draft, const Record& record, uint32_t ttl) noexcept {
+  uint8_t* head = &out.octets[out.skip(rr_head_size)];
+  const uint32_t start = out.at;
+  Octets rest = record.rdata;
+  if (record.row->is_compressible) {
+    out.append(rest.first(record.row->name_at));
+    rest = rest.subspan(record.row->name_at);
+    for (uint32_t i = 0; i < record.row->name_count; i += 1) {
+      const Octets name = first_name(rest);
+      put_name(out, its, draft, record, name);
+      rest = rest.subspan(name.size());
+    }
+  }
+  out.append(rest);
+  for (const uint32_t half : {0xc00cu, record.type, class_in, ttl >> 16, ttl & 0xffff, out.at - start}) {
+    write_u16(head, half);
+    head += 2;
+  }
+}
+
+uint32_t put_rrset(Out& out, const Draft& draft, std::span<const Record> rrset, uint32_t ttl) noexcept {
+  const uint32_t here = out.skip(sizeof(RRset));
+  Template its;
+  its.first = out.at;
+  its.end_count = 0;
+  its.fixup_count = 0;
+  for (const Record& record : rrset) put_record(out, its, draft, record, ttl);
+  const TypeRow& row = *rrset.front().row;
+  out.set(here, RRset{narrow(rrset.size()), narrow(out.at - its.first), narrow(its.fixup_count),
+                      narrow(row.is_followed ? row.name_at : 0)});
+  out.align(2);
+  for (const uint16_t fixup : std::span(its.fixups).first(its.fixup_count)) out.set(out.skip(2), fixup);
+  out.align(4);
+  return here;
+}
+
+void put_node(Out& out, const Draft& draft, const DraftNode& node, uint32_t shard) noexcept {
+  uint8_t count = 0;
+  for (auto rest = node.records; !rest.empty(); rest = rest.subspan(first_rrset(rest).size())) count += 1;
+  const Octets labels = node.owner.first(node.owner.size() - draft.apex.size());
+  out.set(out.skip(sizeof(Node)), Node{narrow(node.flags), count, static_cast<uint8_t>(labels.size())});
+  size_t ref = out.skip(count * sizeof(RRsetRef));
+  out.append(labels);
+  out.align(4);
+  for (auto rest = node.records; !rest.empty(); ref += sizeof(RRsetRef)) {
+    const std::span<const Record> rrset = first_rrset(rest);
+    const Record& first = rrset.front();
+    const uint32_t flags = first.row->is_followed ? static_cast<uint32_t>(RRsetFlag::Additional) : 0;
+    const uint32_t data = put_rrset(out, draft, rrset, first.ttl) - shard;
+    out.set(ref, RRsetRef{narrow(first.type), narrow(flags), data});
+    rest = rest.subspan(rrset.size());
+  }
+}
+
+// Robin-hood order; gives the slots that the longest of the changed searches looks at.
+uint32_t put_slot(Out& out, size_t slots, uint32_t mask, Slot entry) noexcept {
+  uint32_t longest = 0;
+  for (uint32_t slot = mix_hash(entry.hash) & mask, distance = 0;; slot = (slot + 1) & mask, distance += 1) {
+    const Slot there = out.get<Slot>(slots + slot * sizeof(Slot));
+    const uint32_t its_distance = (slot - mix_hash(there.hash)) & mask;
+    if (there.target != 0 && its_distance >= distance) continue;
+    out.set(slots + slot * sizeof(Slot), entry);
+    longest = std::max(longest, distance + 1);
+    if (there.target == 0) return longest;
+    entry = there;
+    distance = its_distance;
+  }
+}
+
+void end_segment(Out& out, uint32_t start, SegmentKind kind) noexcept {
+  out.set(start, Segment{static_cast<uint32_t>(kind), out.at - start, {}});
+}
+
+// Sets the digest of the segment at `start` to that of all that was written from `from` on.
+void seal(Out& out, uint32_t start, uint32_t from) noexcept {
+  const Sha256 digest = sha256(out.octets.subspan(from, out.at - from));
+  std::copy_n(digest.begin(), digest_size, &out.octets[start + offsetof(Segment, digest)]);
+}
+
+// False if the names need more slots than usual.
+bool put_shard(Out& out, const Draft& draft, std::span<const DraftNode> nodes) noexcept {
+  ZoneShard head = {.slot_count = 1, .probe_max = 0, .node_count = static_cast<uint32_t>(nodes.size())};
+  while (head.slot_count * 4 < head.node_count * 5) head.slot_count *= 2;
+  const uint32_t start = out.skip(segment_size + sizeof head);
+  const uint32_t slots = out.skip(head.slot_count * sizeof(Slot));
+  for (const DraftNode& node : nodes) {
+    const uint32_t probe = put_slot(out, slots, head.slot_count - 1, {node.hash, out.at - start});
+    head.probe_max = std::max(head.probe_max, probe);
+    put_node(out, draft, node, start);
+  }
+  out.set(start + segment_size, head);
+  end_segment(out, start, SegmentKind::ZoneShard);
+  seal(out, start, start);
+  return head.probe_max <= probe_max;
+}
+
+// Without its refs and its digest.
+Zone put_header(Out& out, const Draft& draft) noexcept {
+  const std::span<const Record> at_apex = find_node(draft, draft.apex)->records;
+  const Record& soa = *std::ranges::find(at_apex, type_soa, &Record::type);
+  const Octets numbers = soa.rdata.last(20);
+  Zone head = {};
+  out.skip(segment_size + sizeof head);
+  head.serial = read_u32(&numbers[0]);
+  head.owner_count = static_cast<uint32_t>(draft.nodes.size());
+  head.shard_bits = narrow(bits_for(head.owner_count, shard_owners_max));
+  head.shards = out.skip(sizeof(Ref) << head.shard_bits);
+  head.apex_size = static_cast<uint8_t>(draft.apex.size());
+  head.apex_labels = static_cast<uint8_t>(draft.apex_labels);
+  head.apex = out.append(draft.apex);
+  out.align(4);
+  head.negative_soa = put_rrset(out, draft, {&soa, 1}, std::min(soa.ttl, read_u32(&numbers[16])));
+  out.set(segment_size, head);
+  end_segment(out, 0, SegmentKind::Zone);
+  return head;
+}
+
+}  // namespace
+
+size_t build(Draft& draft, Ref base) noexcept {
+  Out out = {.octets = draft.out};
+  const Zone head = put_header(out, draft);
+  const Octets header = out.octets.first(out.at);
+  const uint32_t shard_count = 1u << head.shard_bits;
+  std::array<uint32_t, 2 * records_max / shard_owners_max> starts;
+  std::span<const DraftNode> rest = draft.nodes;
+  for (uint32_t shard = 0; shard < shard_count; shard += 1) {
+    size_t count = 0;
+    while (count < rest.size() && shard_of(rest[count].mixed, head.shard_bits) == shard) count += 1;
+    out.align(segment_align);
+    starts[shard] = out.at;
+    if (!put_shard(out, draft, rest.first(count))) return 0;
+    rest = rest.subspan(count);
+  }
+  out.align(segment_align);
+  // Behind the end: the header without its refs and the digests of the shards make its digest.
+  const uint32_t size = out.append(header);
+  for (uint32_t shard = 0; shard < shard_count; shard += 1) {
+    out.append(out.octets.subspan(starts[shard] + offsetof(Segment, digest), digest_size));
+    out.set(head.shards + shard * sizeof(Ref), base + starts[shard]);
+  }
+  seal(out, 0, size);
+  return size;
+}
+
+}  // namespace azimuth::small

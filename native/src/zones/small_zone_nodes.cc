@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Records to nodes. Twin of src/zone/owner-index.ts and src/table/build/zone-nodes.ts. There is no hash table:
+// one sort gives the order of the table, in which a name is found by bisection.
+#include "src/hash.hh"
+#include "src/zones/small_zone.hh"
+
+namespace azimuth::small {
+
+namespace {
+
+constexpr uint32_t flag(NodeFlag one) noexcept { return static_cast<uint32_t>(one); }
+
+// Canonical order within an RRset (RFC 4034 §6.3). Only a SOA has numbers behind its names, and two of
+// them are declined. The target of SVCB and HTTPS keeps its case (RFC 3597 §7).
+bool is_before(const Record& a, const Record& b) noexcept {
+  if (a.mixed != b.mixed) return a.mixed < b.mixed;
+  if (a.type != b.type || a.type == 0) return a.type < b.type;
+  const size_t size = std::min(a.rdata.size(), b.rdata.size());
+  const size_t names_at = a.row->name_count > 0 && !a.row->is_service() ? a.row->name_at : size;
+  for (size_t i = 0; i < size; i += 1) {
+    const uint8_t left = i < names_at ? a.rdata[i] : lowered(a.rdata[i]);
+    const uint8_t right = i < names_at ? b.rdata[i] : lowered(b.rdata[i]);
+    if (left != right) return left < right;
+  }
+  return a.rdata.size() < b.rdata.size();
+}
+
+// `records` are all that have one hash. False for names that collide, and for a record that comes twice.
+bool make_node(const Draft& draft, std::span<const Record> records, DraftNode& node) noexcept {
+  const Record& first = records.front();
+  const bool is_apex = first.owner.size() == draft.apex.size();
+  node = {first.hash, first.mixed, is_apex ? flag(NodeFlag::Apex) : 0, false, false, first.owner, records};
+  const Record* before = nullptr;
+  for (const Record& record : records) {
+    if (!std::ranges::equal(record.owner, node.owner)) return false;
+    if (record.type == 0) {
+      node.records = node.records.subspan(1);
+      continue;
+    }
+    if (before != nullptr && !is_before(*before, record)) return false;
+    before = &record;
+    if (record.type == type_a || record.type == type_aaaa) node.has_address = true;
+    if (record.type == type_cname) node.flags |= flag(NodeFlag::Alias);
+    if (record.type == type_ns && !is_apex) node.flags |= flag(NodeFlag::Cut);
+  }
+  return true;
+}
+
+// The flags that follow from the nodes above and below. Every ancestor in the zone is a node.
+void mark_places(Draft& draft) noexcept {
+  const bool has_cut = std::ranges::any_of(
+      draft.nodes, [](const DraftNode& node) { return has(node.flags, NodeFlag::Cut); });
+  for (DraftNode& node : draft.nodes) {
+    if (has(node.flags, NodeFlag::Apex)) continue;
+    Octets above = parent_of(node.owner);
+    if (is_wildcard(node.owner)) find_node(draft, above)->flags |= flag(NodeFlag::WildcardChild);
+    for (; has_cut && above.size() > draft.apex.size(); above = parent_of(above)) {
+      if (has(find_node(draft, above)->flags, NodeFlag::Cut)) node.flags |= flag(NodeFlag::Occluded);
+    }
+  }
+}
+
+}  // namespace
+
+uint32_t hash_name(Octets name, size_t known, uint32_t parent) noexcept {
+  if (name.size() == known) return parent;
+  std::array<uint8_t, label_size_max> label;
+  std::ranges::transform(name.subspan(1, name[0]), label.begin(), lowered);
+  return hash_label(hash_name(parent_of(name), known, parent), Octets(label).first(name[0]));
+}
+
+DraftNode* find_node(const Draft& draft, Octets name) noexcept {
+  const uint32_t mixed = mix_hash(hash_name(name, draft.apex.size(), draft.apex_hash));
+  const auto found = std::ranges::lower_bound(draft.nodes, mixed, {}, &DraftNode::mixed);
+  return found != draft.nodes.end() && equal_folded(found->owner, name) ? &*found : nullptr;
+}
+
+bool gather_nodes(Draft& draft) noexcept {
+  std::span<Record> records = std::span(draft.records).first(draft.record_count);
+  std::sort(records.begin(), records.end(),
+            [](const Record& a, const Record& b) { return is_before(a, b); });
+  size_t count = 0;
+  for (; !records.empty(); count += 1) {
+    size_t size = 1;
+    while (size < records.size() && records[size].mixed == records[0].mixed) size += 1;
+    if (!make_node(draft, records.first(size), draft.node_room[count])) return false;
+    records = records.subspan(size);
+  }
+  draft.nodes = std::span(draft.node_room).first(count);
+  if (find_node(draft, draft.apex) == nullptr) return false;
+  mark_places(draft);
+  return true;
+}
+
+}  // namespace azimuth::small
