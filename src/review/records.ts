@@ -307,4 +307,5 @@ function describeRemoval(gone: number, left: readonly number[]): string | null {
 }
 
 /** For the refusal of a change with harms, under `node.requireForce`. */
-export const NEEDS_FORCE = "The change would do harm. If this is intended, use force";
+export const NEEDS_FORCE =
+  "The change would do harm. If this is intended, use --force (API: force=true)";

@@ -87,7 +87,7 @@ test("zones are imported, and imported again", async (t) => {
     const dry = await again(second, "--dry-run");
     assert.match(dry, /warning: old\.a\.test\.: no records are left/);
     assert.equal(dry.match(/^[-+] /gm)!.length, 4);
-    assert.match(await again(second, "", 1), /use force/);
+    assert.match(await again(second, "", 1), /use --force/);
     assert.equal(await serial(), 8);
     assert.match(await again(second, "--force"), /served with serial 9/);
     assert.deepEqual([await address("www"), await address("old")], [["192.0.2.9"], []]);
