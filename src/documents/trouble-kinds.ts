@@ -513,8 +513,8 @@ const notice = {
   },
   "endpoint-waiting": {
     of: "endpoint",
-    title: "Endpoint {id} is healthy again, and waits for clients",
-    many: "{n} endpoints are healthy again, and wait for clients",
+    title: "Endpoint {id} is healthy again, but gets no clients yet",
+    many: "{n} endpoints are healthy again, but get no clients yet",
     effect: "Other endpoints serve meanwhile.",
     advice: "Wait for the delay of the pool, or run `azimuth resume`.",
   },

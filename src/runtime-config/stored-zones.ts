@@ -151,6 +151,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
   };
 }
 
+/** Applies the zones that the API has created, changed or deleted to `given`, the state from the files. */
 function extend(cache: LiveCache, given: DesiredState): DesiredState {
   if (cache.reading === "none") readAllRows(cache);
 

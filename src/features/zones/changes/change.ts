@@ -185,7 +185,7 @@ const RCODE_REASONS: Readonly<Record<number, string>> = {
   [Rcode.NOTZONE]: "a name is not in the zone",
   [Rcode.FORMERR]: "the data of a record is not valid for its type",
   [Rcode.REFUSED]:
-    "RRSIG, NSEC, NSEC3 and NSEC3PARAM cannot be changed, and a DNAME would hide records",
+    "RRSIG, NSEC, NSEC3 and NSEC3PARAM cannot be changed; or a DNAME would hide records",
 };
 
 /** Returns why the records of this zone cannot be changed, or null if they can. */
