@@ -51,7 +51,7 @@ export function chooseDataPlane(wanted: Wanted, native: LoadedNative, env: Envir
   }
   const unheard = dataPlane.pump === "native" ? [] : nativeOnly(wanted.udp);
   if (unheard.length > 0) {
-    const text = `ignored options of node.udp: ${unheard.join(", ")}. They need the C++ addon and node.pump: native`;
+    const text = `ignored options of node.udp: ${unheard.join(", ")}. They need the C++ addon, with node.pump set to auto or native`;
     notes.push({ level: "warn", text });
   }
   return { dataPlane, notes };

@@ -176,7 +176,7 @@ async function moveByOperator(
   const { warnings, refusals } = percent === 100 ? await review() : NO_FINDINGS;
   if (refusals.length > 0 && !request.force) {
     throw new Error(
-      `revision ${number} stays at ${rollout.percent} % unless you use --force (API: force=true), because ${refusalText(refusals)}`,
+      `revision ${number} stays at ${rollout.percent} % unless you use --force (API: "force": true), because ${refusalText(refusals)}`,
     );
   }
   const origin = { author: request.author, reason: request.reason, atMs: Date.now() };

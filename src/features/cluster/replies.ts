@@ -89,7 +89,7 @@ export function resultReply(
 }
 
 const BREAKS =
-  "The files would break changes by API, or do harm. Change these resources first, or use --force (API: force=true).";
+  'The files would break changes by API, or do harm. Change these resources first, or use --force (API: "force": true).';
 
 export function breaksReply(broken: readonly string[]): Reply {
   const errors = broken.map((detail) => ({ field: "force", detail }));

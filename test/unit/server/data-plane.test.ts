@@ -56,7 +56,7 @@ test("options that node:dgram does not have are told, those left as they are not
   const { notes } = chooseDataPlane({ ...auto, pump: "dgram", udp: options }, there, {});
   assert.deepEqual(notes.at(-1), {
     level: "warn",
-    text: "ignored options of node.udp: pin, spinMicros. They need the C++ addon and node.pump: native",
+    text: "ignored options of node.udp: pin, spinMicros. They need the C++ addon, with node.pump set to auto or native",
   });
   assert.equal(chooseDataPlane({ ...auto, udp: options }, there, {}).notes.length, 1);
 });
