@@ -251,7 +251,7 @@ async function createAndDelete(tools: Tools): Promise<void> {
 
   await open("/pools/backup");
   await button("Delete pool backup").click();
-  await sees(dialog.getByRole("alert"), /not valid[\s\S]*backup/);
+  await sees(dialog.getByRole("alert"), /Cannot delete the pool backup: it is used by policy/);
   await page.keyboard.press("Escape");
 }
 
