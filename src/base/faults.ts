@@ -1030,7 +1030,7 @@ export const faults = {
   },
   STEER_FAMILY: {
     severity: "warning",
-    text: "pools should have endpoints of both address families, or their shares and order apply to only one family",
+    text: "shares and the order of pools should apply to both address families",
     see: "docs/failover.md",
   },
   STEER_ONE_POP: {

@@ -100,7 +100,9 @@ async function runCheck(context: VerbContext<ConfigActions>, config: string): Pr
     if (report.leftToServers?.length) {
       const names = report.leftToServers.map((name) => name.replace(`${terminal.folder}/`, ""));
       const list = printable(listText(names, NAMED_MAX));
-      terminal.out(`Checked only on the servers, by \`azimuth apply --dry-run\`, because this machine lacks them: ${list}.\n`);
+      terminal.out(
+        `Checked only on the servers, by \`azimuth apply --dry-run\`, because this machine lacks them: ${list}.\n`,
+      );
     }
     terminal.out(summaryText(report));
     // No finding: scripts may rely on a check without any.

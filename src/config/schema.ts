@@ -329,7 +329,9 @@ export const zoneFolderFields = z
     folder: pathField(
       "Folder in which every file is a zone with the name of the file, with or without `.zone`.",
     ).optional(),
-    glob: pathField("Pattern with `*`, `?` or `**` for zone files that are named as in `folder`.").optional(),
+    glob: pathField(
+      "Pattern with `*`, `?` or `**` for zone files that are named as in `folder`.",
+    ).optional(),
   })
   .meta({
     description: "Zone files that are named after their zone. Give either `folder` or `glob`.",

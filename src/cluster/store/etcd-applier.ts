@@ -106,7 +106,10 @@ export function createEtcdApplier(options: EtcdApplierOptions): EtcdApplier {
     take,
     async catchUp() {
       for (let tries = 0; !(await step()); tries += 1) {
-        if (tries > 5) throw new Error("cannot catch up with etcd: after several tries, its entries still do not continue its snapshot");
+        if (tries > 5)
+          throw new Error(
+            "cannot catch up with etcd: after several tries, its entries still do not continue its snapshot",
+          );
       }
     },
   };

@@ -289,7 +289,12 @@ async function answerOperator(
   if (question.kind === "recover") return answerRecover(backend, question, recover);
   if (isAboutInvitations(question)) {
     return (
-      admission?.invite(question) ?? Promise.reject(new Error("this cluster has no join tokens, because it does not issue its own certificates"))
+      admission?.invite(question) ??
+      Promise.reject(
+        new Error(
+          "this cluster has no join tokens, because it does not issue its own certificates",
+        ),
+      )
     );
   }
   if (isAboutForced(question)) return backend.forced.answer(question);

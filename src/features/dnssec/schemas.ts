@@ -33,7 +33,9 @@ export const dnssecDocument = {
     condition: z.enum(CONDITIONS).describe("The most severe problem of the zone on this server."),
     since: time("When the phase began."),
     next: z.string().describe("What happens next, and when."),
-    nextAt: time("Null if the time depends on the parent zone or on other servers, or if nothing is planned."),
+    nextAt: time(
+      "Null if the time depends on the parent zone or on other servers, or if nothing is planned.",
+    ),
     waitsFor: texts,
     action: z
       .string()
