@@ -146,7 +146,7 @@ function lostToRollout(
   writes: ReturnType<typeof steeringWrites>,
 ): string[] {
   if (staged === null) return [];
-  // The zones of the API are not among these files. host/review-rollout.ts judges the zone of a name.
+  // The zones of the API are not among these files. src/live-review/rollout.ts judges the zone of a name.
   const isKnown = ({ kind, parent }: ResourceChange): boolean =>
     kind !== "names" || zoneAt(staged.files.state, parent) !== undefined;
   const keys = changes.filter((key) => isKnown(key) && !key.reset && valueIn(view, key) !== null);
