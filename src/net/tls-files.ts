@@ -87,12 +87,23 @@ export function loadPem(
 }
 
 /**
- * Whether TLS connections accept the certificate for `name`. `checkHost` of the certificate differs: it
- * refuses fra_1.example.org for *.example.org, and accepts names with spaces.
+ * Node's `checkServerIdentity` for the name of a cluster member. Node reads a name that ends in a number, such as
+ * `fra.1`, as an IPv4 address and then finds no match. Docker gives such a name to one container in 280.
+ */
+export function checkMemberIdentity(name: string, certificate: PeerCertificate): Error | undefined {
+  // Node escapes commas inside a name, so one name cannot pose as two.
+  const altNames = certificate.subjectaltname?.toLowerCase().split(", ") ?? [];
+  const isListed = /^[\w.-]+$/.test(name) && altNames.includes(`dns:${name.toLowerCase()}`);
+  return isListed ? undefined : tls().checkServerIdentity(name, certificate);
+}
+
+/**
+ * Whether the connections of a cluster accept the certificate for `name`.
+ * `checkHost` of the certificate differs: it refuses fra_1.example.org for *.example.org, and accepts names with spaces.
  */
 export function isCertificateFor(certificate: X509Certificate, name: string): boolean {
   const shown = certificate.toLegacyObject() as PeerCertificate;
-  return tls().checkServerIdentity(name, shown) === undefined;
+  return checkMemberIdentity(name, shown) === undefined;
 }
 
 export function isValidNow({ validFrom, validTo }: X509Certificate): boolean {

@@ -2,7 +2,7 @@
 /** The services of the Compose file for a cluster, run as processes with their own commands and volumes. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { randomBytes } from "node:crypto";
+import { randomInt } from "node:crypto";
 import { chownSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -46,7 +46,8 @@ function openProject(t: TestContext) {
   const start = (name: string): void => {
     const service = serviceOf(name);
     const container = containers.start({
-      hostname: service.hostname ?? randomBytes(6).toString("hex"),
+      // Docker takes twelve hexadecimal digits. The hardest case is a name without a letter.
+      hostname: service.hostname ?? String(randomInt(1e11, 1e12)),
       address: service.networks?.default.ipv4_address && running.get(name)?.address,
       workingFolder: service.working_dir,
       command: [...service.entrypoint, ...service.command].map((one) => one.replaceAll("$$", "$")),

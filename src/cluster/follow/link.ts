@@ -4,6 +4,7 @@ import { connect, type SecureContext } from "node:tls";
 import type { NamedAddress } from "../../config/listen.ts";
 import { receiveFrames, sendFrame } from "../../net/frames.ts";
 import { createPending } from "../../net/pending.ts";
+import { checkMemberIdentity } from "../../net/tls-files.ts";
 import type { FollowerStatus } from "../../revision/followers.ts";
 import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
 import type { LoadNote } from "../load/notes.ts";
@@ -53,6 +54,7 @@ export function openFollowLink(
     host: address.address,
     port: address.port,
     servername: server,
+    checkServerIdentity: checkMemberIdentity,
     secureContext: context,
     minVersion: "TLSv1.3",
   });

@@ -6,6 +6,7 @@
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
 import { encodeFrame, receiveFrames, sendFrame } from "../../net/frames.ts";
 import { createPending, Disconnected } from "../../net/pending.ts";
+import { checkMemberIdentity } from "../../net/tls-files.ts";
 import type { Message } from "../../raft/types.ts";
 import type { FollowHello } from "../follow/frames.ts";
 import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
@@ -130,7 +131,14 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
     try {
       const { address: host, port } = address;
       const secureContext = context();
-      own = connect({ host, port, servername: name, secureContext, minVersion: "TLSv1.3" });
+      own = connect({
+        host,
+        port,
+        servername: name,
+        checkServerIdentity: checkMemberIdentity,
+        secureContext,
+        minVersion: "TLSv1.3",
+      });
     } catch (error) {
       notify((error as Error).message);
       again();

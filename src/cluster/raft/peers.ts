@@ -16,10 +16,11 @@
  *   C4  A server that cannot listen only asks for statuses, which tell it its new address. It may be a
  *       backup that was restored on a spare machine, and must not displace the original by C2.
  */
-import { checkServerIdentity, createServer, type SecureContext, type TLSSocket } from "node:tls";
+import { createServer, type SecureContext, type TLSSocket } from "node:tls";
 import type { RaftCluster } from "../../config/node/cluster.ts";
 import { createAuthorities } from "../../net/authorities.ts";
 import { receiveFrames, sendFrame } from "../../net/frames.ts";
+import { checkMemberIdentity } from "../../net/tls-files.ts";
 import type { Message } from "../../raft/types.ts";
 import { NO_CLUSTER_PORT } from "../../revision/revision.ts";
 import { refuseAddress } from "../../threads/claim.ts";
@@ -312,7 +313,7 @@ function receiveCalls(
     onLeft(caller);
   });
   const greet = (frame: Extract<Frame, { kind: "hello" | "follow" }>): void => {
-    const isItself = checkServerIdentity(frame.name, socket.getPeerCertificate()) === undefined;
+    const isItself = checkMemberIdentity(frame.name, socket.getPeerCertificate()) === undefined;
     const key = keyIn(socket.getPeerX509Certificate());
     isListed = () => roster?.accepts(frame.name, key, frame.kind === "hello") ?? true;
     const refused = { name: frame.name, key, isVoter: frame.kind === "hello" };

@@ -51,3 +51,14 @@ test("a certificate is for a name if TLS connections accept it", { skip }, () =>
   const spaced = new X509Certificate(newCertificate("fra 1", undefined, "").certificate);
   assert.equal(isCertificateFor(spaced, "fra 1"), false);
 });
+
+test("a name that ends in a number matches its certificate, and no other", { skip }, () => {
+  const names = ["180139049849", "7", "fra.1", "0x1f"];
+  for (const name of names) {
+    const own = new X509Certificate(newCertificate(name, undefined, `DNS:${name}`).certificate);
+    assert.deepEqual(
+      names.filter((other) => isCertificateFor(own, other)),
+      [name],
+    );
+  }
+});
