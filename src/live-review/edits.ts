@@ -4,7 +4,7 @@
  * that replaces its own files when it joins one. Later revisions were reviewed before they were made.
  *
  * A review begins before an edit is served, while the table still shows the old state (`configured`, `edited`). It ends
- * when all zones are served (`tick`, or `take` for a reload). This file orders these steps, and report.ts keeps the result.
+ * when all zones are served (`tick`, or the end of a reload). This file orders these steps, and report.ts keeps the result.
  */
 
 import type { Fault } from "../base/faults.ts";
@@ -43,6 +43,7 @@ import {
 import { type AliasHost, EditedAliases } from "./edited-aliases.ts";
 import { EditReport } from "./report.ts";
 import { steeredAwayRows } from "./rows.ts";
+import { type FinishReport, shareReport } from "./shared-report.ts";
 import { createSigningReview } from "./signing.ts";
 import { findingsOf, type Steering, steeringOf } from "./steering.ts";
 import { type Snapshot, takeSnapshot } from "./targets.ts";
@@ -53,8 +54,8 @@ export interface EditReview {
   /** A changed zone file was compiled, and is not served yet. */
   edited(zone: EditedZone): void;
   tick(): void;
-  /** The harms and new findings that no reload has reported yet. To be called when the files are served. */
-  take(): Promise<readonly string[]>;
+  /** A reload begins. It gets the harms and new findings that no reload has reported before this moment. */
+  beginReport(): FinishReport;
   /** The harms of replacing the server's own files by those of its cluster. */
   ofJoining(): readonly string[];
 }
@@ -73,7 +74,7 @@ export function createEditReview(
     configured: (loaded, state, faults) => reviewer.reviewConfiguration(loaded, state, faults),
     edited: (zone) => reviewer.reviewZoneFile(zone),
     tick: () => reviewer.tick(),
-    take: () => reviewer.takeReport(),
+    beginReport: shareReport(() => reviewer.takeReport()),
     ofJoining: () => reviewer.report.joiningHarms,
   };
 }

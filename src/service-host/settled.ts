@@ -3,7 +3,8 @@
  * Carries out `azimuth reload`: reads all files, waits until they are compiled and published, and reports the result.
  *
  * Errors of the configuration are those of this reload. Errors of zones, maps and the table are those that
- * src/reconcile/serving.ts has when no work is left, so they include changes that were made during the wait.
+ * src/reconcile/serving.ts has when no work is left. They include edits that were made during the wait, because a
+ * job may have read a file after such an edit, and `ok` must mean that the files are served.
  */
 
 import { setTimeout as pause } from "node:timers/promises";
@@ -51,7 +52,7 @@ interface Reloading {
   readonly configuration: Pick<Configuration, "state" | "reload">;
   readonly files: Pick<ChangedFiles, "check" | "isChecking">;
   readonly loop: Pick<Loop, "core" | "serving" | "signing" | "overridden" | "rows">;
-  readonly review: Pick<EditReview, "take">;
+  readonly review: Pick<EditReview, "beginReport">;
 }
 
 /** Reads all files again. The result is `ok` only if all of them are served. */
@@ -63,6 +64,7 @@ export async function reloadAll({
 }: Reloading): Promise<ReloadResult> {
   const { state } = configuration;
   const { core } = loop;
+  const finishReport = review.beginReport();
 
   const members = hasLargeFolders(state.loaded) ? await changedMembers(state.loaded) : null;
   const isGood = configuration.reload(true, members);
@@ -103,8 +105,7 @@ export async function reloadAll({
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
     ...warnOfEmptySecondaries(core),
     ...warnOfOldSignatures(core),
-    ...(await review.take()),
-    ...takeOverridden(loop),
+    ...(await finishReport(takeOverridden(loop))),
     ...describeRevision(loaded.revision, faults),
   ];
   const inForce = isConfigurationInForce(core, loop.serving);

@@ -25,7 +25,7 @@ export interface ZoneActionsOptions {
   readonly desired: () => DesiredState;
   readonly loop: Loop;
   readonly transfer: Pick<ControlTransfer, "ask">;
-  readonly review: Pick<EditReview, "take">;
+  readonly review: Pick<EditReview, "beginReport">;
   readonly now: () => number;
   readonly hasCluster: boolean;
   readonly configFile: string;
@@ -59,6 +59,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     });
 
   const reload = async (apex: string): Promise<Condition> => {
+    const finishReport = options.review.beginReport();
     loop.feed({ kind: "files-changed", now: now(), zones: [apex], maps: [] });
     await waitUntil(() => loop.serving.ofZone(apex).kind !== "pending");
     const serving = loop.serving.ofZone(apex);
@@ -67,7 +68,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     const keyless = keylessLines(loop.signing.keys, apex);
     if (keyless.length > 0) return { ok: false, reasons: keyless };
     return loop.core.zones.has(apex)
-      ? { ok: true, reasons: await options.review.take() }
+      ? { ok: true, reasons: await finishReport() }
       : refuse("the zone was removed during the reload");
   };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { shareReport } from "../../../src/live-review/shared-report.ts";
 import { createCore } from "../../../src/reconcile/core.ts";
 import { reloadAll } from "../../../src/service-host/settled.ts";
 
@@ -15,7 +16,7 @@ test("a reload is no success while zones are unsigned because their keys are lat
   };
   const parts = {
     configuration: { state, reload: () => true },
-    review: { take: async () => [] },
+    review: { beginReport: () => async () => [] },
     files: { check() {}, isChecking: () => false },
     loop: {
       core: createCore(),
@@ -37,7 +38,7 @@ test("without the watcher, a reload waits for the last step of a rebase", async 
   const rows = { unsettled: new Set(), rebasing: new Set(["a.example."]) };
   const parts = {
     configuration: { state, reload: () => true },
-    review: { take: async () => [] },
+    review: { beginReport: () => async () => [] },
     files: { check() {}, isChecking: () => false },
     loop: {
       core: createCore(),
@@ -50,4 +51,29 @@ test("without the watcher, a reload waits for the last step of a rebase", async 
   setImmediate(() => rows.rebasing.clear());
   await reloadAll(parts);
   assert.equal(rows.rebasing.size, 0);
+});
+
+test("each of two overlapping reloads gets the warnings, and a later one does not", async () => {
+  const loaded = { node: {} };
+  const state = { loaded, isConfigured: true, faults: [], credentialFaults: [], unapplied: [] };
+  const harms = ["shop.example.org. has no records left"];
+  let awaited: "job" | null = "job";
+  const parts = {
+    configuration: { state, reload: () => true },
+    review: { beginReport: shareReport(async () => harms.splice(0)) },
+    files: { check() {}, isChecking: () => false },
+    loop: {
+      core: createCore(),
+      serving: { awaited: () => awaited, hasNewSteering: () => false, leaving: new Set() },
+      overridden: new Map([["example.org.", ["www.example.org. A"]]]),
+      signing: { keys: { missed: () => [], whyUnsaved: () => null } },
+    },
+  };
+  const wanted = [...harms, "The files override changes made at run time: www.example.org. A"];
+
+  const reloads = [reloadAll(parts), reloadAll(parts)];
+  awaited = null;
+  for (const { warnings } of await Promise.all(reloads))
+    assert.deepEqual(new Set(warnings), new Set(wanted));
+  assert.deepEqual((await reloadAll(parts)).warnings, []);
 });

@@ -61,7 +61,7 @@ function openServer(t: TestContext) {
       }),
       publisher: { image: createImage(createArena(new Uint8Array(0))) },
     },
-    review: { take: async () => [] },
+    review: { beginReport: () => async () => [] },
     cluster: { clockOffsetMs: () => 0, latestRevision: () => 7 },
     strategies: { versions: () => "" },
     certificates: { warnings: () => none },
