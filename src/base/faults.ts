@@ -1150,6 +1150,8 @@ export interface Fault {
   readonly place: Place;
   /** What is wrong in this case, using the names that the operator wrote. */
   readonly detail: string;
+  /** Another server is still at work, so a change that needs its result goes on waiting. */
+  readonly isLate?: true;
 }
 
 export function fault(key: FaultKey, place: Place, detail: string): Fault {

@@ -6,11 +6,12 @@
  * zone would have no data after the next start.
  */
 
-import { type Fault, fault, hasError } from "../base/faults.ts";
+import { type Fault, hasError } from "../base/faults.ts";
 import { nameToText } from "../dns/names.ts";
 import { checkRow, doubtfulOwners } from "../zone/check-steered.ts";
 import { createFaultList } from "../zone/fault-list.ts";
 import type { Check } from "../zone/findings.ts";
+import { reportLeftOut } from "../zone/left-out.ts";
 import type { ZoneIndex } from "../zone/owner-index.ts";
 import { isSigned } from "../zone/signed.ts";
 import { createSteeredTypes, type SteeredIndex, steeredName } from "../zone/steered.ts";
@@ -40,8 +41,8 @@ export function withoutUnfit(
       const c = check();
       checkRow(c, name, row);
       if (!hasError(c.faults) && !hasSignatures) return true;
-      const detail = `${nameToText(name)} is not steered: ${c.faults[0]?.detail ?? "the zone is signed"}`;
-      faults.push(fault("ZONE_STEERED_LEFT_OUT", place, detail));
+      const reason = c.faults[0]?.detail ?? "the zone is signed";
+      faults.push(reportLeftOut(nameToText(name), place, reason));
       return false;
     });
     if (kept.length < kind.length) kindOf[owner] = kinds.push(kept) - 1;

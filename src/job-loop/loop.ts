@@ -146,6 +146,7 @@ export function createLoop(options: LoopOptions): Loop {
     serving: createServingView(core, {
       isRunning: queue.isWorking,
       awaitsKeys: (apex) => signing.keys.areAwaited(apex),
+      isReceived: (apex) => s.received.has(apex),
     }),
     expectLarge: compilers.expectLarge,
     check: async (zone, text, value) => (await checks.add(zone, text, value)).faults,

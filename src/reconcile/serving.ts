@@ -1,28 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides whether a zone or the steering is served, pending or failed, and which zones a start still waits for.
+ * Decides whether a zone or the steering is served, pending or failed, and whether the server is ready.
  * Replies, exit codes, readiness and the reports to a cluster are made from these answers.
  *
  * Invariants
  *   served-is-true    `served` means that the table has what is wanted at this moment.
  *   pending-ends      `pending` ends without a further change. What may wait for ever is `failed`.
  *   own-work-only     A zone is pending only for its own jobs, and for the steering that it needs.
- *   own-result       Steering that is still compiled or delayed is pending, whatever was refused before it.
+ *   own-result        Steering that is still compiled, signed or delayed is pending, whatever was refused before it.
  *
  * Example: a reload adds a policy and steers a name of example.org with it. While the zone is compiled, the zone and
  * the steering are pending, and all other zones are served. If the table then has no room, both have failed with
  * TABLE_FULL, and their previous versions stay in service.
  */
-import { errorsOf, type Fault, type FaultKey } from "../base/faults.ts";
+import { errorsOf, type Fault, type FaultKey, hasError } from "../base/faults.ts";
+import { served } from "../planning/state.ts";
 import { isPrimary, isSecondary } from "../resource/roles.ts";
-import { isBusy, isSteeringHeldBack, mapsCompiling, mapsComplete } from "./publication.ts";
-import { uncoveredZones } from "./signed-zones.ts";
+import { findLeftOut } from "../zone/left-out.ts";
+import {
+  isBusy,
+  isSteeringHeldBack,
+  isUnknownPool,
+  mapsCompiling,
+  mapsComplete,
+} from "./publication.ts";
+import { uncoveredZones, unsignedSteering } from "./signed-zones.ts";
 import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
 
 export type Serving =
   | { readonly kind: "served" }
   | { readonly kind: "pending"; readonly awaits: "job" | "keys" | "publication" }
-  /** An earlier version or a placeholder is served. `faults` has only errors, and may be empty. */
+  /** An earlier version or a placeholder is served. `faults` has only the causes, and may be empty. */
   | { readonly kind: "failed"; readonly faults: readonly Fault[] };
 
 /** Something that other servers send. The zone is tried again when it has come. */
@@ -33,6 +41,8 @@ export interface Jobs {
   /** The core counts a zone as compiled after the first result, even if another one follows. */
   isRunning(apex?: string): boolean;
   awaitsKeys(apex?: string): boolean;
+  /** Another server signs the zone for this one. */
+  isReceived(apex: string): boolean;
 }
 
 export interface ServingView extends Jobs {
@@ -40,6 +50,10 @@ export interface ServingView extends Jobs {
   ofZone(apex: string): Serving;
   /** POPs, pools, maps and policies. */
   ofSteering(): Serving;
+  /** Only its compilation. `ofSteering` tells when it is in the table. */
+  ofMap(id: string): Serving;
+  /** `steering` is the result of `ofSteering`, which is too slow to be repeated for each name. */
+  ofSteeredName(apex: string, owner: string, steering: Serving): Serving;
   /** What any zone or the steering still waits for. `errorsOfAll` lists the failures. */
   awaited(): "job" | "keys" | null;
   /** Why the table has refused the version of the zone that is ready; empty if it has not. */
@@ -54,14 +68,18 @@ export interface ServingView extends Jobs {
   awaitsVersion(apex: string): boolean;
   /** Secondaries of the API that the table still lacks, and `leaving`. Empty if more than `max` zones come or go. */
   listAddedOrLeaving(max: number): string[];
-  /** The first reason why a server that starts is not ready; null if no zone is awaited. */
-  findStartWait(start: StartFacts): StartWait | null;
+  /** For a server that has a table. */
+  judgeReadiness(facts: ReadinessFacts): Readiness;
 }
 
-/** What the core does not know about a start. */
-export interface StartFacts {
+/** What the core does not know. */
+interface ReadinessFacts {
+  /** The server has served no zone yet. A zone that is added later must not take its address out of service. */
+  readonly isStarting: boolean;
   /** The server has started without a saved table. */
   readonly isFirstTable: boolean;
+  /** Null once there is a configuration. Zones without data are in the table as placeholders, and return SERVFAIL. */
+  readonly savedTable: { readonly zoneCount: number; readonly hasZoneWithData: boolean } | null;
   /** `away`: the store is lost, and the cluster will send it. `back`: it has done so since the start. */
   readonly store: "kept" | "away" | "back";
   /** The zones that another server signs. */
@@ -73,11 +91,25 @@ export interface StartFacts {
         isUnsigned(apex: string): boolean;
       }
     | undefined;
+  readonly awaitsRevision: boolean;
+  readonly mayAwaitLookups: boolean;
+  /** The server has a revision, but the zones and records of the API are still on their way. */
+  awaitsFirstRows(): boolean;
+  /** The signatures of the zone have expired. */
+  hasExpired(apex: string): boolean;
 }
 
-export interface StartWait {
-  readonly awaits: "store" | "signatures" | "keys" | "publication";
-  readonly zoneCount: number;
+export interface Readiness {
+  /** A server is ready with `serving` and with `no-zones`. */
+  readonly kind:
+    | "serving"
+    | "no-zones"
+    | "no-revision"
+    | "none-loaded"
+    | "all-expired"
+    | `awaits-${"store" | "signatures" | "keys" | "publication" | "rows" | "lookups"}`;
+  /** The zones or pools concerned. */
+  readonly count?: number;
 }
 
 const SERVED: Serving = { kind: "served" };
@@ -97,6 +129,11 @@ export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
     ...jobs,
     ofZone: (apex) => judgeZone(core, jobs, apex),
     ofSteering: () => judgeSteering(core, jobs),
+    ofMap: (id) => judgeMap(core, id),
+    ofSteeredName(apex, owner, steering) {
+      const waitsForSteering = steering.kind !== "served" && core.zones.waiting.has(apex);
+      return waitsForSteering ? steering : judgeSteeredName(core, jobs, apex, owner);
+    },
     refusalOf: (apex) => refusalOf(core, apex),
     hasNewSteering: () => core.steeringDirty,
     awaitsSources: () => core.sourcesBy !== null,
@@ -107,9 +144,9 @@ export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
       return hasNewVersion && judgeZone(core, jobs, apex).kind === "pending";
     },
     listAddedOrLeaving: (max) => listAddedOrLeaving(core, max),
-    findStartWait: (start) => findStartWait(core, start),
+    judgeReadiness: (facts) => judgeReadiness(core, facts),
     awaited() {
-      if (isBusy(core) || jobs.isRunning()) return "job";
+      if (isBusy(core) || jobs.isRunning() || awaitsSigner(core, jobs)) return "job";
       return jobs.awaitsKeys() ? "keys" : null;
     },
   };
@@ -179,9 +216,35 @@ function judgeSteering(core: ControlCore, jobs: Jobs): Serving {
   if (isSteeringHeldBack(core)) return AWAITS_JOB;
   if (uncoveredZones(core).some((apex) => jobs.isRunning(apex))) return AWAITS_JOB;
   if (core.isPublishScheduled || core.isSteeringDelayed) return AWAITS_PUBLICATION;
+  if (awaitsSigner(core, jobs)) return AWAITS_PUBLICATION;
 
   if (core.refusal.length > 0) return failWith(core.refusal);
   return mapsComplete(core) ? AWAITS_PUBLICATION : failWith(listMapFaults(core));
+}
+
+/** own-result: after a refusal, new steering waits for another server's signatures, and has not been tried yet. */
+function awaitsSigner(core: ControlCore, { isReceived }: Jobs): boolean {
+  const isUntried = core.steeringDirty && core.steeringRefusal.length === 0;
+  if (core.refusal.length === 0 || !isUntried || !mapsComplete(core)) return false;
+
+  const needsSigner = uncoveredZones(core).some((apex) => isReceived(apex));
+  return needsSigner && unsignedSteering(core) === "signing";
+}
+
+function judgeMap({ maps }: CoreView, id: string): Serving {
+  const { compiling = false, faults = [] } = maps.get(id) ?? {};
+  if (compiling) return AWAITS_JOB;
+  return hasError(faults) ? failWith(faults) : SERVED;
+}
+
+function judgeSteeredName(core: ControlCore, jobs: Jobs, apex: string, owner: string): Serving {
+  const zone = judgeZone(core, jobs, apex);
+  if (zone.kind === "failed" && zone.faults[0]?.isLate) return AWAITS_JOB;
+  if (zone.kind !== "served") return zone;
+
+  // For the zone this is only a warning.
+  const leftOut = findLeftOut(core.zones.get(apex)?.faults ?? [], owner);
+  return leftOut === undefined ? SERVED : { kind: "failed", faults: [leftOut] };
 }
 
 function listAddedOrLeaving({ zones: { absent }, removed }: ControlCore, max: number): string[] {
@@ -209,29 +272,50 @@ export function isConfigurationInForce(
   return core.refusal.length === 0 || !isUnpublished;
 }
 
-/** Whether any configured zone has data in the table. */
-export function hasZoneInForce({ zones }: CoreView): boolean {
-  for (const { inForce } of zones.values()) if (inForce) return true;
-  return false;
+function judgeReadiness(core: ControlCore, facts: ReadinessFacts): Readiness {
+  const { savedTable, isStarting } = facts;
+  const isServing = savedTable?.hasZoneWithData ?? core.zones.values().some((zone) => zone.inForce);
+  if (!isServing && facts.awaitsRevision) return { kind: "no-revision" };
+
+  const wait = isStarting ? findStartWait(core, facts) : null;
+  if (wait !== null) return wait;
+
+  if (!isServing) {
+    const count = savedTable?.zoneCount ?? core.zones.size;
+    return { kind: count > 0 ? "none-loaded" : "no-zones", count };
+  }
+  if (hasOnlyExpired(core, facts)) return { kind: "all-expired" };
+
+  const mayWait = isStarting && facts.mayAwaitLookups;
+  const count = mayWait ? served(core).desired.pools.filter(isUnknownPool).length : 0;
+  return count > 0 ? { kind: "awaits-lookups", count } : { kind: "serving" };
+}
+
+/** The server is cut off from its signers. Resolvers reject all its answers, while other servers may be healthy. */
+function hasOnlyExpired({ zones }: CoreView, { received, hasExpired }: ReadinessFacts): boolean {
+  if (!received?.any()) return false;
+  return zones
+    .values()
+    .every(({ zone: { apex }, inForce }) => !inForce || (received.has(apex) && hasExpired(apex)));
 }
 
 const START_WAITS = [
-  ["store", countWithoutStore],
-  ["signatures", countWithoutSignatures],
-  ["keys", countWithoutKeys],
-  ["publication", countUnpublished],
+  ["awaits-store", countWithoutStore],
+  ["awaits-signatures", countWithoutSignatures],
+  ["awaits-keys", countWithoutKeys],
+  ["awaits-publication", countUnpublished],
 ] as const;
 
-function findStartWait(core: ControlCore, start: StartFacts): StartWait | null {
-  for (const [awaits, count] of START_WAITS) {
-    const zoneCount = count(core, start);
-    if (zoneCount > 0) return { awaits, zoneCount };
+function findStartWait(core: ControlCore, facts: ReadinessFacts): Readiness | null {
+  for (const [kind, countZones] of START_WAITS) {
+    const count = countZones(core, facts);
+    if (count > 0) return { kind, count };
   }
-  return null;
+  return facts.isFirstTable && facts.awaitsFirstRows() ? { kind: "awaits-rows" } : null;
 }
 
 /** Zones that the saved table lacks, until they have been compiled with the store. */
-function countWithoutStore({ zones }: CoreView, { store }: StartFacts): number {
+function countWithoutStore({ zones }: CoreView, { store }: ReadinessFacts): number {
   if (store === "kept") return 0;
 
   // A job that began before the store was back fails later, and is repeated with the next tick.
@@ -243,7 +327,7 @@ function countWithoutStore({ zones }: CoreView, { store }: StartFacts): number {
 }
 
 /** Zones whose signer has sent no signed version yet. A zone with an error of its own does not count. */
-function countWithoutSignatures({ zones }: CoreView, { received }: StartFacts): number {
+function countWithoutSignatures({ zones }: CoreView, { received }: ReadinessFacts): number {
   if (!received?.any()) return 0;
 
   const isAwaited = (record: ZoneRecord): boolean =>
@@ -261,7 +345,7 @@ function countWithoutKeys({ zones }: CoreView): number {
 }
 
 /** Zones that will be served for the first time. Others that are published ahead of them do not make a server ready. */
-function countUnpublished(core: ControlCore, { isFirstTable, received }: StartFacts): number {
+function countUnpublished(core: ControlCore, { isFirstTable, received }: ReadinessFacts): number {
   // If the core is idle, a compiled zone was refused, and may wait for ever.
   const compiled = isBusy(core)
     ? [...core.zones.waiting.values()].filter(({ inForce }) => !inForce)

@@ -160,7 +160,13 @@ export interface CoreView
     Readonly<
       Pick<
         ControlCore,
-        "revision" | "heldBack" | "zones" | "isConfigured" | "hasStarted" | "refusal"
+        | "revision"
+        | "heldBack"
+        | "zones"
+        | "isConfigured"
+        | "hasStarted"
+        | "refusal"
+        | "steeringRefusal"
       >
     > {
   readonly maps: ReadonlyMap<string, MapRecord>;

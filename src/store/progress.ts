@@ -33,11 +33,28 @@ export interface Made {
 export const NO_PROGRESS: Progress = { version: 0, lagging: [] };
 
 /**
- * How long a server gets to compile a change. One of the steering may bring a map, which takes seconds of
- * processor time at the lowest priority, and many times as long on a machine that is busy. Milliseconds.
+ * How long a server gets for a change of the steering. It may bring a map, which takes seconds of processor time at
+ * the lowest priority, and many times as long on a machine that is busy. Milliseconds.
  */
+export const STEERING_WAIT_MS = 120_000;
+
+/** How long a server gets to compile a change. Milliseconds. */
 export const compileMsOf = ({ scopes }: Made): number =>
-  scopes.includes(STEERING_SCOPE) ? 120_000 : 30_000;
+  scopes.includes(STEERING_SCOPE) ? STEERING_WAIT_MS : 30_000;
+
+/** No scope of a row begins so. */
+const ONE_CHANGE = "@";
+
+const scopeOfOneChange = (scope: string, version: number): string =>
+  `${ONE_CHANGE}${version} ${scope}`;
+
+/**
+ * A lag that holds for this change, and for no later one. It has a scope of its own instead of a last version, because
+ * 0.4.0 would drop that field and blame all later changes. An unknown scope is relayed, and otherwise ignored.
+ */
+export function failureOfOneChange(scope: string, version: number, reason: string): Lag {
+  return { scope: scopeOfOneChange(scope, version), since: version, reason };
+}
 
 /** True if the change is served, false if it is not yet, or the reason why it will not be. */
 export function servingOf(progress: Progress, change: Made): boolean | string {
@@ -46,9 +63,11 @@ export function servingOf(progress: Progress, change: Made): boolean | string {
   return lags.find(({ reason }) => reason !== undefined)?.reason ?? lags.length === 0;
 }
 
-/** The last version that is served whole. */
+/** The last version that is served whole, apart from failed changes that later ones have overtaken. */
 export function servedUpTo({ version, lagging }: Progress): number {
-  return lagging.reduce((least, { since }) => Math.min(least, since - 1), version);
+  return lagging
+    .filter(({ scope }) => !scope.startsWith(ONE_CHANGE))
+    .reduce((least, { since }) => Math.min(least, since - 1), version);
 }
 
 /** A change that is not served fails only because of the disk, so that server counts as absent. */
@@ -57,7 +76,10 @@ export function failsOfDisk(progress: Progress, change: Made): boolean {
 }
 
 function lagsOf({ lagging }: Progress, { version, scopes }: Made): readonly Lag[] {
-  return lagging.filter((one) => one.since <= version && scopes.includes(one.scope));
+  const ownScopes = scopes.map((scope) => scopeOfOneChange(scope, version));
+  return lagging.filter(
+    ({ scope, since }) => ownScopes.includes(scope) || (since <= version && scopes.includes(scope)),
+  );
 }
 
 /** Where a change is not served, after all servers and followers that can be reached were awaited. */

@@ -87,6 +87,27 @@ test("steering whose signatures do not come is refused with the reason, until th
   assert.deepEqual([core.refusal, core.signingFaults.size], [[], 0]);
 });
 
+test("steering that follows a refusal waits for its signatures, and gets its own reason", async (t) => {
+  const { edge, until } = await createPair(t);
+  const { core, serving } = edge.loop;
+  edge.connect(unreachable);
+  core.refusal = [fault("TABLE_FULL", { file: "", line: 0, column: 0 }, "of an earlier change")];
+  await edge.configure(configText(3));
+  assert.equal(serving.ofSteering().kind, "pending");
+  await until(() => serving.ofSteering().kind === "failed", 1000);
+  assert.match(serving.ofSteering().faults[0].detail, /not signed for the new pools/);
+});
+
+test("a steered name goes on waiting while its signer is slow", async (t) => {
+  const loops = createLoops(t);
+  const edge = loops.receiver(() => new Promise(() => {}));
+  await edge.configure();
+  await loops.until(() => edge.record().held, 1000);
+  const { serving } = edge.loop;
+  const name = serving.ofSteeredName(APEX, `www.${APEX}`, serving.ofSteering());
+  assert.deepEqual([serving.ofZone(APEX).kind, name.kind], ["failed", "pending"]);
+});
+
 test("the revision after one that the signer has refused does not inherit its trouble", async (t) => {
   const { edge, until } = await createPair(t);
   await edge.configure(configText(3));

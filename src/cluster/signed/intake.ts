@@ -329,8 +329,8 @@ function settleAwaited(s: State): void {
     if (reason === "" || reason === goal.reason) continue;
 
     goal.reason = reason;
-    const detail = `zone ${apex}: ${reason}`;
-    loop.received.settle(apex, [fault("DNSSEC_NOT_RECEIVED", NOWHERE, detail)]);
+    const missing = fault("DNSSEC_NOT_RECEIVED", NOWHERE, `zone ${apex}: ${reason}`);
+    loop.received.settle(apex, [reason === NOT_ARRIVED ? { ...missing, isLate: true } : missing]);
   }
 }
 
@@ -357,7 +357,8 @@ function refuseSteering(s: State): void {
     s.refusal = null;
   }
 
-  if (trouble === "" || !s.loop.serving.hasNewSteering() || core.refusal.length > 0) return;
+  const isRefused = core.steeringRefusal.length > 0;
+  if (trouble === "" || !s.loop.serving.hasNewSteering() || isRefused) return;
   const apex = uncoveredZones(core).find(received.has);
   if (apex === undefined) return;
 

@@ -271,7 +271,7 @@ function unservedOf(
   reported: readonly Unserved[],
 ): readonly Unserved[] {
   const failuresOf = (keys: Iterable<string>): readonly string[] =>
-    listFailures(loop.core, now?.merged ?? null, new Set(keys), loop.serving);
+    listFailures(now?.merged ?? null, new Set(keys), loop.serving);
   const [reason] = failuresOf(rows.map(({ key }) => key));
   if (reason !== undefined) return [{ name: data.node.name, reason, isAbsent: false }];
   if (reported.every(({ isAbsent }) => isAbsent)) return reported;

@@ -1,147 +1,219 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Follows changes of steering resources from the store into the table, for `Service.storeLags`. */
-import { errorsOf, type Fault } from "../../base/faults.ts";
+/**
+ * Follows changes of steering resources from the store into the table, for `Service.storeLags`.
+ *
+ * Invariant
+ *   own-failure   A change is reported as failed only if its own rows fail, or if no steering can be published.
+ *                 A later change does not hide the failure from those who still wait.
+ *
+ * Example: version 3 adds a policy that this server suspends, and version 4 adds a POP. Until the POP is published there
+ * are two lags: the failure of version 3 alone, and one without a reason since version 4.
+ */
 import type { Merged } from "../../merge/steering/merge.ts";
-import type { ServingView } from "../../reconcile/serving.ts";
-import type { CoreView } from "../../reconcile/state.ts";
+import type { Serving, ServingView } from "../../reconcile/serving.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
-import { NOT_ARRIVED } from "../../runtime-config/unserved-text.ts";
-import type { Lag } from "../../store/progress.ts";
+import { failureOfOneChange, type Lag, STEERING_WAIT_MS } from "../../store/progress.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import type { Row } from "../../store/transaction.ts";
-
-export interface Lags {
-  /** These rows have come. */
-  note(rows: Iterable<Pick<Row, "key" | "version">>): void;
-  /** `merged` gives null if the overrides cannot be combined with the files at all. */
-  list(core: CoreView, merged: () => Pick<Merged, "suspended" | "early"> | null): readonly Lag[];
-}
 
 export const NOT_COMBINED = "the server has no usable configuration or store, see `azimuth status`";
 
 /** A start reads all rows. Of further steered names only the zone is followed. */
 const KEYS_MAX = 20_000;
 const OWNER = /^(names \S+ ).*/;
+/** Each report goes to all servers, and has room for 50 lags of all kinds. */
+const EARLIER_FAILURES_MAX = 20;
 
-/**
- * A lag holds for all changes from its version on. So a failure is reported from the first change that has
- * failed, and earlier changes keep their own result. Example: version 3 adds a POP, and version 4 adds a map that
- * cannot be compiled. Until the POP is published there are two lags: since 3 without a reason, and since 4 with one.
- */
-export function createLags(view: ServingView): Lags {
-  /** By key: the first version that has changed the row and is not known to be served. */
-  const versions = new Map<string, number>();
-  /** The version from which the last report had a failure. */
-  let failedSince: number | null = null;
+/** Null if the overrides cannot be combined with the files at all. */
+type MergedRows = Pick<Merged, "suspended" | "early"> | null;
 
-  return {
-    note(rows) {
-      // Otherwise the next change would get the failure of an earlier one.
-      if (failedSince !== null) {
-        for (const [key, version] of versions) if (version >= failedSince) versions.delete(key);
-        failedSince = null;
-      }
-
-      for (const { key, version } of rows) {
-        const followed = versions.size < KEYS_MAX ? key : key.replace(OWNER, "$1");
-        versions.set(followed, Math.min(version, versions.get(followed) ?? version));
-      }
-    },
-    list(core, merged) {
-      if (versions.size === 0) return [];
-
-      const present = merged();
-      const since = versions.values().reduce((least, version) => Math.min(least, version));
-      const late = { scope: STEERING_SCOPE, since };
-      const { failures, isLate } = judgeRows(core, present, versions, view);
-
-      const failure = findFirstFailure(failures, versions, since);
-      failedSince = failure?.since ?? null;
-      if (failure === null) {
-        if (!isLate) versions.clear();
-        return isLate ? [late] : [];
-      }
-
-      const earlier = new Set(versions.keys().filter((key) => versions.get(key)! < failure.since));
-      // The lowest version comes last: `narrowed` of src/cluster/publish/follower-progress.ts goes by the last lag.
-      if (earlier.size > 0 && judgeRows(core, present, earlier, view).isLate)
-        return [failure, late];
-      for (const key of earlier) versions.delete(key);
-      return [failure];
-    },
-  };
+interface FailedChange {
+  readonly version: number;
+  readonly keys: string[];
+  reason: string;
 }
 
-interface Failure {
-  /** Of the row. Null if no change of steering can be served. */
-  readonly key: string | null;
-  readonly reason: string;
-}
+export class SteeringLags {
+  readonly #serving: ServingView;
+  readonly #now: () => number;
 
-/** `since`: the lowest of `versions`. */
-function findFirstFailure(
-  failures: readonly Failure[],
-  versions: ReadonlyMap<string, number>,
-  since: number,
-): Lag | null {
-  const isGeneral = failures.some(({ key }) => key === null);
-  let first: Lag | null = null;
+  /** By key: the versions that have changed the row, and are not known to be served. */
+  readonly #followed = new Map<string, number[]>();
+  /** The latest changes, which have all failed for one reason in the last report. They are still followed. */
+  #lastFailures: readonly FailedChange[] = [];
+  /** Failed changes that others have overtaken. They delay no later change. */
+  #earlierFailures: (FailedChange & { readonly untilMs: number })[] = [];
 
-  for (const { key, reason } of failures) {
-    const version = isGeneral ? since : versions.get(key!)!;
-    if (first === null || version < first.since)
-      first = { scope: STEERING_SCOPE, since: version, reason };
+  constructor(serving: ServingView, now: () => number) {
+    this.#serving = serving;
+    this.#now = now;
   }
-  return first;
+
+  /** These rows have come. */
+  note(rows: Iterable<Pick<Row, "key" | "version">>): void {
+    this.#setAside(this.#lastFailures);
+    this.#lastFailures = [];
+
+    for (const { key, version } of rows) {
+      const followedKey = this.#followed.size < KEYS_MAX ? key : key.replace(OWNER, "$1");
+      const versions = this.#followed.get(followedKey) ?? [];
+      if (versions.at(-1) !== version) versions.push(version);
+      this.#followed.set(followedKey, versions);
+    }
+  }
+
+  list(readMerged: () => MergedRows): readonly Lag[] {
+    if (this.#followed.size + this.#earlierFailures.length === 0) return [];
+
+    const merged = readMerged();
+    this.#reviewEarlierFailures(merged);
+    const latest = this.#listFollowed(merged);
+    const earlier = this.#earlierFailures.map(({ version, reason }) =>
+      failureOfOneChange(STEERING_SCOPE, version, reason),
+    );
+    return [...earlier, ...latest];
+  }
+
+  #listFollowed(merged: MergedRows): Lag[] {
+    const verdict = judgeRows(merged, this.#followed, this.#serving);
+    const failed = findFailedChanges(this.#followed, verdict);
+    const sound = new Map<string, number>();
+    let [firstSound, lastSound] = [Number.POSITIVE_INFINITY, 0];
+    for (const [key, versions] of this.#followed) {
+      for (const version of versions) {
+        if (failed.has(version)) continue;
+        sound.set(key, version);
+        firstSound = Math.min(firstSound, version);
+        lastSound = Math.max(lastSound, version);
+      }
+    }
+
+    // The latest failures share one lag without an end. That fits any number of them, and 0.4.0 knows no other kind.
+    const ordered = [...failed.values()].sort((a, b) => a.version - b.version);
+    const reason = ordered.at(-1)?.reason;
+    const overtaken = ordered.findLastIndex(
+      (change) => change.version < lastSound || change.reason !== reason,
+    );
+    this.#lastFailures = ordered.splice(overtaken + 1);
+    this.#setAside(ordered);
+
+    const [first] = this.#lastFailures;
+    const lags: Lag[] = [];
+    if (first) lags.push({ scope: STEERING_SCOPE, since: first.version, reason: first.reason });
+
+    const isLate =
+      sound.size > 0 &&
+      (failed.size === 0 ? verdict : judgeRows(merged, sound, this.#serving)).isLate;
+    // The lowest version comes last: `narrowed` of src/cluster/publish/follower-progress.ts goes by the last lag.
+    if (isLate) lags.push({ scope: STEERING_SCOPE, since: firstSound });
+    else this.#stopFollowing((version) => !failed.has(version));
+    return lags;
+  }
+
+  #setAside(changes: readonly FailedChange[]): void {
+    if (changes.length === 0) return;
+
+    const versions = new Set(changes.map(({ version }) => version));
+    this.#stopFollowing((version) => versions.has(version));
+
+    const untilMs = this.#now() + STEERING_WAIT_MS;
+    const added = changes.slice(-EARLIER_FAILURES_MAX).map((change) => ({ ...change, untilMs }));
+    const kept = this.#earlierFailures.filter(({ version }) => !versions.has(version));
+    this.#earlierFailures = [...kept, ...added].slice(-EARLIER_FAILURES_MAX);
+  }
+
+  #stopFollowing(isEnded: (version: number) => boolean): void {
+    for (const [key, versions] of this.#followed) {
+      const left = versions.filter((version) => !isEnded(version));
+      if (left.length === 0) this.#followed.delete(key);
+      else this.#followed.set(key, left);
+    }
+  }
+
+  /** A failure ends when its rows are served after all, since a client that repeats the change waits for the same version. */
+  #reviewEarlierFailures(merged: MergedRows): void {
+    this.#earlierFailures = this.#earlierFailures.filter((change) => {
+      if (this.#now() >= change.untilMs) return false;
+
+      const verdict = judgeRows(merged, new Set(change.keys), this.#serving);
+      const [reason] = listReasons(verdict);
+      if (reason !== undefined) change.reason = reason;
+      return reason !== undefined || verdict.isLate;
+    });
+  }
+}
+
+/** By version. */
+function findFailedChanges(
+  followed: ReadonlyMap<string, readonly number[]>,
+  { reasons, reasonForAll }: Verdict,
+): ReadonlyMap<number, FailedChange> {
+  const failed = new Map<number, FailedChange>();
+  const add = (key: string, reason: string): void => {
+    for (const version of followed.get(key)!) {
+      const change = failed.get(version) ?? { version, keys: [], reason };
+      change.keys.push(key);
+      failed.set(version, change);
+    }
+  };
+
+  for (const [key, reason] of reasons) add(key, reason);
+  if (reasonForAll !== null) for (const key of followed.keys()) add(key, reasonForAll);
+  return failed;
 }
 
 /** Why the rows with these keys will not be served. */
 export function listFailures(
-  core: CoreView,
-  merged: Pick<Merged, "suspended" | "early"> | null,
+  merged: MergedRows,
   keys: ReadonlySet<string>,
-  view: ServingView,
+  serving: ServingView,
 ): readonly string[] {
-  return judgeRows(core, merged, keys, view).failures.map(({ reason }) => reason);
+  return listReasons(judgeRows(merged, keys, serving));
+}
+
+interface Verdict {
+  /** By key: why the row will not be served. */
+  readonly reasons: ReadonlyMap<string, string>;
+  /** Why no change of steering can be served. */
+  readonly reasonForAll: string | null;
+  /** Some of the rows are still on their way into the table. */
+  readonly isLate: boolean;
+}
+
+function listReasons({ reasons, reasonForAll }: Verdict): string[] {
+  return [...reasons.values(), ...(reasonForAll === null ? [] : [reasonForAll])];
 }
 
 function judgeRows(
-  core: CoreView,
-  merged: Pick<Merged, "suspended" | "early"> | null,
+  merged: MergedRows,
   rows: Pick<ReadonlySet<string>, "has"> & { keys(): Iterable<string> },
-  view: ServingView,
-): { readonly failures: readonly Failure[]; readonly isLate: boolean } {
-  if (merged === null) return { failures: [{ key: null, reason: NOT_COMBINED }], isLate: false };
+  serving: ServingView,
+): Verdict {
+  const reasons = new Map<string, string>();
+  if (merged === null) return { reasons, reasonForAll: NOT_COMBINED, isLate: false };
 
-  const steering = view.ofSteering();
+  const steering = serving.ofSteering();
   let isLate = steering.kind === "pending" || merged.early.some((key) => rows.has(key));
-  const failures: Failure[] = [];
-  const fail = (key: string | null, reason: string | undefined): void => {
-    if (reason !== undefined) failures.push({ key, reason });
-  };
 
   for (const key of rows.keys()) {
     const { kind, parent, id } = keyOf(key);
-    fail(key, merged.suspended.get(key)?.reason);
-    const map = kind === "maps" ? core.maps.get(id) : undefined;
-    if (map?.compiling === false) fail(key, errorsOf(map.faults)[0]?.detail);
+    let own: Serving | null = null;
+    if (kind === "maps") own = serving.ofMap(id);
+    if (kind === "names") own = serving.ofSteeredName(parent, id, steering);
 
-    // A zone that waits for the steering has the same result, and asking for each zone is slow.
-    if (kind !== "names" || (steering.kind !== "served" && core.zones.waiting.has(parent)))
-      continue;
-    const zone = view.ofZone(parent);
-    if (zone.kind === "pending") isLate = true;
-    else if (zone.kind === "served") fail(key, leftOutIn(core.zones.get(parent)?.faults, id));
-    else if (zone.faults[0]?.detail.endsWith(NOT_ARRIVED)) isLate = true;
-    else fail(key, zone.faults[0]?.detail ?? `the zone ${parent} has no data`);
+    if (own === steering) own = null;
+
+    isLate ||= own?.kind === "pending";
+    const reason =
+      merged.suspended.get(key)?.reason ?? readReason(own, `the zone ${parent} has no data`);
+    if (reason !== null) reasons.set(key, reason);
   }
 
-  if (steering.kind === "failed")
-    fail(null, steering.faults[0]?.detail ?? "a map could not be built, see `azimuth status`");
-  return { failures, isLate };
+  const reasonForAll = readReason(steering, "a map could not be built, see `azimuth status`");
+  return { reasons, reasonForAll, isLate };
 }
 
-function leftOutIn(faults: readonly Fault[] | undefined, owner: string): string | undefined {
-  const own = faults?.filter(({ key }) => key === "ZONE_STEERED_LEFT_OUT");
-  return own?.find(({ detail }) => detail.startsWith(`${owner} `))?.detail;
+/** Null unless it has failed. */
+function readReason(serving: Serving | null, withoutFaults: string): string | null {
+  return serving?.kind === "failed" ? (serving.faults[0]?.detail ?? withoutFaults) : null;
 }

@@ -22,7 +22,7 @@ import type { Host } from "../../service-host/service.ts";
 import type { Lag } from "../../store/progress.ts";
 import { STEERING_SCOPE, steeringRows, withRows } from "../../store/steering-rows.ts";
 import type { Row } from "../../store/transaction.ts";
-import { createLags, type Lags } from "./lags.ts";
+import { SteeringLags } from "./lags.ts";
 import { readLastRows } from "./last-rows.ts";
 import { createOverlay } from "./overlay.ts";
 import type { Present } from "./prepare.ts";
@@ -45,7 +45,12 @@ export interface Stored {
 }
 
 /** The same object if there is nothing new. `isWhole`: there are no other rows. */
-function withNews(before: Overrides, rows: Iterable<Row>, isWhole: boolean, lags: Lags): Overrides {
+function withNews(
+  before: Overrides,
+  rows: Iterable<Row>,
+  isWhole: boolean,
+  lags: SteeringLags,
+): Overrides {
   let count = 0;
   const noted = Iterator.from(rows).map((row) => {
     count += 1;
@@ -58,13 +63,13 @@ function withNews(before: Overrides, rows: Iterable<Row>, isWhole: boolean, lags
   return count + gone === 0 ? before : next;
 }
 
-export function createStored({ configuration, data, store, loop, memory }: Host): Stored {
+export function createStored({ configuration, data, store, loop, memory, now }: Host): Stored {
   const contextOf = () => combineContext(data.configFile, () => configuration.state.loaded.node);
   const context = contextOf();
   const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(contextOf())];
   const afterExport = () => createOverridesAfterExport(() => store.reader);
   const [beside, besideStaged] = [afterExport(), afterExport()];
-  const lags = createLags(loop.serving);
+  const lags = new SteeringLags(loop.serving, now);
   let overrides = NO_OVERRIDES;
   let trouble: string | null = null;
   let files: DesiredState | undefined;
@@ -91,7 +96,7 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
       (files ? beside(overrides, files) : overrides).rows.size + overrides.copies.size > 0,
     lags() {
       if (trouble !== null) return [{ scope: STEERING_SCOPE, since: 1, reason: trouble }];
-      return lags.list(loop.core, () => stored.present()?.merged ?? null);
+      return lags.list(() => stored.present()?.merged ?? null);
     },
     extend(state) {
       files = state;

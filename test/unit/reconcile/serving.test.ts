@@ -10,6 +10,8 @@ import {
   type Serving,
 } from "../../../src/reconcile/serving.ts";
 import { putZone } from "../../../src/reconcile/zone-table.ts";
+import { desiredState } from "../../support/control.ts";
+import { configText } from "../../support/signed-loops.ts";
 
 const faultOf = (key: FaultKey) => fault(key, { file: "", line: 0, column: 0 }, key);
 
@@ -23,7 +25,8 @@ function createWorld() {
   const core = Object.assign(createCore(), { hasStarted: true });
   const [running, keyless] = [new Set<string>(), new Set<string>()];
   const among = (set: Set<string>) => (apex?: string) => (apex ? set.has(apex) : set.size > 0);
-  const view = createServingView(core, { isRunning: among(running), awaitsKeys: among(keyless) });
+  const jobs = { isRunning: among(running), awaitsKeys: among(keyless), isReceived: () => true };
+  const view = createServingView(core, jobs);
   const set = (apex: string, fields: object = {}): void => {
     const sound = { phase: "loaded", inForce: true, faults: [], waiting: null, compiling: false };
     putZone(core.zones, apex, { zone: { apex, steered: [] }, ...sound, ...fields });
@@ -85,4 +88,16 @@ test("an earlier refusal is no verdict on steering whose zones are still compile
   assert.deepEqual(states(), ["awaits publication", "awaits job", "awaits job"]);
   set("b.");
   assert.deepEqual(states(), Array(3).fill("failed TABLE_REFERENCE"));
+});
+
+test("an earlier refusal is no verdict on steering that waits for another server's signatures", () => {
+  const { core, states } = createWorld();
+  const desired = desiredState("/", configText());
+  core.maps.set("world", { built: {}, faults: [], compiling: false });
+  core.signedVersions.set("a.", { web: ["an earlier version"] });
+  Object.assign(core, { desired, steeringDirty: true, refusal: [faultOf("TABLE_FULL")] });
+  assert.deepEqual(states(), ["served", "awaits publication", "awaits job"]);
+
+  core.steeringRefusal = core.refusal;
+  assert.deepEqual(states(), ["served", "failed TABLE_FULL", "failed TABLE_FULL"]);
 });
