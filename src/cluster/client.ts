@@ -121,7 +121,9 @@ export function sharedFiles(config: string): SharedFiles | Refusal {
     if (typeof content === "string") return { error: `${named}: ${content}` };
     totalSize += content.length;
     if (totalSize > CHANGE_SIZE_MAX)
-      return { error: `the zone files have more than ${CHANGE_SIZE_MAX} bytes` };
+      return {
+        error: `the zone files have more than ${CHANGE_SIZE_MAX} bytes, which is too much to send to a cluster`,
+      };
 
     contents.set(path, content);
     lookAhead(content, (included) => {
@@ -167,12 +169,12 @@ function checkShareable(file: string, octets: Uint8Array, sharedText: string): s
 
   // `withoutNode` gives "{}" if it cannot cut the section out, and the file is too large to be written anew.
   if (sharedText.trim() === "{}") {
-    return "section node cannot be separated from the others: write it as an indented block";
+    return "the section `node` must not be sent to the other servers, but cannot be cut out of this file: write it as an indented block";
   }
 
   const absolute = listWrittenPaths(sections).find((path) => isAbsolute(path));
   if (absolute === undefined) return null;
-  return `${absolute} is a different file on each server: give its path from the folder of the configuration`;
+  return `${absolute} is an absolute path, so it is a different file on each server: make it relative to the folder of the configuration`;
 }
 
 /** Lists the paths of zone files and zone folders as they are written. The loader has made them all absolute. */

@@ -26,7 +26,7 @@ export function createClusterBackend(stateFolder: string): StoreBackend {
         return call({ method: "apply", batch });
       const size = `${Math.ceil(batch.length / MIB)} MiB after compression`;
       throw new TooLarge(
-        `the change has ${size}, and a cluster takes ${BATCH_SIZE_MAX / MIB} MiB at a time: split it`,
+        `the change has ${size}, but a cluster accepts at most ${BATCH_SIZE_MAX / MIB} MiB in one change: split it`,
       );
     },
     confirm: coalesce(() => call({ method: "confirm" })),

@@ -72,7 +72,7 @@ export function nextStage({ stages, percent }: Pick<Rollout, "stages" | "percent
 
 /** In place of a review that has failed. */
 export function unreviewed(why: string) {
-  return { warnings: [`cannot tell what the files do: ${why}`], refusals: [] };
+  return { warnings: [`the effects of the files could not be checked: ${why}`], refusals: [] };
 }
 
 /** Why another change is refused, and what to do. */

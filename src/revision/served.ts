@@ -85,7 +85,7 @@ export interface Standing {
 }
 
 export const FEW_COPIES =
-  "changes made at run time are not safe on a majority yet, because servers of an earlier version drop them from their logs in time. Upgrade the next server";
+  "changes made at run time are not stored durably on a majority of the servers yet, because those of an earlier version keep them only until their Raft log is compacted. Upgrade the next server";
 
 /** Of all servers of a cluster with its own log; undefined for one that cannot be reached. */
 export function hasFewCopies(servers: readonly (Pick<Standing, "store"> | undefined)[]): boolean {

@@ -87,7 +87,7 @@ export function budgetExcess({ signatures, largest }: Budget, variantsMax: numbe
   if (largest === null || signatures <= variantsMax) return null;
   const sum = `steered names need ${signatures} signatures, but node.signing.variantsMax is ${variantsMax}`;
   const advice =
-    "steer a wildcard or one name with CNAMEs to it, lower `answers`, or raise the limit";
+    "let names share one steered name by CNAME or wildcard, lower `answers`, or raise the limit";
   return `${sum}. The largest part is in ${largest.apex}: ${termText(largest)}; ${advice}`;
 }
 

@@ -65,6 +65,6 @@ export function checkBudget(
     "DNSSEC_BUDGET",
     `${nameToText(apex)} needs ${sum} signatures, ${variants} of them for ${nameToText(node.name)}, ` +
       `but ${variantsMax * versions} are allowed; lower \`answers\`, let names share one steered ` +
-      "name by CNAME or wildcard, or raise the limit",
+      "name by CNAME or wildcard, or raise node.signing.variantsMax",
   );
 }

@@ -94,10 +94,15 @@ test("challenges of a server, and of its next start", async (t) => {
     const before = await serial();
     const cases: readonly (readonly [string, string, number, RegExp])[] = [
       ["_acme-challenge.other.example", A, 404, /no zone of this server has/],
-      ["_acme-challenge.far.signed.example", A, 404, /leads to x\.example\., and no zone/],
+      ["_acme-challenge.far.signed.example", A, 404, /leads by CNAME to x\.example\., and no zone/],
       ["_acme-challenge.www.signed.example", A, 422, /signed elsewhere/],
       ["_acme-challenge.sub.example.org", A, 422, /sub\.example\.org\. is delegated/],
-      ["_acme-challenge.one.shop.example.org", A, 422, /\*\.shop\.example\.org\., which a policy/],
+      [
+        "_acme-challenge.one.shop.example.org",
+        A,
+        422,
+        /steered wildcard \*\.shop\.example\.org\.:/,
+      ],
       ["_acme-challenge.example.org", "short", 400, /value: is not the value/],
       ["a..b", A, 400, /fqdn: is not a domain name/],
     ];

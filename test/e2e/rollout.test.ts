@@ -106,7 +106,10 @@ test("a revision is rolled out in stages, promoted and withdrawn", { skip: skipT
   const c = { pop: "fra", v6: "::1" };
   const noA = /cdn\.example\.org\.: all clients get no IPv4 address/;
   steer({ a, b });
-  assert.doesNotMatch(await apply(0, 6), /warning: after|cannot tell|not known/);
+  assert.doesNotMatch(
+    await apply(0, 6),
+    /warning: after|cannot tell|could not be checked|not known/,
+  );
   steer({ c });
   assert.match(await apply(1, 6, "--keep-addresses"), noA);
   assert.match(await apply(1, 6, "--staged"), noA);

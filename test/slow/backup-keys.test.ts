@@ -49,7 +49,7 @@ test("key files return to /etc/azimuth/keys, also from systemd's copies", {
 600 /etc/azimuth/keys/agent.token
 600 /etc/azimuth/keys/edge.key
 c2VjcmV0
-It lacks /etc/azimuth/keys/edge.key.
+It lacks /etc/azimuth/keys/edge.key, which the server needs.
 outside${COPIES}/keys_edge.key
 Start the server.
 700 /etc/azimuth/keys

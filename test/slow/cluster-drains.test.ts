@@ -145,7 +145,7 @@ test("drains in a cluster with its own log", async (t) => {
     await cluster.until("ns2", isWhole);
     const fleet = await verb("ns2", "fleet");
     assert.equal(fleet.code, 1);
-    assert.match(fleet.out, /ns1 alone has pop:fra draining/);
+    assert.match(fleet.out, /ns1 has forced states of its own: pop:fra draining/);
     await succeed("ns1", "drain fra");
     await succeed("ns2", "fleet");
   });

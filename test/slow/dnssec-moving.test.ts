@@ -125,10 +125,10 @@ test("from BIND with RSA, before the first start", { skip }, async (t) => {
     const [one] = globSync(site.path("bind/K*.state"));
     assert.match((await azimuth(site, command.with(3, one!), 1)).err, /is missing: \d+ \([KZ]SK\)/);
     assert.equal(existsSync(site.path("state")), false);
-    assert.match((await azimuth(site, command)).err, /Inactive at .* is not carried out/);
+    assert.match((await azimuth(site, command)).err, /its Inactive time, .*, is ignored/);
     const { v4 } = await startTestDaemon(site);
     assert.equal((await keysOf(v4, APEX)).length, 2, "the first table has the signed zone");
-    assert.match((await azimuth(site, command, 1)).err, /import while it runs/);
+    assert.match((await azimuth(site, command, 1)).err, /start the server, and import without/);
     return v4.port;
   });
 });

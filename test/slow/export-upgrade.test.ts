@@ -213,7 +213,7 @@ longTest(
 
     const review = (to: number) => recovered(() => run("a", `${rollback(to)} --dry-run`));
     assert.match(await review(1), /changed.example.org. A of revision 2: kept as exported/);
-    assert.match(await review(2), /web\/a.* of revision 3: taken back, but/);
+    assert.match(await review(2), /web\/a.* of revision 3: taken back by a rollback, although/);
     assert.doesNotMatch(await review(3), /of revision [23]: (kept|taken)/);
     assert.match(await run("a", rollback(3)), /changed.example.org. A of revision 4: taken back/);
     await allServe({ changed: ip(11), other: ip(14) });

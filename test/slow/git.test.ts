@@ -156,7 +156,7 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
       assert.match(await inCi(APPLY, 1), /are ignored, because the zone was deleted by API/);
 
     await onServer("azimuth undo --yes");
-    assert.match(await inCi(APPLY, 1), /belongs to the API.*nothing was changed/s);
+    assert.match(await inCi(APPLY, 1), /is managed by API.*nothing was changed/s);
     if (!isLong) return;
 
     await inCi(EXPORT + edit + APPLY);

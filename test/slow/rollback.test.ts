@@ -123,7 +123,7 @@ test("0.2.0 and back", { skip }, async (t) => {
   await load.stop();
   const first = await handOver(released);
   assert.match(first, /records changed by UPDATE or API in a\.test\. \(run azimuth zone flush\)/);
-  assert.match(first, /the failed probes of dead\/one /);
+  assert.match(first, /the down state of the endpoints dead\/one /);
 
   const verb = async (line: string): Promise<void> => {
     const { code, out, err } = await runVerb(site, ...line.split(" "), "-c", site.configFile);
@@ -138,7 +138,7 @@ test("0.2.0 and back", { skip }, async (t) => {
   await change("PUT", "/zones/b.test/records/b.test/ALIAS", { ttl: 60, data: ["new.a.test"] });
   await verb("endpoint set good/one weight=5");
   const second = await handOver(released);
-  assert.doesNotMatch(second, /failed probes|records changed/);
+  assert.doesNotMatch(second, /down state|records changed/);
   assert.match(second, /zones made by API b\.test\. /);
   assert.match(second, /changes by API of endpoint good\/one /);
   assert.match(second, /ALIAS records for new\.a\.test\. /);

@@ -73,7 +73,10 @@ test("the reply names what the staged zones will not serve, and nothing else", a
   assert.match(await run("record set example.org deep NS ns.invalid."), /will fail.*a\.deep/);
   for (const line of ["undo --yes", "record set example.org cut CNAME old.example.org."])
     assert.doesNotMatch(await run(line), /rolled out/);
-  assert.match(await run("zone remove back.example.org", "undo --yes"), /back\S+ .* do not count/);
+  assert.match(
+    await run("zone remove back.example.org", "undo --yes"),
+    /back\S+ .* are ignored, because the zone is managed/,
+  );
   assert.match(await run(`acme add child.example.org ${"x".repeat(43)}`), /adds the zone child/);
   const cases = [
     ["alias", set("alias", 5), "5"],
@@ -105,7 +108,10 @@ test("the reply names what the staged zones will not serve, and nothing else", a
   const answers = Object.fromEntries(cases.map(([label, , answer]) => [label, answer]));
   await until("the ALIAS has its address", () => serve(answers).then(() => true));
   appendFileSync(site.path("out/exported-zones/back.example.org.zone"), `a 60 A ${ip(8)}\n`);
-  assert.match(await run(`${apply("out")} --dry-run`), /back\S+ .* do not count/);
+  assert.match(
+    await run(`${apply("out")} --dry-run`),
+    /back\S+ .* are ignored, because the zone is managed/,
+  );
   await run(rollback(2), set("other", 5), `${rollback(3)} --force`);
   await until("an overridden address gives way", () =>
     serve({ alias: "5", swap: "9" }).then(() => true),
@@ -220,7 +226,7 @@ for (const requireForce of [false, true]) {
     const { status, text } = await send("POST", "revisions", {
       files: [{ path: "azimuth.yaml", digest }],
     });
-    assert.match(text, /cannot tell what the files do/);
+    assert.match(text, /the effects of the files could not be checked/);
     assert.equal(status >= 400, requireForce);
   });
 }

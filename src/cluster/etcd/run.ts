@@ -258,7 +258,9 @@ async function changeServer(
   }
   if (!removed && servers.includes(name)) throw new Error(`${name} is in the cluster already`);
   if (!removed && !session.servers.has(name)) {
-    throw new Error(`${name} belongs to the cluster as soon as it starts with the same etcd`);
+    throw new Error(
+      `${name} cannot be added by command: it belongs to the cluster as soon as it starts with the same etcd`,
+    );
   }
   await changes.changeServer({ name, address: "", removed, author, atMs: Date.now() });
   return { kind: "done" };

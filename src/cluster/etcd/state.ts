@@ -327,7 +327,8 @@ function decided(
     outcome = applyCommand(next, index, command);
     if (next.index === index && command.kind !== "part") next.marks = marksAfter(next, command);
   }
-  if (outcome === null || outcome.kind === "incomplete") throw new Refusal("files are missing");
+  if (outcome === null || outcome.kind === "incomplete")
+    throw new Refusal("nothing was changed, because files of the new revision are missing");
   return { outcome, next: next.index === state.index ? null : next };
 }
 

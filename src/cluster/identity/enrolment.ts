@@ -188,14 +188,17 @@ function memberFor(e: Enrolling, join: Join): Member {
       `the cluster already has a server named ${name}: use --name, or \`azimuth fleet remove ${name}\``,
     );
   const rival = servers.find((one) => one !== voter && listenText(one.address) === join.address);
-  if (rival) throw new Error(`${rival.name} has the address ${join.address}: use --address`);
+  if (rival)
+    throw new Error(
+      `${rival.name} has the address ${join.address} already: give another one with --address`,
+    );
   const removal = state.servers.find((one) => one.name === name && one.removed);
   if (known && !voter && (known.isRemoved || wasRemoved(e, known))) {
     if (known.key === key && known.invitation === invitation)
       throw new Error(`${name} was removed after it had used this token: ${REMEDY}`);
     if (join.hasLog && state.recoveredTerm)
       throw new Error(
-        `the cluster was recovered without ${name}: stop it, move the folder cluster out of its state folder, and repeat this`,
+        `the cluster was recovered without ${name}: stop it, move the folder \`cluster\` out of its state folder, and repeat this command`,
       );
   }
   const generation = (known?.generation ?? 0) + 1;
@@ -219,7 +222,7 @@ async function callBack({ name }: Enrolling, { address: text, isPending }: Membe
   if (every || port === 0) throw new Error(`${text} is not an address that others can reach`);
   if (!(await acceptsTcp(host, port, CALL_BACK_MS))) {
     throw new Error(
-      `${name} cannot reach this server at ${text}: open that TCP port, or use ${isPending ? "--address" : "`azimuth move`"}`,
+      `${name} cannot reach this server at ${text}: open that TCP port, or give another address with ${isPending ? "--address" : "`azimuth move`"}`,
     );
   }
 }

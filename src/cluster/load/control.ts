@@ -88,7 +88,11 @@ export function createLoadExchange(options: Options): LoadExchange {
       if (Object.keys(update).length > 0) post({ kind: "load-update", ...update });
     },
     warnings: () =>
-      trouble === "" ? [] : [`this server shares load by its own estimate: ${trouble}`],
+      trouble === ""
+        ? []
+        : [
+            `this server balances load by its own estimate of the traffic, which may differ from that of the other servers: ${trouble}`,
+          ],
   };
 }
 

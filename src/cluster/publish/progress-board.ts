@@ -13,7 +13,7 @@ import {
 /** A relay decides first, so that it names its follower before its server names the relay. Milliseconds. */
 export const LATE_MS = { relay: 1500, server: 2000 } as const;
 
-const EARLIER = "it runs a version without shared changes";
+const EARLIER = "it runs an earlier version, which does not receive changes made at run time";
 
 export interface Reporting {
   readonly name: string;
@@ -54,7 +54,7 @@ export function createProgressBoard(lateMs: number, onLate: () => void): Progres
         progress.version > latest ? NO_PROGRESS : progress;
       for (const { name, hasStore, statuses, report } of followers) {
         if (!hasStore) {
-          const behind = `its relay ${name} runs a version without shared changes`;
+          const behind = `its relay ${name} runs an earlier version, which does not pass on changes made at run time`;
           exceptions.push(absentFollower(name, EARLIER));
           for (const one of statuses.slice(1)) exceptions.push(absentFollower(one.name, behind));
           continue;

@@ -87,7 +87,7 @@ function refusalOf(view: ClusterView): string {
   if (view.portTrouble) return view.portTrouble;
   const isLeftOut = view.refusedBy.size > 0 || !servers.some((one) => one.name === name);
   if (isLeftOut || isOutsider(view))
-    return `the other servers continue without it: ${troubleOf(view)}`;
+    return `${name} cannot be recovered, because the other servers continue without it: ${troubleOf(view)}`;
 
   // Before the first revision a backup has only the store, so a restored founder has begun a cluster by itself.
   // Its serials are still those of the backup.

@@ -85,10 +85,11 @@ function refuseLoss(name: string, { raft, reachable }: Present): void {
   const rest = membersOf(raft.log)
     .voters.map(serverOf)
     .filter((one) => one !== name);
-  if (rest.length === 0) throw new Error(`${name} is the only server of the cluster`);
+  if (rest.length === 0)
+    throw new Error(`${name} is the only server of the cluster, and cannot be removed`);
   const missing = rest.filter((one) => !reachable.has(one));
   if ((rest.length - missing.length) * 2 > rest.length) return;
   throw new Error(
-    `without ${name} the cluster would have no majority, because ${missing.join(", ")} cannot be reached. Start it first, or remove it instead`,
+    `without ${name} the cluster would have no majority, because ${missing.join(", ")} cannot be reached. First start or remove ${missing.join(", ")}`,
   );
 }

@@ -41,7 +41,8 @@ export function storeStanding(file: Pick<StoreFile, "head" | "isShared">): Store
 /** Why a server with this status is not waited for; "" if it is. */
 export function absenceOf(status: Served | undefined): string {
   if (status === undefined) return "it cannot be reached";
-  if (status.store === undefined) return "its version of Azimuth does not share such changes";
+  if (status.store === undefined)
+    return "it runs an earlier version, which does not receive changes made at run time";
   return status.diskTrouble ?? "";
 }
 

@@ -13,7 +13,7 @@ export const CHECK_MS = 50;
 export const transportMs = (batch: Uint8Array): number => batch.length / 1000;
 
 export const MAY_BE_MADE =
-  "the change was sent, but it was not confirmed: it may still be made. Read it before you repeat it";
+  "the change was sent, but it was not confirmed: it may still be made. Check the current data before you repeat it";
 
 /** The result of `work`; null as soon as `isOver`, which is asked now and then. */
 export function unless<T>(work: Promise<T>, isOver: () => boolean): Promise<T | null> {

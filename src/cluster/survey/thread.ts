@@ -204,7 +204,8 @@ async function gather(all: readonly Asked[], waitMs: number) {
     } catch (error) {
       const reason = error instanceof Disconnected ? UNREACHABLE : (error as Error).message;
       tally.missing.set(name, reason);
-      for (const one of behind) tally.missing.set(one, `it follows ${name}, which is missing`);
+      for (const one of behind)
+        tally.missing.set(one, `it follows ${name}, which has not answered`);
     }
   };
   await Promise.all(all.map(take));

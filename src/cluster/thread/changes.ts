@@ -135,7 +135,10 @@ function planFor(
 ): RolloutPlan | undefined {
   // An undefined value arrives as null.
   if (defaults === null || (staged ?? null) === null) return undefined;
-  if (base === 0) throw new Error("the first revision cannot be rolled out in stages");
+  if (base === 0)
+    throw new Error(
+      "the first revision cannot be rolled out in stages: apply it to all clients at once",
+    );
   const stages = staged?.stages ?? defaults.stages;
   const stageSecs = staged?.stageSecs ?? defaults.stageMs / 1000;
   const trouble = stagesTrouble(stages);

@@ -96,7 +96,11 @@ export function createForcedAgreement(
         .then(() => {
           orphans = [];
         })
-        .catch((error) => log.warn(`the cluster does not have the forced states yet: ${error}`))
+        .catch((error) =>
+          log.warn(
+            `the forced states of this server could not be copied to the cluster yet: ${error}`,
+          ),
+        )
         .finally(() => {
           isAdopting = false;
         });

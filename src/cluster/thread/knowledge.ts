@@ -27,7 +27,7 @@ import {
 } from "./status.ts";
 
 const SUSPECT =
-  "the log of the cluster is a copy or has lost its end; it is compared with the others";
+  "the Raft log of this server was copied or truncated; it is compared with those of the other servers";
 
 export interface KnowledgeOptions {
   readonly name: string;

@@ -181,7 +181,9 @@ async function moveByOperator(
   }
   const origin = { author: request.author, reason: request.reason, atMs: Date.now() };
   if (await submit({ revision: number, step: rollout.step, percent, ...origin })) return warnings;
-  throw new Error(`another change came first${placeOf(state.revisions, ": ")}`);
+  throw new Error(
+    `nothing was changed, because another change came first${placeOf(state.revisions, ": ")}`,
+  );
 }
 
 /** Throws if the request does not fit the present stage. */

@@ -236,13 +236,13 @@ export function isOutsider({ foreign, servers, outdated = 0, successor }: Cluste
 export function historyTrouble(view: ClusterView): string {
   const { name, own, statuses, foreign, servers, raft } = view;
   if (view.successor) {
-    return `the cluster was recovered without ${name}, and continues with ${view.successor}. To join it, stop ${name}, move the folder cluster out of its state folder, and use \`azimuth join\`. With your own certificates, start it instead, and run \`azimuth fleet add ${name}\` there`;
+    return `the cluster was recovered without ${name}, and continues with ${view.successor}. To join it, stop ${name}, move the folder \`cluster\` out of its state folder, and use \`azimuth join\`. If you use your own certificates, start ${name} instead of joining, and run \`azimuth fleet add ${name}\` on a voter of that cluster`;
   }
   if (isOutsider(view)) {
-    return `the state folder of ${name} belongs to another cluster than that of ${foreign.toSorted().join(", ")}. To join them, stop ${name}, move the folder cluster out of its state folder, and start it again`;
+    return `the state folder of ${name} belongs to another cluster than that of ${foreign.toSorted().join(", ")}. To join them, stop ${name}, move the folder \`cluster\` out of its state folder, and start it again`;
   }
   if (view.isSuspect && raft.leader === "" && statuses.size + 1 < servers.length) {
-    return `the log of ${name} is a copy or has lost its end, and may lack changes that it has confirmed. It votes when it reaches all servers or a leader. If the others are gone for good, remove cluster/log/origin in its state folder`;
+    return `the Raft log of ${name} was copied or truncated, and may lack changes that it has confirmed. It votes only when it reaches all servers or a leader: start the others. If they are gone for good, remove cluster/log/origin in its state folder`;
   }
   if (own.isMember) return "";
   // The entries of a new log would be taken for those that the state has already.
@@ -250,7 +250,7 @@ export function historyTrouble(view: ClusterView): string {
   const isNew = all.length === servers.length && all.every(([, one]) => !one.isMember);
   const old = all.filter(([, one]) => isNew && one.history?.hasState).map(([of]) => of);
   if (old.length === 0) return "";
-  return `no server has a log, but there are revisions of an earlier cluster on ${old.sort().join(", ")}. \`azimuth fleet recover\` on the server with the latest revision continues that cluster`;
+  return `no server has a Raft log, but there are revisions of an earlier cluster on ${old.sort().join(", ")}. \`azimuth fleet recover\` on the server with the latest revision continues that cluster`;
 }
 
 /** Why there is no leader, and what that means. */
@@ -271,7 +271,7 @@ export function troubleOf(view: ClusterView): string {
     .map((one) => (troubles.has(one) ? `${one} (${troubles.get(one)})` : one))
     .join(", ");
   if (membersOf(raft.log).voters.length === 0 && state.index > 0 && list !== "") {
-    return `${name} has no log, and does not reach ${list}${stays}. If the others are lost for good, run \`azimuth fleet recover\``;
+    return `${name} has no Raft log, and does not reach ${list}${stays}. If the others are lost for good, run \`azimuth fleet recover\``;
   }
   if (membersOf(raft.log).voters.length === 0) {
     return `the cluster begins when all its servers can be reached; ${list === "" ? "waiting for their replies" : `${name} does not reach ${list}`}`;

@@ -51,7 +51,7 @@ export function placeChallenge(
     if (zone === null) {
       const alias = equalName(owner, lowerName(fqdn))
         ? ""
-        : `${nameToText(fqdn)} leads to ${name}, and `;
+        : `${nameToText(fqdn)} leads by CNAME to ${name}, and `;
       return refuse(`${alias}no zone of this server has ${name}`, "unknown");
     }
     const alias = zoneNode(views, zone, owner)?.rrsets.get(Type.CNAME);
@@ -78,7 +78,8 @@ function placeIn(views: TableViews, zone: ZonePlace, owner: Uint8Array): Challen
     if (node === null) missing.push(name);
     else encloser ??= name;
     const isCut = node?.rrsets.has(Type.NS) === true && !equalName(name, zone.apex);
-    if (isCut) return refuse(`${nameToText(name)} is delegated to other servers`);
+    if (isCut)
+      return refuse(`${nameToText(name)} is delegated to other servers: set the challenge there`);
   }
   const place = { zone: nameToText(zone.apex), owner, beside: [] };
   if (missing.length === 0 || encloser === null) return place;
@@ -86,9 +87,9 @@ function placeIn(views: TableViews, zone: ZonePlace, owner: Uint8Array): Challen
   const wildcard = zoneNode(views, zone, source);
   if (wildcard === null) return place;
   if (wildcard.steered.length > 0) {
-    const names = `${nameToText(source)}, which a policy answers`;
+    const hidden = nameToText(missing.at(-1)!);
     return refuse(
-      `a record below ${nameToText(missing.at(-1)!)} would stop that name from matching ${names}`,
+      `a challenge below ${hidden} would stop that name from matching the steered wildcard ${nameToText(source)}: add ${hidden} as a steered name of its own`,
     );
   }
   const names = missing.flatMap((name) => [name, starOf(name)]);

@@ -21,7 +21,7 @@ import { CATALOGS_SCOPE, readStates } from "./rows.ts";
 const RETRY_MS = 2000;
 
 const HELD =
-  "is held back: the store was lost, so secondaries would drop the zones of the API. Restore a backup, or add these zones again and confirm with `azimuth reload`";
+  "is held back: the store was lost, so the catalog would lack the zones that were made by API, and secondaries would delete them. Restore a backup, or add these zones again and confirm with `azimuth reload`";
 
 export const service = defineService("catalogs", (host): Service => {
   const { configuration, storedZones } = host;

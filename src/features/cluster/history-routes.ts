@@ -194,8 +194,9 @@ async function planRollback(
 
   const doubts: string[] = [];
   if (effects === null || effects.missing.length > 0) {
-    const why = preview.kind === "answer" ? "this server lacks a file" : preview.detail;
-    doubts.push(`cannot tell what the files do: ${why}`);
+    const why =
+      preview.kind === "answer" ? "this server lacks a file of the revision" : preview.detail;
+    doubts.push(`the effects of the files could not be checked: ${why}`);
   }
 
   return {

@@ -34,7 +34,7 @@ export async function restoreKeptSecrets(
         ? "the cluster has no revision yet: run the first `azimuth apply` on the server"
         : "the revision in force has no secret for that key: use secretFile";
     return {
-      error: `key ${listText(unknown, NAMED_MAX)} has secret: ${KEPT_SECRET}, but ${remedy}`,
+      error: `key ${listText(unknown, NAMED_MAX)} has \`secret: ${KEPT_SECRET}\`, but ${remedy}`,
     };
   }
 

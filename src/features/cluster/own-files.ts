@@ -33,6 +33,6 @@ export function readOwnFiles(stateFolder: string): SharedFiles | Refusal {
   if (typeof octets !== "string") return decode(octets) as SharedFiles;
   return {
     error:
-      "this server has kept no zones from before its first revision: run the command on one that had some. Versions before 0.4.0 kept none",
+      "this server has no revision 0, because it has kept no zones from before its first revision: run the command on a server that had zones then. Versions before 0.4.0 kept none",
   };
 }

@@ -53,7 +53,9 @@ export async function confirmReview(
     const preview = await requestPreview(context, revisions);
     if (sameValue(preview, confirmed)) return verdict;
     if (confirmed !== undefined)
-      terminal.err("azimuth: the effects of the change are different now; check them again\n");
+      terminal.err(
+        "azimuth: the effects of the change are different now than when you were asked; check them again\n",
+      );
 
     verdict = await showReview(context, revisions, preview, options, printed);
     if (verdict === null || options.question === null) return verdict;
@@ -81,7 +83,9 @@ async function showReview(
   const hasFailed = typeof preview === "string";
   const review = hasFailed ? null : preview;
   if (review === null)
-    warn(`cannot tell what the new files do: ${preview ?? "the server has an earlier version"}`);
+    warn(
+      `the effects of the new files could not be checked: ${preview ?? "the server has an earlier version"}`,
+    );
   const { overridden = [], broken = [], harms = [] } = review ?? {};
 
   const lossesOrFailure = review?.losses ?? (await findLossesLocally(context, revisions));
@@ -111,7 +115,8 @@ async function showReview(
   }
   if (losses.length > 0 && (keepAddresses || staged))
     return refuse(", because names would lose addresses. If this is intended, use --force");
-  if (broken.length > 0) return refuse(". If this is intended, use --force");
+  if (broken.length > 0)
+    return refuse(", because of the warnings above. To proceed anyway, use --force");
   return {};
 }
 

@@ -6,7 +6,7 @@ import { timeText } from "./text.ts";
 
 /** What clients get of a revision that changes no policy. */
 export const NOT_STAGED =
-  "It changes no steering, so it makes no difference before it is in force for all clients.";
+  "It changes no steering, and only steering is rolled out in stages: it takes effect at 100 %.";
 const POLICIES_SHOWN = 5;
 
 export function rolloutText(rollout: RolloutDocument, colour: boolean): string {
@@ -15,14 +15,14 @@ export function rolloutText(rollout: RolloutDocument, colour: boolean): string {
   if (percent === 100 || percent === 0) {
     const what = percent === 0 ? "was withdrawn" : "is in force for all clients";
     const line = `Revision ${revision} ${what}${momentText(rollout, percent === 0 ? "at" : "since")}.`;
-    const late = rollout.obstacles.map((one) => `Waits: ${printable(one)}\n`).join("");
+    const late = rollout.obstacles.map((one) => `Not complete yet: ${printable(one)}\n`).join("");
     return `${paint(printable(line), percent === 0 ? "bad" : "good", colour)}\n${late}`;
   }
   const lines = [
     `Revision ${revision} is in force for ${percent} % of the clients${momentText(rollout, "since")}.`,
     ...changesText(rollout),
     nextText(rollout),
-    ...rollout.obstacles.map((one) => `Waits: ${one}`),
+    ...rollout.obstacles.map((one) => `The rollout waits: ${one}`),
   ];
   return `${lines.map((line) => `${printable(line)}\n`).join("")}${serversText(rollout, colour)}`;
 }
@@ -47,12 +47,12 @@ function nextText({ next, percent: now }: RolloutDocument): string {
   const command = `\`azimuth rollout promote --after ${now}\``;
   if (next === null) return `It stays at this stage until you run ${command}.`;
   const { percent, inSecs } = next;
-  const share = percent === 100 ? "All clients" : `${percent} %`;
+  const share = percent === 100 ? "All clients" : `${percent} % of the clients`;
   const wait =
     inSecs === 0
       ? "as soon as all servers and guards allow it"
       : `in ${durationText(inSecs)} at the earliest`;
-  return `${share} get it ${wait}, or now by ${command}.`;
+  return `${share} get it ${wait}. To advance now, run ${command}.`;
 }
 
 function serversText({ servers }: RolloutDocument, colour: boolean): string {

@@ -365,7 +365,7 @@ async function propose(
   const read = async (digest: FileDigest): Promise<Uint8Array> =>
     contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
   const revisions = { before: before.files, after: files, read };
-  const prompt = staged ? "Give this to some of the clients now?" : "Apply this to all servers?";
+  const prompt = staged ? "Begin the staged rollout of this change?" : "Apply this to all servers?";
   const question = yes || dryRun ? null : prompt;
   const verdict = await confirmReview(
     context,
@@ -404,7 +404,7 @@ async function propose(
   }
   if (result.kind === "conflict") {
     terminal.err(
-      `azimuth: revision ${result.current} was made meanwhile. \`azimuth diff ${base} ${result.current}\` shows it; then apply again\n`,
+      `azimuth: nothing was changed, because revision ${result.current} was made meanwhile. \`azimuth diff ${base} ${result.current}\` shows it; then apply again\n`,
     );
     return exitCodes.NEGATIVE;
   }

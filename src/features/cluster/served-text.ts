@@ -17,7 +17,7 @@ const PARTS: Readonly<Record<ComparedPart, string>> = {
   steering:
     "other pools, endpoints, policies or strategies (compare `azimuth rollout`, the clocks, and the files of strategies)",
   maps: "other maps (compare `azimuth database list`, and lists of latencies or resolvers)",
-  drains: "other common drains (compare `azimuth status`)",
+  drains: "other cluster-wide drains (compare `azimuth status`)",
   signals: "other health or latencies (compare `azimuth endpoints` and /api/v1/latencies)",
   store:
     "other changes in the store (remove store.db in the state folder, to have it copied again)",
@@ -49,7 +49,9 @@ export function localForcedLines({
     const states = (one.report?.localForced ?? []).map(
       ({ subject, state }) => `${subject} ${state}`,
     );
-    return states.length === 0 ? [] : `${one.name} alone has ${firstOf(states).join(", ")}`;
+    return states.length === 0
+      ? []
+      : `${one.name} has forced states of its own: ${firstOf(states).join(", ")}`;
   });
   return firstOf(lines);
 }
@@ -84,7 +86,7 @@ export function commonWarningLines({
       revision > 0 && (report === undefined || (report.digest?.version ?? version) !== version),
   );
   const isMixed = version !== undefined && others.length > 0;
-  const mixed = `Not compared with ${name}, because they run another version: ${namesText(others)}`;
+  const mixed = `These servers run another version than ${name}, so their data is not compared: ${namesText(others)}`;
   const reached = members.map((one) => (one.role === "unreachable" ? undefined : one));
   const hasEtcd = members.some(({ role }) => role === "member");
   return [
@@ -102,7 +104,7 @@ function unsignedLines(
   const earlier = servers.filter(({ revision, report }) => revision > 0 && !report?.signing);
   if (earlier.length === 0) return [];
   return [
-    `Signed zones are served without signatures, and their keys wait, until these are upgraded: ${namesText(earlier)}`,
+    `Until these servers are upgraded, they serve signed zones without signatures, and changes of DNSSEC keys wait: ${namesText(earlier)}`,
   ];
 }
 
@@ -144,7 +146,7 @@ function absenceLines({
 }: ClusterDocument): readonly string[] {
   const refused = shutOut.map(
     (name) =>
-      `${name}: is shut out since the recovery, and answers with old data. Stop it, or let it join again`,
+      `${name}: is shut out, because the cluster was recovered without it. It answers with old data: stop it, or let it join again`,
   );
   const absent = absentSubscribers.map(({ name, follows, revision, seenAt }) => {
     const last =

@@ -106,7 +106,11 @@ function createUnserved(
   };
   const lagOf = (scope: string, since: number, atMs: number, fault: Fault | null): Lag => {
     if (fault === null && now() - atMs < PATIENCE_MS) return { scope, since };
-    return { scope, since, reason: fault?.detail ?? "it does not serve this step of the keys yet" };
+    return {
+      scope,
+      since,
+      reason: fault?.detail ?? "it does not serve the latest change of the DNSSEC keys yet",
+    };
   };
   return {
     check(apex: string, version: number): void {

@@ -64,7 +64,7 @@ export function doubtText({ witness, offsetSecs }: Doubt): string {
   const hours = Math.round(Math.abs(offsetSecs) / 360) / 10;
   const size = hours > 48 ? `${Math.round(hours / 2.4) / 10} days` : `${hours} hours`;
   const difference = `the clock is ${size} ${offsetSecs > 0 ? "ahead of" : "behind"} ${WITNESSES[witness]}`;
-  return `${difference}, so signing does not follow it, and key rollovers are paused: correct it, or run \`azimuth dnssec confirm clock\` if it is right`;
+  return `${difference}, so it is not trusted for signing, and key rollovers are paused: correct it, or run \`azimuth dnssec confirm clock\` if it is right`;
 }
 
 export interface Figures {

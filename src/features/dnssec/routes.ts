@@ -191,9 +191,9 @@ export const routes: readonly RouteRow[] = [
     method: "POST",
     role: "operate",
     path: "/api/v1/dnssec/clock",
-    doc: "States that the clock of this server is right, after a jump that signing has not followed.",
+    doc: "States that the clock of this server is right, after a jump because of which it is not trusted for signing.",
     query: noQuery,
-    replies: [one("Condition", "Signing follows the clock.")],
+    replies: [one("Condition", "The clock is trusted for signing.")],
     async handle(dnssec) {
       await (await dnssec.ifUsed())?.confirmClock();
       return jsonReply(DONE);

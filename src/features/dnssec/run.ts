@@ -63,15 +63,22 @@ export function runConfirm(call: Call<{ readonly ttl?: string }>): Outcome | Pro
   const { ttl } = call.options;
   if (what === "ds" || what === "no-ds") {
     if (name === undefined || nameFromText(name) === null)
-      return { misuse: `${what} needs a zone` };
+      return { misuse: `\`confirm ${what}\` needs the name of a zone` };
     const body = { ds: what === "ds" ? "seen" : "gone", ...(ttl && { ttlSecs: Number(ttl) }) };
     return change(call, { path: `${zonePath(name)}/confirm`, body });
   }
   if (ttl !== undefined) return { misuse: "--ttl is allowed only with ds and no-ds" };
   if ((what === "clock") !== (name === undefined)) {
-    return { misuse: what === "clock" ? "clock takes no name" : "absent needs a server" };
+    return {
+      misuse:
+        what === "clock"
+          ? "`confirm clock` takes no name"
+          : "`confirm absent` needs the name of a server",
+    };
   }
-  const done = name ? `No rollover waits for ${name}.` : "Signing follows the clock.";
+  const done = name
+    ? `Key rollovers no longer wait for ${name}.`
+    : "The clock is trusted for signing.";
   return withServer(call, (server) =>
     ask(server, {
       method: "POST",

@@ -53,7 +53,7 @@ export function writeCheckout(
   const stateFolder = findNamedState(config);
   if (isUsedStateFolder(stateFolder)) {
     return {
-      error: `${config} names the state folder of a server on this machine: export into another folder or, if no server uses that file, remove its section \`node\``,
+      error: `${config} is not replaced, because it names the state folder of a server on this machine: export into another folder or, if no server uses that file, remove its section \`node\``,
     };
   }
 

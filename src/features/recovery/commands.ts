@@ -108,7 +108,7 @@ const verbs: readonly Verb[] = [
   },
   {
     name: "fleet recover",
-    summary: "make this server a cluster again, after the majority is lost",
+    summary: "rebuild the cluster from this server if the majority is lost",
     doc: "Run it on one surviving server, or on one that was restored from a backup. It keeps its history, records and drains, removes the lost servers, and accepts changes again. It lists the followers and tokens that it knows.",
     arguments: [],
     options: [

@@ -109,7 +109,7 @@ async function untilServed(
     const progress = revision === 0 ? "serves" : progressOf(own, revision);
     if (progress === "serves") return "";
     if (progress === "refuses") {
-      return `${name} is a cluster again, but refuses revision ${revision}: ${own.reasons.join("; ")}`;
+      return `the cluster is recovered, but ${name} refuses revision ${revision}: ${own.reasons.join("; ")}`;
     }
   }
   return `the recovery of ${name} is not complete: ${reason}. The log of the server has more`;

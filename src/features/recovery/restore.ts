@@ -116,7 +116,7 @@ export async function restoreBackup(
     const report = { ...about, files: placement.targets.size, ...NO_TOKENS, ...nothing };
     // What is restored is often damaged, and that must not stop its repair.
     const harms = await reviewRestore(archive, options.config, placement).catch((error) => [
-      `cannot tell what the backup lacks: ${reasonOf(error)}`,
+      `cannot tell which answers the restore would lose: ${reasonOf(error)}`,
     ]);
     const done: Partial<RestoreReport> = options.isDryRun
       ? {}

@@ -60,7 +60,10 @@ export async function planSerials(loaded: Loaded, options: SerialOptions): Promi
       const { serial: served, file, obstacle } = presentOf(loaded, reader, apex, zone);
       const isBehind = seen !== undefined && serialNewer(seen, served);
       if (obstacle !== "") {
-        if (isBehind) warnings.push(`${apex} had the serial ${seen}, and ${obstacle}`);
+        if (isBehind)
+          warnings.push(
+            `${apex} had the serial ${seen}, but it cannot be raised above that, because ${obstacle}`,
+          );
       } else if (isBehind || options.step > 0) {
         const stepped = serialAdd(served, options.step) || 1;
         const serial = isBehind ? laterSerial(stepped, nextCount(seen)) : stepped;
@@ -137,12 +140,16 @@ function presentOf(
   const written = { digest, serial: soaSerial(soa.rdatas[0]!) };
   const file = revision === undefined ? written : { ...written, revision };
   if (isSignedFile(scanned)) {
-    return { serial: file.serial, file, obstacle: "is signed: sign it again with a higher serial" };
+    return {
+      serial: file.serial,
+      file,
+      obstacle: "its file is signed: sign it again with a higher serial",
+    };
   }
   // Rows would take the place of the journal.
   const hasJournal = head.file === null && existsSync(updatesPath(node.stateFolder, apex));
   const obstacle = hasJournal
-    ? "has updates of an earlier version: give its file a higher serial"
+    ? "it has a journal of updates from an earlier version of Azimuth: give its file a higher serial"
     : "";
   return { serial: serialOf(head, file), file, obstacle };
 }

@@ -23,7 +23,7 @@ export function printWarnings({ terminal }: VerbContext, warnings: readonly stri
 export function backupText({ file, files, octets, lacking }: BackupReport): string {
   return linesText([
     `${file} has ${count(files, "file")} in ${octets} bytes. It contains secrets.`,
-    lacking.length > 0 && `It lacks ${listText(lacking, NAMED_MAX)}.`,
+    lacking.length > 0 && `It lacks ${listText(lacking, NAMED_MAX)}, which the server needs.`,
   ]);
 }
 
@@ -79,9 +79,9 @@ export function recoveredText({ name, lost, followers }: RecoveryPlan, access: A
     followers !== undefined &&
       `Known followers: ${listText(followers, NAMED_MAX) || "none"}. Any other that joined by token has to join again.`,
     Boolean(followers?.length) &&
-      `If ${name} has a new address, run \`azimuth move ADDRESS --of ${name}\` on each.`,
+      `If ${name} has a new address, run \`azimuth move ADDRESS --of ${name}\` on each follower.`,
     ...listAccessLines(access),
     lost.length > 0 &&
-      "To add a former voter, move the folder cluster out of its state folder. Then use `azimuth invite`, or `azimuth fleet add` with your own certificates.",
+      "To add a former voter, move the folder `cluster` out of its state folder. Then use `azimuth invite`, or `azimuth fleet add` with your own certificates.",
   ]);
 }

@@ -37,7 +37,9 @@ export const service = defineService("takeover", (host): Service => {
   let nextTryAt = 0;
   let trouble = "";
   const warnings = (): readonly string[] => [
-    ...(trouble === "" ? [] : [`earlier changes are not in the store yet: ${trouble}`]),
+    ...(trouble === ""
+      ? []
+      : [`changes from before the upgrade or join are not in the store yet: ${trouble}`]),
     ...unmerged.warnings(),
   ];
   const takeAll = async (): Promise<void> => {

@@ -46,7 +46,7 @@ const verbs: readonly Verb[] = [
     negative: "the new program did not become ready, and the old one keeps running",
     examples: [
       { line: "azimuth upgrade", doc: "after the installation of a new version" },
-      { line: "azimuth upgrade --wait 300", doc: "a version that has to build its table first" },
+      { line: "azimuth upgrade --wait 300", doc: "wait longer, for a server with large zones" },
     ],
     run: (call: Call<{ readonly wait: string }>) =>
       withServer(call, (server) => runUpgrade(server, Number(call.options.wait))),
@@ -91,7 +91,9 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
 function listDifferences({ from, to, differences = [], isComparing }: UpgradeStatus): string[] {
   if (from === to) return [];
   if (!isComparing) return differences.map(describeDifference);
-  return ["the server is still loading; `azimuth troubles` will name what it treats differently"];
+  return [
+    "the new version is still loading; `azimuth troubles` will list what it treats differently from the old one",
+  ];
 }
 
 /** Warnings of the new server, such as a configuration that the new program has refused. */

@@ -123,8 +123,8 @@ function lostVerdicts({ loop }: Host, isLost: (endpoint: IndexedEndpoint) => boo
     const { status, v4, v6, downFor, forced } = verdicts[i] ?? {};
     return !forced && ([status, v4, v6].includes("down") || downFor !== undefined) && isLost(one);
   });
-  const remedy = "keep them out with azimuth drain or azimuth force down";
-  return { what: "the failed probes of", names: down.map(({ id }) => id), remedy };
+  const remedy = "keep them out of answers with azimuth drain or azimuth force down";
+  return { what: "the down state of the endpoints", names: down.map(({ id }) => id), remedy };
 }
 
 /** Reads the store itself, since the last change may not be served yet. */

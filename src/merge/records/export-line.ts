@@ -77,7 +77,7 @@ export interface BesideExport {
 export const NO_EXPORT: BesideExport = { later: new Map(), hasOthers: false, isStale: false };
 
 export const staleExportText = (what: string): string =>
-  `${what} cannot be merged with all changes made at run time: items deleted since the export may return, and items that you removed from it may stay. Export again`;
+  `${what} cannot be merged exactly with the changes made at run time: items deleted since the export may return, and items that you removed from it may stay. Export again`;
 
 /** `applied`: the exports that have been in force, whose edits are like those of any file. */
 export function besideExport(

@@ -255,7 +255,9 @@ export function lostByAdoption(files: DesiredState, apex: string, row: ZoneHome)
   const lines = lost.map((field) => replacedText(field, apex));
   if (ours.transfer.catalog && !zone.transfer.catalog) lines.push(replacedText("catalog", apex));
   if (!hasOwnFile(zone) && !hasPrimaries(settings))
-    lines.push(`all records of the zone ${apex}, set by API, until it is removed from the files`);
+    lines.push(
+      `all records of the zone ${apex}, set by API, are not served until the zone is removed from the files`,
+    );
   return lines;
 }
 
@@ -263,4 +265,4 @@ const replacedText = (field: Field | "catalog", apex: string): string =>
   `${field} of the zone ${apex}, set by API, is replaced by the files`;
 
 export const ignoredZoneText = (apex: string): string =>
-  `${apex}: its file and settings in the new revision do not count, because the zone belongs to the API. Export it to edit it`;
+  `${apex}: its file and settings in the new revision are ignored, because the zone is managed by API. To edit it as a file, run \`azimuth export\` and edit that export`;

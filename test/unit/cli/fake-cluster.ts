@@ -11,7 +11,8 @@ import type { Revision } from "../../../src/revision/revision.ts";
 import type { AllActions } from "./fake.ts";
 
 /** The fake has no API, so a change of the configuration begins with this note. */
-export const NO_REVIEW = "azimuth: cannot tell what the new files do: the socket does not exist\n";
+export const NO_REVIEW =
+  "azimuth: the effects of the new files could not be checked: the socket does not exist\n";
 
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);
 const member = (name: string, revision: number) => ({

@@ -34,7 +34,7 @@ test("what other servers would not find is refused, with what to do", (t) => {
   };
   const zone = (file: string) => `zones: { a.example: { file: ${file} } }\n`;
   assert.match(refusalOf(zone("../zones/a")), /move it below .*sub/);
-  assert.match(refusalOf(zone(`${folder}/zones/a`)), /give its path from the folder/);
+  assert.match(refusalOf(zone(`${folder}/zones/a`)), /make it relative to the folder/);
   assert.match(refusalOf(zone("none")), /none: /);
   assert.equal(refusalOf(`node: {\n  name: a\n}\nzones: {}\n`), "");
   const cluster = '{ servers: { ns1: "127.0.0.1:5301" }, certificate: c, key: k, ca: c }';

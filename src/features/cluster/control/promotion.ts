@@ -24,7 +24,7 @@ export async function reviewPromotion(
     if (!isRunning(rollout)) return { warnings: [], refusals: [] };
     const changes = await changesOf({ before: currentRevision(history)!.tree, after });
     const review = answerIn<PreviewDocument>(await preview(host, changes, number));
-    if (review.missing.length > 0) return unreviewed("this server lacks a file");
+    if (review.missing.length > 0) return unreviewed("this server lacks a file of the revision");
     const { isForced, allowsLoss } = rollout.limits;
     const refusesHarm =
       host.configuration.state.loaded.node.requireForce && !isForced && !allowsLoss;

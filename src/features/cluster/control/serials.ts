@@ -90,7 +90,10 @@ async function pin(host: Host, apex: string, head: Uint8Array | undefined): Prom
   if (outcome !== "refused" && loop.core.zones.get(apex)?.phase === "loaded") {
     return `the serial of ${apex} would not rise, and cannot be raised now: ${reason}. Try again, or raise it in the file`;
   }
-  log.warn({ zone: apex, reason }, "the serial does not rise with the next revision");
+  log.warn(
+    { zone: apex, reason },
+    "the serial does not rise with the next revision, so secondaries may miss its changes",
+  );
   return "";
 }
 

@@ -250,7 +250,9 @@ function remainingText(others: Others, subjects: Subjects): readonly string[] {
   return others.flatMap(({ name, states }) => {
     const left = states.filter((one) => subjects[0] === "all" || subjects.includes(one.subject));
     const list = left.map((one) => `${one.subject} ${one.state}`).join(", ");
-    return list === "" ? [] : [`${name} alone still has ${list}. Run the command on ${name}`];
+    return list === ""
+      ? []
+      : [`${name} still has forced states of its own: ${list}. Run the command on ${name} too`];
   });
 }
 
@@ -288,7 +290,7 @@ function endAlone(
   const meant = core.forced.filter((one) => isMeant(one, plan.subjects));
   if (meant.some((one) => one.shared === true)) {
     return refuse(
-      `all servers of the cluster have this state: ${why}. For this server alone, use \`azimuth force up\``,
+      `this state applies to all servers of the cluster, and was not ended: ${why}. To override it on this server alone, use \`azimuth force up\``,
     );
   }
   if (meant.length === 0 && trouble !== "") {

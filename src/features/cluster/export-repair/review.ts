@@ -19,9 +19,9 @@ import type { ExportRepair } from "./control.ts";
 const NAMED_MAX = 10;
 
 const REASONS: Readonly<Record<keyof Doubts, string>> = {
-  kept: "kept as exported, with any edits that you made to them in that export. Version 0.3.0 deleted the values that were set by API",
+  kept: "kept as exported by a rollback, with any edits that you made in that export, because version 0.3.0 deleted the values that were set by API",
   reverted:
-    "taken back, but the change may have been made by API. Version 0.3.0 did not record whether it was exported or edited",
+    "taken back by a rollback, although the change may have been made by API. Version 0.3.0 did not record whether it was exported or edited",
 };
 
 const UNRECOVERED =

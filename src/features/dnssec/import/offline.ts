@@ -67,7 +67,7 @@ function refuseKnown(stateFolder: string, apex: string, { pairs }: Plan): void {
   try {
     if (readKeyOctets(reader, apex) !== null) {
       throw new Error(
-        `the server has had keys of ${apex}: import while it runs, without --offline`,
+        `the server has or had keys of ${apex}, which --offline cannot replace: start the server, and import without --offline`,
       );
     }
   } finally {

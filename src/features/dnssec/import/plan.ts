@@ -116,14 +116,14 @@ function readRequest({ records, privateKeys }: ImportRequest, apex: Uint8Array) 
 
 /** M1 */
 function conflictOf({ keys, rdatasOf }: Served, zone: Zone | undefined): string {
-  if (zone?.forward !== undefined) return "the zone is forwarded";
+  if (zone?.forward !== undefined) return "the zone is forwarded, so this server does not sign it";
   if (zone?.dnssec === "off")
     return "the zone has `dnssec: off`, which would ask the parent to remove the DS";
   const isLeaving =
     rdatasOf(Type.CDS).some((cds) => cds[2] === 0) ||
     rdatasOf(Type.CDNSKEY).some((key) => key[3] === 0);
   if (isLeaving)
-    return "the former signer asks the parent to remove the DS: let it finish, or stop that";
+    return "the former signer asks the parent to remove the DS (by CDS or CDNSKEY): withdraw that request there, or let the zone become unsigned";
   const wanted = zone?.dnssec?.algorithm;
   const other = keys.find(
     ({ key, signsZone }) => signsZone && key.algorithm !== (wanted ?? key.algorithm),

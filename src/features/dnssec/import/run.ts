@@ -39,7 +39,9 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
   if (from === undefined)
     return { misuse: "--from must name the former signer, or a signed zone file" };
   if (offline && (server !== undefined || socket !== undefined)) {
-    return { misuse: "--offline needs a configuration, not a server" };
+    return {
+      misuse: "--offline writes to the state folder, and cannot be used with --server or --socket",
+    };
   }
   const name = lowerName(nameFromText(call.args[0]!)!);
   const apex = nameToText(name);
@@ -123,7 +125,7 @@ async function gather(
         .filter(([, secs]) => secs * 1000 > Date.now())
         .map(
           ([field, secs]) =>
-            `${file}: ${field} at ${dateText(secs)} is not carried out: rollovers follow the signing policy`,
+            `${file}: its ${field} time, ${dateText(secs)}, is ignored: rollovers follow the signing policy`,
         ),
     ),
   ];

@@ -81,7 +81,9 @@ export function aborting(t: Tools, apex: string): Change {
     const needed = state.keys.find(
       ({ id, side }) => side === "new" && view.atAny.includes(id) && !signsOn(id),
     );
-    return needed ? `the parent has the DS of the new key ${needed.tag} already` : next;
+    return needed
+      ? `the rollover cannot be aborted, because the parent has the DS of the new key ${needed.tag} already: let it finish, or have the parent return to the former DS first`
+      : next;
   };
 }
 
@@ -92,7 +94,7 @@ export function forgetting(t: Tools, apex: string, isForced: boolean): Change {
     const exists = t.s.zoneOf(apex) !== undefined;
     const isReplaced = t.s.host.loop.signing.faultOf(apex)?.key === "DNSSEC_SOURCE_SIGNED";
     if (exists && !isReplaced && !isForced) {
-      return `${apex} needs its keys: load the zone as the other signer has signed it first. Or use --force (API: force=true); the last signed version is then served without changes or renewals until you load it`;
+      return `the keys of ${apex} are still in use: first load the zone as signed by the other signer. Or use --force (API: force=true); the last signed version is then served without changes or renewals until you load it`;
     }
     return withoutKeys(state, exists, momentOf(t, apex));
   };

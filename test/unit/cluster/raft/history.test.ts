@@ -83,8 +83,8 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
     await cluster.stop("ns1");
     await cluster.restore("ns3", backup);
     cluster.start("ns2");
-    await cluster.says("ns3", /the log of ns3 is a copy.*remove cluster\/log\/origin/);
-    await assert.rejects(cluster.change("ns3", 1, "another two"), /is a copy/);
+    await cluster.says("ns3", /the Raft log of ns3 was copied.*remove cluster\/log\/origin/);
+    await assert.rejects(cluster.change("ns3", 1, "another two"), /was copied or truncated/);
     cluster.start("ns1");
     for (const name of cluster.names) await cluster.has(name, "two");
   },
@@ -101,7 +101,7 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
       rmSync(cluster.at("ns3", "log/origin"));
       writeFileSync(log(), octets);
       cluster.start("ns3");
-      await cluster.says("ns3", /has lost its end/);
+      await cluster.says("ns3", /was copied or truncated/);
     }
     for (const name of ["ns1", "ns2"]) cluster.start(name);
     await cluster.agree(cluster.names);
@@ -118,7 +118,7 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
     for (const name of ["ns3", "ns1"]) await cluster.stop(name);
     truncateSync(log, size);
     for (const name of ["ns2", "ns3"]) cluster.start(name);
-    await cluster.says("ns3", /has lost its end/);
+    await cluster.says("ns3", /was copied or truncated/);
     rmSync(cluster.at("ns3", "log/origin"));
     await cluster.has("ns2", "two");
     await cluster.agree(["ns2", "ns3"]);
@@ -164,7 +164,7 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
     for (const name of cluster.names) await cluster.stop(name);
     await cluster.restore("ns3", backup);
     cluster.start("ns2");
-    await cluster.says("ns3", /is a copy/);
+    await cluster.says("ns3", /was copied or truncated/);
     rmSync(cluster.at("ns3", "log/origin"));
     await cluster.agree(["ns2", "ns3"]);
     await cluster.change("ns3", 1, "two");

@@ -60,7 +60,7 @@ test("a harmful request is refused with advice", () => {
   assert.equal(check("ns3", true, { reachable: ["ns1", "ns2"] }), "192.0.2.3:5301");
   assert.throws(
     () => check("ns2", true, { reachable: ["ns1", "ns2"] }),
-    /the cluster would have no majority, because ns3 cannot be reached\. Start it first/,
+    /the cluster would have no majority, because ns3 cannot be reached\. First start or remove ns3/,
   );
   assert.throws(() => check("ns9", true), /no server ns9 in the cluster: it has ns1, ns2, ns3/);
   assert.equal(check("ns4", false, { address: "192.0.2.4:5301" }), "192.0.2.4:5301");

@@ -81,7 +81,7 @@ test("a secret that no revision has is named, and nothing is applied", async () 
     "keys: { a: { secret: kept-on-servers } }\n",
   );
   const { code, err } = await run("apply --socket s --yes", actions);
-  assert.match(err, /key a has secret: kept-on-servers, but the revision in force has no secret/);
+  assert.match(err, /key a has `secret: kept-on-servers`, but the revision in force has no secret/);
   assert.deepEqual([code, texts.length], [1, 1]);
 });
 

@@ -34,8 +34,8 @@ test("a rollout shows stage, obstacles and the guards of each server", () => {
   assert.equal(
     rolloutText(rollout, false),
     `Revision 13 is in force for 5 % of the clients since 2026-12-20 09:10:11Z.
-30 % get it in 1h 2m at the earliest, or now by \`azimuth rollout promote --after 5\`.
-Waits: ns2 does not serve it yet
+30 % of the clients get it in 1h 2m at the earliest. To advance now, run \`azimuth rollout promote --after 5\`.
+The rollout waits: ns2 does not serve it yet
 SERVER  CLIENTS  GUARD    MEASURED
 ns1         5 %  success  all passed
                  load     too much
@@ -49,7 +49,7 @@ test("it shows which policies differ, and that other changes wait", () => {
     rolloutText({ ...rollout, policies }, false).split("\n")[1];
   assert.equal(second("video", "www"), "Policies that it changes: video, www.");
   assert.match(second(..."abcdefg")!, /: a, b, c, d, e and 2 more\.$/);
-  assert.match(second()!, /^It changes no steering, so it makes no difference before/);
+  assert.match(second()!, /^It changes no steering, and only steering is rolled out in stages/);
 });
 
 test("the next stage is named as what it is", () => {
@@ -61,10 +61,10 @@ test("the next stage is named as what it is", () => {
   );
   assert.match(
     second({ percent: 100, inSecs: 59 })!,
-    /^All clients get it in 59s at the earliest,/,
+    /^All clients get it in 59s at the earliest\./,
   );
   assert.match(
     second({ percent: 30, inSecs: 0 })!,
-    /^30 % get it as soon as all servers and guards/,
+    /^30 % of the clients get it as soon as all servers and guards/,
   );
 });

@@ -27,7 +27,10 @@ test("a change goes to some clients first, and is promoted or withdrawn", async 
   assert.equal(other.code, 1);
   assert.match(other.err, /revision 9 is being rolled out.*promote --to 100.*rollout abort/);
   const shown = await run("rollout --socket s", actions);
-  assert.match(shown.out, /^Revision 9 is in force for 10 % .*\n50 % get it in 2m at the earliest/);
+  assert.match(
+    shown.out,
+    /^Revision 9 is in force for 10 % .*\n50 % of the clients get it in 2m at the earliest/,
+  );
   const promoted = await run("rollout promote --socket s", actions);
   assert.match(
     promoted.out,

@@ -26,7 +26,7 @@ test("warnings have the name of their server, and other versions are named as no
   const newer = { ...report, digest: { ...digest, version: "0.4.0" } };
   assert.deepEqual(warningLines(clusterOf({ report }, { report: warned }, { report: newer }, {})), [
     "ns2: a certificate expires",
-    "Not compared with ns1, because they run another version: ns3, ns4",
+    "These servers run another version than ns1, so their data is not compared: ns3, ns4",
   ]);
 });
 

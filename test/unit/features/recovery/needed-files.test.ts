@@ -63,7 +63,10 @@ clusters: [{ name: a, cluster: { server: "https://kube.invalid", certificate-aut
 
 test("programs and the files of sources come back, and the last line names the rest", async (t) => {
   const { made, program, fresh, restore } = await backUp(t);
-  assert.match(backupText(made), /\nIt lacks \S+gone\.pem, \S+verdicts\.\n$/);
+  assert.match(
+    backupText(made),
+    /\nIt lacks \S+gone\.pem, \S+verdicts, which the server needs\.\n$/,
+  );
   rmSync(program);
 
   const report = await restore(false);

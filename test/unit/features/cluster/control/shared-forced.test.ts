@@ -109,7 +109,10 @@ test("F1, F2: without a majority a server takes out of service, and brings nothi
   assert.match(reply.result.warnings.join(), /applies to ns2 alone, because no majority/);
   const refused = await ns2.order(wish("undrain", "fra"));
   assert.ok("refusal" in refused);
-  assert.match(refused.refusal, /all servers of the cluster have this state.*`azimuth force up`/);
+  assert.match(
+    refused.refusal,
+    /this state applies to all servers of the cluster.*`azimuth force up`/,
+  );
   assert.equal(ns2.list(), "fra draining,web/fra1 down here");
   await ns2.order(wish("up", "fra"));
   assert.equal(ns2.list(), "web/fra1 down here,fra up here");
@@ -170,7 +173,10 @@ test("F6: states of single servers count for the guards, and for what is reporte
   assert.match(refusalOf(await ns1.order(guarded("down", "iad"))), /no endpoint in service on ns2/);
   const ended = await ns1.order(wish("auto", "", { subject: null }));
   assert.ok("result" in ended && ended.result.shared === false);
-  assert.match(ended.result.warnings.join(), /ns2 alone still has pop:fra down/);
+  assert.match(
+    ended.result.warnings.join(),
+    /ns2 still has forced states of its own: pop:fra down/,
+  );
 
   await ns2.order(wish("down", "fra"));
   await alone(wish("up", "fra"));
@@ -213,7 +219,10 @@ test("F4: a server that follows the cluster names those that decide for all", as
   await ns1.order(wish("drain", "fra"));
   const refused = await edge1.order(wish("undrain", "fra"));
   assert.ok("refusal" in refused);
-  assert.match(refused.refusal, /^all servers .* have this state: end it on ns1 or ns2\. For this/);
+  assert.match(
+    refused.refusal,
+    /^this state applies to all .* not ended: end it on ns1 or ns2\. To override/,
+  );
   assert.equal(edge1.list(), "fra draining");
   await edge1.order(wish("up", "fra"));
   assert.deepEqual([edge1.list(), ns1.list()], ["fra up here", "fra draining"]);
