@@ -53,7 +53,11 @@ function readYaml(text: string): Reading {
   const resolved = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
 
   const readMapping = (mapping: unknown, prefix: string): void => {
-    if (!isMap(mapping)) return void faults.push({ line: 0, text: "this is not `key: value`" });
+    if (!isMap(mapping))
+      return void faults.push({
+        line: 0,
+        text: "the file must consist of lines of the form `key: value`",
+      });
     for (const pair of mapping.items) {
       const key = `${prefix}${scalarText(pair.key) ?? "?"}`;
       const line = lineAt(isScalar(pair.key) ? pair.key.range?.[0] : 0);

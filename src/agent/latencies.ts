@@ -123,7 +123,7 @@ export function networkOf(address: string): string | null {
 function readFile(file: string, reader: LineReader): void {
   const { mtimeMs, size } = statSync(file);
   if (Date.now() - mtimeMs > FILE_AGE_MAX_MS) {
-    throw new Error("the file has not changed for ten minutes");
+    throw new Error(`${file} is ignored, because it has not changed for ten minutes`);
   }
   const fd = openSync(file, "r");
   try {

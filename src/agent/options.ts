@@ -55,7 +55,11 @@ export const agentRows = [
     default: "",
     doc: "Source of a counter of requests; its growth per second is `requests`.",
   },
-  { key: "number.<name>", default: "", doc: "Source of a number of your own." },
+  {
+    key: "number.<name>",
+    default: "",
+    doc: "Source of a load that you define. It is reported under this name.",
+  },
   {
     key: "capacity.<name>",
     default: "",
@@ -74,14 +78,14 @@ export const agentRows = [
   {
     key: "push",
     default: "",
-    doc: "APIs of name servers that cannot poll this machine and get its load pushed, such as `https://ns1.example.net:8443`; `https`, or `http` on this machine.",
+    doc: "URLs of name servers to which the agent sends its load, because they cannot poll this machine, such as `https://ns1.example.net:8443`; `https`, or `http` on this machine.",
   },
   {
     key: "pushEndpoint",
     default: "",
     doc: "Name of this machine in their configuration, such as `www/fra1`. Needed with `push`.",
   },
-  { key: "pushLoad", default: "requests", doc: "The load that is sent." },
+  { key: "pushLoad", default: "requests", doc: "Name of the load that `push` sends." },
   {
     key: "pushResources",
     default: "",

@@ -23,7 +23,8 @@ const ANSWER_MS = 5000;
 export async function pushReport(options: PushOptions, report: Report): Promise<void> {
   const { urls, endpoint, load: name, tokenFile } = options;
   const load = report.load[name];
-  if (load === undefined) throw new Error(`${name} is not measured`);
+  if (load === undefined)
+    throw new Error(`no report is sent, because the load ${name} is not measured: check pushLoad`);
   const capacity = report.capacity[name];
   const query = new URLSearchParams({
     endpoint,

@@ -87,7 +87,13 @@ export function readList<T extends Skipped>(
     // An earlier release may have accepted this very list, and then its copy is no better.
     if (typeof before !== "string" && textOf(before) !== text) {
       const day = statSync(saved.file).mtime.toISOString().slice(0, 10);
-      faults.push(fault("MAP_LIST_REFUSED", place, `${problem}; the version of ${day} is used`));
+      faults.push(
+        fault(
+          "MAP_LIST_REFUSED",
+          place,
+          `${problem}; the last good version, of ${day}, is used instead`,
+        ),
+      );
       return kind.read(textOf(before));
     }
     const key = list === null ? "MAP_LIST_REFUSED" : kind.key;

@@ -60,7 +60,10 @@ export function compileMap(job: MapJob): MapResult {
       lack: "address, known POP or milliseconds",
       sizeMax: LATENCY_SIZE_MAX,
       read: (text) => readLatencies(text, pops, value, map.isRouted),
-      problem: ({ rows }) => (rows.length > 0 ? null : `no POP has ${SAMPLES_MIN} measurements`),
+      problem: ({ rows }) =>
+        rows.length > 0
+          ? null
+          : `a POP needs at least ${SAMPLES_MIN} measurements from one region, and none has that many`,
     },
     {
       file: listFolder === "" ? "" : savedListFile(listFolder, "latency", map.id),

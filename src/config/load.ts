@@ -214,7 +214,7 @@ export function learnFaults({ maps, zones }: PlainState, agent: string, placeOf:
       return fault(
         "CONFIG_KEY_MISSING",
         place,
-        `map ${id}: resolvers: learned needs node.reportAgent`,
+        `map ${id}: \`resolvers: learned\` needs node.reportAgent, the domain below which browsers look up their test names`,
       );
 
     const name = canonicalName(agent);

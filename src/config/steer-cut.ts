@@ -64,7 +64,7 @@ function withCause(one: Fault, text: Buffer, uncut: readonly Uncut[]): Fault {
   const entryAt = at + firstOtherEntry(text.toString("latin1", at, end), keys);
   const place = { ...one.place, line: 1 + countLines(text, 0, entryAt), column: 1 };
   const cause =
-    "this list of steered names counts toward the size limit, because this line is not a plain ASCII `name: value`, or contains an &";
+    "a list of steered names is exempt from this limit only if all its lines are simple, but this line is not a plain ASCII `name: value`, or contains an &";
   return { ...one, place, detail: `${one.detail}; ${cause}` };
 }
 

@@ -159,10 +159,16 @@ function checkAge(core: SteeringCore, now: number): readonly TransitionNote[] {
 function doubtNote(core: SteeringCore): TransitionNote {
   const { size } = core.following!.doubted;
   const doubted = `${size} failures in doubt`;
-  const reason = "a pool would lose too many endpoints at once: this server probes them";
+  const reason =
+    "the cluster reports too many endpoints of a pool as down at once, so this server probes them itself";
   return size > 0
     ? { ...ABOUT, from: "", to: doubted, reason }
-    : { ...ABOUT, from: "in doubt", to: "believed", reason: "no pool loses too many endpoints" };
+    : {
+        ...ABOUT,
+        from: "in doubt",
+        to: "believed",
+        reason: "this server no longer doubts any failure that the cluster reports",
+      };
 }
 
 /** True if other targets are in doubt than before. */

@@ -230,7 +230,11 @@ export function decideForced(
 ): ForcedDecision | ForcedRefusal {
   const { action } = order;
   if (order.subject === null) {
-    if (action !== "auto") return { refusal: `${action} needs a subject`, unknown: false };
+    if (action !== "auto")
+      return {
+        refusal: `${action} needs a subject: a POP, pool, endpoint or address`,
+        unknown: false,
+      };
     return { subject: null, states: states.length === 0 ? states : [] };
   }
   const ends = action === "undrain" || action === "auto";

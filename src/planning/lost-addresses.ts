@@ -179,7 +179,7 @@ export function unevenlySteered(before: DesiredState, after: DesiredState): read
 
 const ADDRESS_TYPES = ["A", "AAAA"] as const;
 const FLAGS = { A: endpointFlags.V4, AAAA: endpointFlags.V6, CNAME: endpointFlags.OTHER } as const;
-const POOL_ADVICE = "A further pool in their rule avoids that";
+const POOL_ADVICE = "To avoid that, add another pool to the `match` rule of these clients";
 /** Names or locations that a loss lists. */
 const LISTED_MAX = 3;
 

@@ -48,7 +48,7 @@ export function warnOfOtherEndpoints(
     if (serving.length === 0) return [];
 
     const names = listText([...new Set(serving.map(({ id }) => plainId(id)))], NAMED_MAX);
-    return `${address} is still in service as ${names}; \`azimuth ${verb} ${address}\` covers all pools`;
+    return `${address} is still in service as ${names}; to take it out of service in all pools, run \`azimuth ${verb} ${address}\``;
   });
   return firstLines(lines, NAMED_MAX);
 }
@@ -82,6 +82,6 @@ export function warnOfOtherFamily(
 
   const named = listText([...new Set(addresses)], NAMED_MAX);
   return [
-    `the other address family stays in service at this POP (${named}); if the machine has such an address, run \`azimuth ${verb}\` for it too`,
+    `addresses of the other IP version stay in service at this POP (${named}); if one belongs to the same machine, run \`azimuth ${verb}\` for it too`,
   ];
 }

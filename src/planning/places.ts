@@ -160,6 +160,8 @@ export function placeWarnings({ vantages }: Pick<SteeringCore, "vantages">): rea
   return listSpeakers(vantages).flatMap(({ place, servers }) =>
     servers.length > 1 || place === ELSEWHERE
       ? []
-      : [`only one server speaks for ${place}, so the common status of endpoints applies there`],
+      : [
+          `only one server reports health for ${place} (node.cluster.speaksFor), but two are needed, so the cluster-wide health applies there`,
+        ],
   );
 }

@@ -171,7 +171,8 @@ export const service = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
 /** What is left for clients who had better; it is true before the change and after it. */
 const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only draining endpoints"];
 
-const DRAIN_ADVICE = "A drain avoids that: the last endpoints stay in the answers";
+const DRAIN_ADVICE =
+  "To avoid that, use a drain: drained endpoints stay in the answers if no others are left";
 
 const FAMILIES = [
   { flag: endpointFlags.V4, name: "IPv4" },

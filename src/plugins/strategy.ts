@@ -94,6 +94,6 @@ export function scoreInput(
   const isLeft = isOverflow || sites.length === 0 || scores.some((score) => score !== null);
   return {
     scores,
-    error: isLeft ? null : `${name}: no site is left for the region ${region.name}`,
+    error: isLeft ? null : `${name}: the strategy excludes every POP for the region ${region.name}`,
   };
 }

@@ -315,7 +315,11 @@ function createNotes({ log, transitions }: ConfigurationOptions) {
       const what =
         next.revision === undefined ? "its files have changed" : `revision ${next.revision}`;
       if (refusal !== null)
-        record("refused", "loaded", isChanged ? what : "it is as it was before");
+        record(
+          "refused",
+          "loaded",
+          isChanged ? what : "it is the same again as before the refusal",
+        );
       else if (isConfigured && isChanged) record("changed", "loaded", what);
       refusal = null;
     },

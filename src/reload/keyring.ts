@@ -44,7 +44,7 @@ export function createKeyring(warn: (text: string) => void): Keyring {
       const read = keys.flatMap((key) => {
         // Anybody could sign with an empty secret, and a deleted key must not stay in force.
         if (key.isFromApi && key.secret === "") {
-          warn(`key ${key.id} is not used: the API has no key ${key.name}`);
+          warn(`key ${key.id} is not used: it has fromApi, but the API has no key ${key.name}`);
           return [];
         }
         const secret = secretOf(key);

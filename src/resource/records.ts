@@ -27,7 +27,8 @@ import type { EndpointRecords } from "./types.ts";
 /** Octets of a record in an answer in front of its data. */
 const RR_HEAD_SIZE = 12;
 
-const NO_VALUE = "there is no record here; between braces, a record with a comma needs quotes";
+const NO_VALUE =
+  "this key has no value; if a record between { and } contains a comma, put the record in quotes";
 
 /** Where an address or a target stands instead. */
 const OTHER_KEYS: Readonly<Record<string, string>> = { A: "v4", AAAA: "v6", CNAME: "target" };
@@ -110,7 +111,8 @@ const ANY_ZONE = Uint8Array.of(1, 0x2a, 0);
 function nameRefusal(type: number, text: string, rdata: Uint8Array): string | null {
   const names = rdataNames(type, rdata).map(({ at }) => rdata.subarray(at));
   const address = names.map((name) => nameToText(name)).find(isAddress);
-  if (address !== undefined) return `${address.slice(0, -1)} is an address where a name must be`;
+  if (address !== undefined)
+    return `${address.slice(0, -1)} is an IP address, but the record needs a domain name there`;
   const single = names.find((name) => labelCount(name) === 1);
   if (single === undefined) return null;
   const completed = rdataFromText(type, text.trim(), ANY_ZONE);

@@ -61,7 +61,7 @@ export function warnOfForcedStates(states: States, forced: readonly ForcedState[
 
       const address = listAddresses(endpoint).find((own) => outOfService.has(own));
       if (address === undefined) return [];
-      return `${address} is out of service as ${outOfService.get(address)}, but gets clients as ${id}; \`azimuth drain ${address}\` covers all pools`;
+      return `${address} is out of service as ${outOfService.get(address)}, but gets clients as ${id}; to take it out of service in all pools, run \`azimuth drain ${address}\``;
     }),
   );
   return firstLines(lines, WARNINGS_MAX);

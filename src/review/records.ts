@@ -308,4 +308,4 @@ function describeRemoval(gone: number, left: readonly number[]): string | null {
 
 /** For the refusal of a change with harms, under `node.requireForce`. */
 export const NEEDS_FORCE =
-  "The change would do harm. If this is intended, use --force (API: force=true)";
+  "The change would remove or break something that is served now. If this is intended, use --force (API: force=true)";

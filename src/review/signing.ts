@@ -48,7 +48,7 @@ function hintFindings(source: Source): Finding[] {
     const other = others.find((target) => !equalName(target, first!));
     if (other === undefined) return [];
     const what = `${nameToText(rrset.owner)} ${typeText(rrset.type)}`;
-    const detail = `${what} gets hints for ${nameToText(first!)}, but none for ${nameToText(other)}`;
+    const detail = `${what} gets automatic address hints for ${nameToText(first!)}, but none for ${nameToText(other)}, because in a signed zone only one steered target of an RRset gets them`;
     return [["DNSSEC_HINT_TARGETS", detail]];
   });
 }

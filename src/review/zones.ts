@@ -23,7 +23,7 @@ const NAMED_MAX = 5;
 /** The search for hidden names stops after so many lines, since each search reads all names of the parent zone. */
 const HIDING_MAX = 20;
 const SECONDARIES_REFUSED =
-  "secondaries are refused, because steered names need `transferSteered: flatten`";
+  "secondaries are refused, because a zone with steered names is transferred only with `transferSteered: flatten`";
 const STAYS_SIGNED = "the zone stays signed until it gets `dnssec: off`";
 const KEEPS_KEYS =
   "signed transfers from the primary are refused until `azimuth dnssec forget` removes this server's keys";

@@ -47,7 +47,7 @@ export function withLookups(
   const limited = createLimiter()(expanded, signingOf(node)).state;
   if (unknown.size === 0) return { state: limited, faults: [] };
   const more = unknown.size > NAMED_MAX ? ` and ${unknown.size - NAMED_MAX} more` : "";
-  const detail = `no server has stored an answer in ${stateFolder} for ${[...unknown].slice(0, NAMED_MAX).join(", ")}${more}, so this command does not know their endpoints`;
+  const detail = `no server has stored a lookup result in ${stateFolder} for ${[...unknown].slice(0, NAMED_MAX).join(", ")}${more}, so this command does not know their endpoints`;
   return {
     state: limited,
     faults: [fault("CONFIG_NOT_LOOKED_UP", { file, line: 0, column: 0 }, detail)],

@@ -102,7 +102,10 @@ export function withStored(
       readStored(configFile, loaded, reader),
     );
     const lines = merged === null ? [] : [...merged.overridden, ...conflictLines(merged)];
-    const unserved = deleted.map((apex) => `the zone ${apex} of the files was deleted by API`);
+    const unserved = deleted.map(
+      (apex) =>
+        `the zone ${apex} is in the files, but is not served, because it was deleted by API`,
+    );
     return { state, faults: [...unserved, ...overridden, ...lines].map(warn) };
   } catch (error) {
     const detail = `the changes by API in ${stateFolder} cannot be read: ${reasonOf(error)}`;

@@ -61,7 +61,7 @@ export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview
 
   const overridden = rows.flatMap(([apex, row]) => {
     if (row.settings === null && isDeletedNow(apex) && zoneOfFiles(next, apex, row))
-      return `the zone ${apex}, deleted by API, returns with the files`;
+      return `the zone ${apex} was deleted by API, but these files bring it back`;
     return isAdopted(apex) ? listOverridden(cache, next, apex, row) : overriddenIn(next, apex, row);
   });
 
@@ -124,6 +124,8 @@ export function listBrokenZones(cache: ZoneCache, next: DesiredState): readonly 
     const text = settingsText(settings);
     if (!errors.has(text)) errors.set(text, decodeSettings(settings, next).errors[0]?.detail);
     const error = errors.get(text);
-    return error === undefined ? [] : `the zone ${apex} of the API would not work: ${error}`;
+    return error === undefined
+      ? []
+      : `the zone ${apex}, whose settings were made by API, would not work: ${error}`;
   });
 }

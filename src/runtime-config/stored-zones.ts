@@ -145,7 +145,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
       if (first === undefined) return [];
 
       const [apex, error] = first;
-      const what = "zones of the API with settings that do not fit the configuration";
+      const what = "zones whose settings were made by API and do not fit the configuration";
       return [`${what}: ${cache.broken.size}, such as ${apex} (${error})`];
     },
   };

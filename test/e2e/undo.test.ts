@@ -185,7 +185,7 @@ test("review and undo", async (t) => {
       "steer add app.shops.example policy=near",
       "steer remove app.shops.example",
     ]) {
-      assert.match(await run(words, 1), /would do harm/);
+      assert.match(await run(words, 1), /would remove or break something/);
       assert.match(await run(`${words} --force --json`), /"warnings": \[\s+"/);
     }
   });

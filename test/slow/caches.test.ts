@@ -119,7 +119,10 @@ test("behind caching resolvers", { skip: noValidators }, async (t) => {
     assert.match(out + err, /policy fenced: .*PowerDNS Recursor.*types: \[A\]/);
 
     const refused = await runVerb(site, "force", "down", "europe");
-    assert.match(refused.err, /the clients of EU get no endpoint\. Some resolvers.*A drain avoids/);
+    assert.match(
+      refused.err,
+      /the clients of EU get no endpoint\. Some resolvers.*To avoid that, use a drain/,
+    );
   });
 
   await t.test("Europe's empty answer takes no address from others behind Unbound", async () => {

@@ -207,7 +207,10 @@ async function revision({ api, answer }: World): Promise<void> {
   const refused = await api("ns2", "POST", "/api/v1/revisions", { files });
   assert.equal(refused.status, 422, refused.text);
   assert.match(refused.text, /"force".*pool spare stays as it was/s);
-  assert.match(refused.text, /zone keyed\.example\. of the API would not work: .*xfr/);
+  assert.match(
+    refused.text,
+    /zone keyed\.example\., whose settings were made by API, would not work: .*xfr/,
+  );
   assert.equal((await latest()).number, 1);
   assert.equal((await api("ns2", "POST", "/api/v1/revisions", { files, force: true })).status, 200);
   assert.equal(await answer("ns2", "video.made.example"), "192.0.2.3");

@@ -84,7 +84,7 @@ test("a single server follows a source, holds a collapse, and restarts without i
   let server = await startTestDaemon(site);
   await sourceIs(server, ({ status }) => status === "failing");
   assert.equal(await rcodeOf(server.v4), SERVFAIL);
-  assert.match(await command("check"), /no server has stored an answer .* for source eu/);
+  assert.match(await command("check"), /no server has stored a lookup result .* for source eu/);
 
   site.replace("eu.json", targetsText([...addresses(8), "10.0.0.1"]));
   await serves(server.v4, addresses(8));

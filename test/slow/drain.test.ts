@@ -155,7 +155,7 @@ test("a POP is drained, over a restart too, and comes back by itself or by a ver
     assert.equal(await german(server), FRA);
     const ended = await azimuth(site, "force", "auto", "edge/fra1");
     assert.equal(ended.code, 0);
-    assert.match(ended.out, /^edge\/fra1 is draining, because the state of pop:fra applies\.\n/);
+    assert.match(ended.out, /^edge\/fra1 is draining, because of the drain of pop:fra\.\n/);
     assert.equal(await german(server), IAD);
   });
 
@@ -228,10 +228,7 @@ test("with manualResume a POP that failed waits for its operator, over a restart
   assert.match((await azimuth(site, "status")).out, /; 1 healthy again, without clients yet$/m);
   const why = await azimuth(site, "explain", "www.example.org", "--subnet", GERMAN);
   assert.match(why.out, /draining: healthy again, gets clients on `azimuth resume`/);
-  assert.match(
-    (await azimuth(site, "undrain", "fra")).out,
-    /`azimuth resume pop:fra` ends the wait/,
-  );
+  assert.match((await azimuth(site, "undrain", "fra")).out, /`azimuth resume pop:fra` ends that/);
 
   const resumed = await azimuth(site, "resume", "fra");
   assert.equal(resumed.code, 0, resumed.err);
@@ -239,7 +236,10 @@ test("with manualResume a POP that failed waits for its operator, over a restart
   assert.match(resumed.out, /^Clients of \d+ regions? move from iad to fra/m);
   assert.equal(await german(server), FRA);
   const nothing = await azimuth(site, "resume", "fra");
-  assert.match(nothing.out, /^no endpoint of pop:fra is waiting to return after a failure\.$/m);
+  assert.match(
+    nothing.out,
+    /^there is nothing to resume: no endpoint of pop:fra is being kept out of service after a recovery\.$/m,
+  );
 });
 
 test("a state whose time ends while the server is stopped is gone", async (t) => {

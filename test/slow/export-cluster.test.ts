@@ -43,7 +43,10 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
       await step(["endpoint remove web/b", `endpoint set web/a v4=${ip(3)}`], { www: "3" });
       editConfig(".", { "pools web endpoints a v4": ip(3) });
       await step([apply(".")]);
-      assert.match(await run(`${rollback(1)} --dry-run`), /endpoint web\/a: these files are older/);
+      assert.match(
+        await run(`${rollback(1)} --dry-run`),
+        /endpoint web\/a: the change made by API stays in force, because these files are older/,
+      );
       await step([rollback(1)]);
       await step(["endpoint reset web/a"], { www: "1" });
     },

@@ -82,7 +82,10 @@ test("probes of several kinds steer together, and one that observes does not", a
   await reach("up: up up up", FRA);
   const series = 'azimuth_observed_probe_up{endpoint="own/fra1",probe="trial",address="127.0.0.1"}';
   await until("the trial fails", async () => (await server.metrics()).get(series) === 0);
-  assert.match(await text("transitions"), /connection refused; the probe only observes/);
+  assert.match(
+    await text("transitions"),
+    /connection refused; this has no effect on answers, because the probe has `observe`/,
+  );
   const listed = await runVerb(site, "endpoints", "--all");
   assert.match(listed.out, /trial \(observes\) +down/);
   assert.match(listed.out, /web as a\.example +up/);

@@ -173,7 +173,7 @@ test("the API, with requireForce", async (t) => {
       await server.api(dry, "POST", body),
       await requesterOf(server, "own")("POST", dry, body),
     ];
-    const advice = `${SHARED_DENIAL}. A further pool in their rule avoids that`;
+    const advice = `${SHARED_DENIAL}. To avoid that, add another pool to the \`match\` rule of these clients`;
     assert.deepEqual(
       replies.map((reply) => reply.body.warnings),
       [

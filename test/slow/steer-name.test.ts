@@ -140,7 +140,7 @@ test("an empty server gets a signed, steered and probed name", async (t) => {
       ["127.0.0.11@FRA --probe http://:99999/", /not a probe/],
       ["127.0.0.11@FRA --probe tcp://", /not a probe/],
       ["127.0.0.311@FRA", /"127.0.0.311@FRA" is not an IP address/, 2],
-      ["policy=web --probe /health", /--probe needs addresses/, 2],
+      ["policy=web --probe /health", /--probe can be used only with addresses/, 2],
     ];
     for (const [given, wanted, code = 1] of cases) {
       const text = await run(`steer add new.example.org ${given} --yes`, code);

@@ -82,7 +82,7 @@ test("shares and last good scores outlast a restart of the control thread, a res
   site.replace("own/west.mjs", "export default {");
   await until("the failure is visible", async () => {
     const { warnings = [] } = (await api("/readyz")).body;
-    return warnings.some((text: string) => text.startsWith("a strategy is put aside: west.mjs"));
+    return warnings.some((text: string) => text.startsWith("a strategy cannot be used: west.mjs"));
   });
   assert.equal((await first.metrics()).get('azimuth_strategy_failed{strategy="west"}'), 1);
 

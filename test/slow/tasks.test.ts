@@ -133,7 +133,10 @@ test("the tasks beside the steering of the files", async (t) => {
 
   await t.test("the drain of one endpoint names the others with its address", async () => {
     const text = await run("drain a/old");
-    assert.match(text, /127.0.0.21 is still in service as b\/old; `azimuth drain 127.0.0.21`/);
+    assert.match(
+      text,
+      /127.0.0.21 is still in service as b\/old; to take it out of service in all pools, run `azimuth drain 127.0.0.21`/,
+    );
     assert.deepEqual(await answers(), [OTHER, OLD]);
     assert.doesNotMatch(await run(`drain ${OLD}`), /still in service/);
     assert.deepEqual(await answers(), [OTHER, OTHER]);
@@ -215,7 +218,10 @@ test("the tasks beside the steering of the files", async (t) => {
       [`endpoint add nowhere ${NEW}@fra`, /no steered name or pool "nowhere"/],
       [`endpoint add a.example.org ${OLD}@fra`, /a\/old has 127.0.0.21 already/],
       [`endpoint add a ${NEW}@Frankfrut`, /called "Frankfrut"/],
-      [`endpoint replace ${OLD} ${NEW}`, /a\/old also has 2001:db8::21: give the new IPv6/],
+      [
+        `endpoint replace ${OLD} ${NEW}`,
+        /a\/old also has the address 2001:db8::21: give a new IPv6/,
+      ],
       [`endpoint replace ${OLD} ${OTHER} 2001:db8::22`, /a\/other has 127.0.0.23 already/],
       [`endpoint replace ${OLD} ${OLD}`, /is the old address/],
       [`endpoint replace 2001:db8::99 ${NEW}`, /No endpoint is configured with the address/],

@@ -120,12 +120,12 @@ export function decodeApiAccess(
   ];
   const limited = holders.find(({ rights }) => rights !== undefined);
   if (listen !== null && isLoopback(listen) && fields.loopbackRole === "operate" && limited) {
-    const detail = `${limited.path[1]} has rights, but requests without a token may change everything: set loopbackRole to none or read`;
+    const detail = `the rights of ${limited.path[1]} can be bypassed, because local requests without a token may change everything: set loopbackRole to none or read`;
     faults.push(fault("CONFIG_API_RIGHTS_OPEN", at(...limited.path), detail));
   }
   const reader = holders.find(({ role, rights }) => role === "read" && rights === undefined);
   if (listen !== null && reader !== undefined && !hasReporter({ tokens, clients })) {
-    const detail = `${reader.path[1]} has the role read and may report latencies, which move clients: add a token with the role report`;
+    const detail = `${reader.path[1]} has only the role read, but may report latencies, which change where clients are sent. To prevent that, add a token with the role report`;
     faults.push(fault("CONFIG_API_READ_REPORTS", at(...reader.path), detail));
   }
   const oidc = decodeOidc(fields, absolute, at, faults);

@@ -64,7 +64,7 @@ export function createReport(
       if (id === undefined) return null;
       const { state, notes } = aliases.resolved().get(id)!;
       const answer = state === "failed" ? "SERVFAIL" : "old addresses";
-      const text = `an ALIAS gives ${answer}: ${notes[0] ?? aliasOf(id)!.target}`;
+      const text = `an ALIAS record is answered with ${answer}: ${notes[0] ?? aliasOf(id)!.target}`;
       return { severity: state === "failed" ? "error" : "warning", text };
     },
     warnings() {

@@ -131,8 +131,11 @@ async function examine({ node, anycast, order, silence, test }: State): Promise<
     return { kind: "faulty", reason: order.ready.reasons.join("; ") };
   }
   if (zone !== null) return finding;
-  const why = silence === "" ? "it has none yet" : `it cannot be asked: ${silence}`;
-  return { kind: "faulty", reason: `no zone of the server is known, because ${why}` };
+  const why = silence === "" ? "has none yet" : `cannot be asked for one: ${silence}`;
+  return {
+    kind: "faulty",
+    reason: `there is no zone for the test query, because the server ${why}`,
+  };
 }
 
 /**

@@ -95,19 +95,24 @@ export function decide(
   const why = reasonOf(finding, forced);
   const isEnough = others >= (!isWell && finding.kind === "partial" ? 1 : keepAnnounced);
   const left = `${others} other ${others === 1 ? "site is" : "sites are"} announced`;
+  const stays = `but this site is not withdrawn, because only ${left}`;
   if (announced) {
     if (isEnough && isOwnTurn) return { announced: false, reason: why };
-    const rest = isEnough ? "waiting for its turn to withdraw" : `but only ${left}`;
+    const rest = isEnough
+      ? "but sites withdraw one at a time, and this one waits for its turn"
+      : stays;
     return { announced: true, reason: `${why}, ${rest}` };
   }
   const canReturn = finding.kind === "sound" || wasWell;
   if (isEnough || !canReturn) return { announced: false, reason: why };
-  return { announced: true, reason: `${why}, but only ${left}` };
+  return { announced: true, reason: `${why}, ${stays}` };
 }
 
 function reasonOf({ kind, reason }: Finding, forced: Forced): string {
   if (forced === "draining") return "drained";
-  return kind === "sound" ? "healthy again, but not yet for long enough" : reason;
+  return kind === "sound"
+    ? "healthy again, but not yet for as long as node.anycast.upSecs requires"
+    : reason;
 }
 
 /**

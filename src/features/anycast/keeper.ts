@@ -100,7 +100,7 @@ function noteCorrection(s: State, announced: boolean): void {
   const reason = announced
     ? "the BGP daemon has dropped a route, as after a reload or a restart"
     : "the BGP daemon has announced a route without being told to";
-  s.log("warn", `${reason}; this is corrected`);
+  s.log("warn", `${reason}; the route is ${announced ? "announced" : "withdrawn"} again`);
   s.corrected = { announced: !announced, reason, trouble: "" };
   s.inForce = !announced;
   s.reason = reason;
@@ -116,7 +116,7 @@ async function confirm(route: Route, wanted: Holding): Promise<void> {
   }
   throw new Error(
     wanted === "all"
-      ? "the BGP daemon accepted the command, but lacks a route of node.anycast.prefixes"
+      ? "the BGP daemon accepted the command to announce, but has no route for at least one of node.anycast.prefixes"
       : "the BGP daemon accepted the command to withdraw, but still has a route",
   );
 }

@@ -30,7 +30,11 @@ export async function runAnnouncer(sources: NodeSources, log: AgentLog): Promise
 
   const reload = async (): Promise<void> => {
     const next = announcedIn(sources.read());
-    if (typeof next === "string") return log("error", `the old configuration stays: ${next}`);
+    if (typeof next === "string")
+      return log(
+        "error",
+        `the new configuration is refused, and the old one stays in use: ${next}`,
+      );
     const before = announcer;
     announcer = null;
     await before?.close(routeOf(next) !== routeOf(node as Announced));

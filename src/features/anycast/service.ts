@@ -96,7 +96,8 @@ export function createAnycastService(options: AnycastServiceOptions): AnycastSer
   };
 }
 
-const SILENT = "`azimuth announce` does not report: check that it is running";
+const SILENT =
+  "`azimuth announce` does not report the state of the routes to this server: check that it is running";
 
 function forcedState({ forced }: Pick<CoreView, "forced">): ForcedStatus["state"] | null {
   return forced.find(({ scope }) => scope === "server")?.state ?? null;

@@ -25,7 +25,7 @@ const verbs: readonly Verb<SourceActions>[] = [
   {
     name: "sources",
     summary: "show the sources of endpoints",
-    doc: "Prints whether each source works, how many targets it has, and which are held or left out.",
+    doc: "Prints whether each source works, how many targets it has, which are left out, and which are held: kept in service although the source no longer lists them.",
     arguments: [],
     options: [...ofServer],
     negative: null,
@@ -42,7 +42,7 @@ const verbs: readonly Verb<SourceActions>[] = [
   {
     name: "source accept",
     summary: "confirm that the list of a source has really shrunk",
-    doc: "A source that suddenly lists nearly nothing removes no endpoints. This removes those that it no longer lists, on all servers of a cluster.",
+    doc: "If a source suddenly lists far fewer targets, the missing ones are held: they stay in service. This command removes them, on all servers of a cluster.",
     arguments: [id],
     options: [...ofServer],
     negative: "there is no such source, or its targets are still held",

@@ -39,7 +39,7 @@ export function createLink({ entry, contextOf, onReports, onDeath }: LinkOptions
     const resourceLimits = { ...sizeHeap("light"), maxOldGenerationSizeMb: HEAP_MIB_MAX };
     const own = new Worker(entry, { name: "discovery", resourceLimits });
     const startedAt = performance.now();
-    let reason = "it has ended";
+    let reason = "it exited without an error message";
     [worker, restart] = [own, undefined];
     own.on("message", (reports) => worker === own && onReports(reports));
     own.on("error", (error) => {

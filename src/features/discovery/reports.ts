@@ -102,7 +102,7 @@ function sourceStatus(view: View, source: DiscoverySource, pools: string[]): Sou
 }
 
 const cutText = ({ pool, count, why }: Cut): string =>
-  `pool ${pool} has no room for ${count} of its endpoints, because ${why}`;
+  `pool ${pool} cannot take ${count} of this source's endpoints, because ${why}`;
 
 export function reportOf(view: View): Report {
   const { sources: all = [], pools } = view.state;
@@ -144,7 +144,7 @@ export function reportOf(view: View): Report {
 }
 
 function sourceWarnings({ source, status, reason, warnings, targets, held }: SourceStatus) {
-  const kept = targets === 0 ? "it has no targets" : `its ${targets} targets stay`;
+  const kept = targets === 0 ? "it has no targets" : `its ${targets} targets stay in use`;
   const own = {
     failing: [`source ${source} fails, and ${kept}: ${reason}`],
     held: [

@@ -31,7 +31,7 @@ export const routes: readonly RouteRow[] = [
     params: { source: "Id of the source." },
     query: noQuery,
     replies: [
-      one(source, "The source, without a hold."),
+      one(source, "The source. It has no held targets now."),
       one("Problem", "There is no such source.", 404),
       one("Problem", "The targets are still held, see `detail`.", 503),
     ],

@@ -44,7 +44,7 @@ export interface Running {
 const REPORT_MS = 1000;
 const GONE_CHECK_MS = 60_000;
 
-const EXCESS = `more than ${LOOKUPS_MAX} names are to be looked up, and the others have no addresses`;
+const EXCESS = `only ${LOOKUPS_MAX} host names and sources can be looked up, so those beyond this limit have no addresses`;
 
 export function createRunning(host: Host, answers: Answers, duty: () => Duty): Running {
   const { loop, now } = host;
@@ -119,7 +119,7 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
 const LARGE_OWNERS_MIN = 5000;
 
 function warningsOf(whyOwn: string | null, signed: SignedKeeper): readonly string[] {
-  const own = `this server serves the results of its own lookups, because ${whyOwn}`;
+  const own = `this server serves the results of its own lookups of sources and host names instead of the stored ones, because ${whyOwn}`;
   const some = ([apex, ...more]: readonly string[]): string =>
     more.length > 0 ? `${apex} and ${more.length} more` : `${apex}`;
   const [zones, sharing] = [signed.zones(), signed.sharing()];

@@ -41,7 +41,8 @@ export async function trySource(config: string, id: string): Promise<Tried | Ref
   const allowed = allowedPart({ targets }, state.allowAddresses);
   const { endpoints, leftOut, idle } = membersOf(source, allowed, state.pops);
   const refused = (allowed.refusals ?? []).map((one) => `${one}, and not in allowAddresses`);
-  const unready = idle === 0 ? [] : `targets that are starting or gone: ${idle}`;
+  const unready =
+    idle === 0 ? [] : `targets that are not shown, because they are starting or gone: ${idle}`;
   return {
     endpoints: endpoints.toSorted((a, b) => byCode(a.id, b.id)),
     warnings: [facts?.warning ?? [], refused, leftOut, unready].flat(),

@@ -203,7 +203,7 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
   put(stored.states, null);
   const resumed = resumeForced(stored.states, unixNow());
   unsaved = stored.isDamaged || resumed.length < stored.states.length;
-  put(resumed, "it expired before the start");
+  put(resumed, "it expired before the server started");
 
   const replace = (states: readonly ForcedState[], why: string): void => {
     put(states, why);
@@ -356,7 +356,7 @@ function resume(
   const verb = dryRun ? "would get" : waiting.length === 1 ? "gets" : "get";
   const reported =
     waiting.length === 0
-      ? `no endpoint of ${name} is waiting to return after a failure`
+      ? `there is nothing to resume: no endpoint of ${name} is being kept out of service after a recovery`
       : `${endpointsText(waiting.length)} of ${name} ${verb} clients again`;
   const byProbes = forced === null && others.length === 0;
   const result = { ...describeSubject(decided), done: !dryRun, forced, byProbes, saved: true };
@@ -379,7 +379,7 @@ function waitingText(
   const name = nameDecided(decided);
   const verb = length === 1 ? "is" : "are";
   return [
-    `${endpointsText(length)} of ${name} ${verb} waiting to return after a failure; \`azimuth resume ${name}\` ends the wait`,
+    `${endpointsText(length)} of ${name} ${verb} healthy again, but kept out of service by manualResume or failbackDelaySecs; \`azimuth resume ${name}\` ends that`,
   ];
 }
 
@@ -527,7 +527,8 @@ function othersFor(
     const isSingle = subject.scope === "endpoint" && machine === undefined;
     const who = isSingle ? name : `${count} of ${own.length} endpoints of ${name}`;
     const verb = dryRun ? "would be" : count === 1 ? "is" : "are";
-    return `${who} ${verb} ${by.state}, because the state of ${subjectText(by)} applies`;
+    const cause = by.state === "draining" ? "drain" : "forced state";
+    return `${who} ${verb} ${by.state}, because of the ${cause} of ${subjectText(by)}`;
   });
   const more = lines.length - OTHERS_MAX;
   return more > 0 ? [...lines.slice(0, OTHERS_MAX), `and ${more} more such states`] : lines;

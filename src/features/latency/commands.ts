@@ -15,7 +15,7 @@ export const commands: Commands = {
   verbs: [
     {
       name: "learning",
-      summary: "show what measured latencies gain",
+      summary: "show the gain from steering by measured latency",
       doc: "For policies with `learn`, prints the milliseconds that clients gain compared with the map, and those lost by trying other POPs. It lists the regions that have a faster POP, that are trying one, or that are slow from every POP. With `learn: preview` it shows what `learn: on` would move.",
       arguments: [
         { name: "policy", required: false, doc: "Default: the 20 busiest policies that learn." },
@@ -40,7 +40,7 @@ export const commands: Commands = {
 
 function printGains({ policies, omitted }: Gains, showsAll: boolean, colour: boolean): string {
   if (policies.length === 0)
-    return "No policy learns. Add `learn: on` or `learn: preview` to one.\n";
+    return "No policy learns the fastest POPs from measurements. Add `learn: on` or `learn: preview` to one.\n";
 
   const parts = policies.map((policy) => printPolicy(policy, showsAll, colour));
   if (omitted > 0) parts.push(`${omitted} less busy policies are left out. Name one to see it.\n`);

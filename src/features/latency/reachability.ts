@@ -192,7 +192,8 @@ async function runRound(state: State): Promise<void> {
   let trouble = "";
   if (isFollower) {
     if (own.length > 0)
-      trouble = "this server is a follower, and cannot share them with the cluster";
+      trouble =
+        "this server is a follower, and cannot share them with the cluster; send the reports to a server of the cluster";
   } else if ("transaction" in prepare(state, own)) {
     state.nextRoundAt = Number.POSITIVE_INFINITY;
     const result = await store.commit(() => prepare(state, own));
@@ -270,7 +271,7 @@ function warningsOf(state: State): readonly string[] {
     const others = more.length === 0 ? "" : `, and ${more.length} more`;
     const what = `browsers in ${first.region} cannot reach ${first.destination}${others}`;
     warnings.push(
-      `${what}, but are still sent there: the map ${first.map} has reached its limit popsMax or regionsMaxRatio`,
+      `${what}, but are still sent there, because the map ${first.map} may not leave out more: raise popsMax or regionsMaxRatio in its reachability`,
     );
   }
   const { endpoints, unreached } = state.host.loop.core;

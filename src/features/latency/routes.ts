@@ -47,7 +47,9 @@ const measuredFields = z.strictObject({
         .describe("POPs and CDNs that it has tried and could not reach."),
     })
     .optional()
-    .describe("Given if the report lists all failures. Without it, only the latencies are used."),
+    .describe(
+      "Give it only if the report lists every POP and CDN that failed. Without it, only the latencies are used.",
+    ),
 });
 
 const measuredBody = measuredFields.refine(
@@ -70,7 +72,7 @@ const reachabilityDocument = {
     state: z
       .enum(["serves", "left out", "held back"])
       .describe(
-        "held back: it serves only because `popsMax` or `regionsMaxRatio` is reached, or because it shares pool and POP with endpoints that are reached.",
+        "left out: the region's clients are not sent there. held back: it should be left out, but still serves because `popsMax` or `regionsMaxRatio` is reached, or because it shares pool and POP with endpoints that are reached.",
       ),
   }),
 };

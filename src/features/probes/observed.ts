@@ -63,7 +63,7 @@ export function createObserved({ plan, transitions, now, wallTime }: ObservedOpt
         const [from, to] = [before.status, track.status];
         if (from === to || (from === "unknown" && to === "up")) continue;
         const subject = `${probeIdOf(target.probe)} at ${addressWithPort(target)}`;
-        const reason = `${track.reason}; the probe only observes`;
+        const reason = `${track.reason}; this has no effect on answers, because the probe has \`observe\``;
         transitions.record({ atMs: wallTime(), kind: "probe", subject, from, to, reason });
       }
     },

@@ -242,7 +242,8 @@ function outcomeOf(
   const { passed, rttMs, certificate, noVerdict } = result;
   const { key } = target;
   if (result.blocked || isCutOff) {
-    const cutOff = "result ignored, because this server cannot reach its control targets";
+    const cutOff =
+      "result ignored, because this server cannot reach its control targets (node.controls)";
     const reason = result.blocked ? result.reason : cutOff;
     return {
       key,

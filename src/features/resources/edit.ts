@@ -180,7 +180,11 @@ function nextValue(
   }
   if (kind === "names") {
     if (set === undefined || !Array.isArray(now)) return { value };
-    return fieldRefusal(400, change, `${change.id} has several policies: replace it as a whole.`);
+    return fieldRefusal(
+      400,
+      change,
+      `${change.id} has a list of policies, so single fields cannot be changed: replace the whole list.`,
+    );
   }
   return refuseShape(input.view, change, value) ?? { value };
 }

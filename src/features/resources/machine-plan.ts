@@ -164,7 +164,7 @@ function refuseUnfit(
     const lacking = keys.includes(key) ? undefined : old.find(({ value }) => key in value);
     if (lacking === undefined) continue;
 
-    const detail = `${fullId(lacking)} also has ${lacking.value[key]}: give the new ${FAMILY_WORDS[key]} address too, or this one to keep it.`;
+    const detail = `${fullId(lacking)} also has the address ${lacking.value[key]}: give a new ${FAMILY_WORDS[key]} address too, or repeat the old one to keep it.`;
     return refuseField(422, "addresses", detail);
   }
   return null;

@@ -52,6 +52,6 @@ function keptChanges({ rows }: Overrides, { files, updates }: Merged): string[] 
       : [];
   });
   const reason =
-    "these files are older than the change by API, which stays. Use `azimuth resource reset` to discard it";
+    "the change made by API stays in force, because these files are older than it. Use `azimuth resource reset` to discard it";
   return kept.length === 0 ? [] : [`${listText(kept, NAMED_MAX)}: ${reason}`];
 }

@@ -55,13 +55,20 @@ export async function runAction(
   const hasFields = file !== undefined || pairs.some((word) => word!.includes("="));
   if (known === "names" && action === "add") {
     if (!hasFields) return runSteer(call, id!, pairs as string[]);
-    if (probe !== undefined) return { misuse: "--probe needs addresses, without fields or --file" };
-    if (pool !== undefined) return { misuse: "give either --pool or fields" };
+    if (probe !== undefined)
+      return {
+        misuse: "--probe can be used only with addresses, not with key=value fields or --file",
+      };
+    if (pool !== undefined)
+      return { misuse: "--pool cannot be used with key=value fields or --file" };
   }
   if (known === "endpoints" && action === "add" && !hasFields && !id!.includes("/"))
     return runAddMachine(call, id!, pairs as string[]);
   if (known === "endpoints" && action === "remove" && normaliseAddress(id!) !== null) {
-    if (ifMatch !== undefined) return { misuse: "--if-match needs one endpoint, as pool/endpoint" };
+    if (ifMatch !== undefined)
+      return {
+        misuse: "--if-match cannot be used with an address: name one endpoint, as pool/endpoint",
+      };
     return runRemoveMachine(call, id!);
   }
   // A shell removes the quotes of an ETag.

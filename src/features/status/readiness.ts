@@ -43,7 +43,7 @@ export function readiness(
 ): Condition {
   const warnings = [...host.services.warnings()];
   if (threads.some(({ name, state }) => name === "raft" && state === "restarting")) {
-    warnings.push("raft is being restarted: see azimuth fleet");
+    warnings.push("the cluster thread raft is being restarted: see azimuth fleet");
   }
   return { ...condition(whyNotReady(host, threads, unserved)), warnings };
 }
@@ -88,7 +88,11 @@ export function dataWarnings(
     ...(state.isRefused ? [refusedText(state.isConfigured)] : []),
     ...(failed > 0 ? [`zones without data, which get SERVFAIL: ${failed}`] : []),
     ...(stale > 0 ? [`zones that are served in an older version: ${stale}`] : []),
-    ...(saved > 0 ? [`zones of the saved table that are still being compiled: ${saved}`] : []),
+    ...(saved > 0
+      ? [
+          `zones that are still being compiled, and are served from the saved table meanwhile: ${saved}`,
+        ]
+      : []),
     ...(core.refusal.length > 0
       ? [
           "some changes are not served, because the new table could not be published: see azimuth status",

@@ -21,8 +21,9 @@ const REMEDIES: Readonly<Record<string, string>> = {
   route:
     "the route back leaves on another interface, or is not known; see `ip route get` and node.xdp.replyTo",
   frame: "the packets have two VLAN tags, or an unknown VLAN or hardware address",
-  room: "the driver leaves no room for the answers",
-  settings: "node.reportAgent is set, or the saved table is serving",
+  room: "the network driver leaves no room in the frames for the answers",
+  settings:
+    "XDP answers no EDNS queries while node.reportAgent is set, or while the server answers from its saved table",
 };
 
 export class RecentXdp {
@@ -62,7 +63,7 @@ export class RecentXdp {
     }
     if (count < PASSED_MIN) return [];
     const remedy = reason in REMEDIES ? `: ${REMEDIES[reason]}` : "";
-    return [`${summary}; it passed on ${count} for the reason "${reason}"${remedy}`];
+    return [`${summary}; it left ${count} to the UDP threads for the reason "${reason}"${remedy}`];
   }
 
   #recent(): XdpCounts {

@@ -105,7 +105,10 @@ export function createStrategies(options: StrategiesOptions): Strategies {
       ...[...s.files.values()].flatMap((file) =>
         [file.refusal, file.error].flatMap((failure) => (failure ? textOf(file, failure) : [])),
       ),
-      ...s.missing.map((name) => `there is no strategy ${name}; the scorer decides instead`),
+      ...s.missing.map(
+        (name) =>
+          `there is no strategy ${name} in node.strategies, so policies that name it use their scorer instead`,
+      ),
     ],
     symptoms() {
       return warned("strategies", this.warnings());
@@ -202,7 +205,8 @@ function reasonOf({ path, name }: StrategyFile, { reason }: Failure): string {
 }
 
 function textOf(file: StrategyFile, failure: Failure): string {
-  return `a strategy is ${failure.state}: ${reasonOf(file, failure)}; ${failure.effect}`;
+  const state = failure.state === "put aside" ? "cannot be used" : "is failing";
+  return `a strategy ${state}: ${reasonOf(file, failure)}; ${failure.effect}`;
 }
 
 function familiesOf({ files, missing }: State): readonly Family[] {

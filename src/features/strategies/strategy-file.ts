@@ -171,7 +171,10 @@ function take(file: StrategyFile, runner: Runner, answers: readonly StrategyAnsw
     Object.assign(file, { current: runner, next: null, isChanged: false, refusal: null });
     file.accepted = { name: runner.name!, digest: runner.digest };
   } else if (file.refusal === null) file.failures = 0;
-  const holds = failed[0]?.scores === null ? "the last good scores stay" : "the scorer decides";
+  const holds =
+    failed[0]?.scores === null
+      ? "the last good scores stay in use"
+      : "the policy's scorer is used instead";
   const effect = `${holds} for ${failed.length === 1 ? "this region" : "such regions"}`;
   file.error = reason === null ? null : { state: "failing", reason, effect };
   if (mustReport) file.host.report(file, file.error);

@@ -84,7 +84,7 @@ function loadSymptoms(core: CoreView): readonly Symptom[] {
   return [...popsNearTarget(core)].flatMap(([subject, { pool, ratio, targetRatio }]): Symptom[] => {
     const figures = { count: Math.round(100 * ratio) };
     const details = [
-      `pool ${pool}: ${figures.count} % in use; load sharing aims at ${Math.round(100 * targetRatio)} % or less`,
+      `pool ${pool}: ${figures.count} % of its capacity at this POP is in use; its targetRatio is ${Math.round(100 * targetRatio)} %`,
     ];
     const isLeft = (one: PolicyRecord) => !movedFrom(one, subject, partsOf).next().done;
     const about = { subject, details, figures };

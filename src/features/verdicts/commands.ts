@@ -97,7 +97,11 @@ function runSend(
         ...unmatched.map(
           (one) => `No endpoint with the probe ${probe} matches ${one} at the moment.`,
         ),
-        ...(absent.length === 0 ? [] : [`${absent.join(", ")} cannot be reached.`]),
+        ...(absent.length === 0
+          ? []
+          : [
+              `${absent.join(", ")} cannot be reached. Unreachable servers get the verdicts when they return.`,
+            ]),
       ];
       return lines.map((line) => `${printable(line)}\n`).join("");
     },

@@ -119,7 +119,10 @@ export const service = defineService("verdicts", (host): VerdictService => {
       );
       const added = rows.filter(([key, lease]) => lease && present.get(key) === undefined).length;
       if (added > 0 && Math.max(leases.size(), present.size()) + added > VERDICTS_MAX) {
-        return { refusal: `there would be more than ${VERDICTS_MAX} verdicts`, unmatched };
+        return {
+          refusal: `there would be more than ${VERDICTS_MAX} verdicts, which is the limit: cancel some, or let them expire`,
+          unmatched,
+        };
       }
       if (isCutOff()) changed(present.take(keyOf(probe, ""), new Map(rows)));
       opened ??= openWriter();

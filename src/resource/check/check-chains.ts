@@ -71,7 +71,7 @@ export function checkSkip(policy: Policy, context: CheckContext): void {
     if (known.some((pool) => pool!.discover !== undefined)) continue;
     const pops = new Set(known.flatMap((pool) => pool!.endpoints.map(({ pop }) => pop)));
     if (pops.size > skip) continue;
-    const detail = `policy ${id}, rule ${row.location}: skip leaves out ${[...pops].join(", ")}, and no other POP is left`;
+    const detail = `policy ${id}, rule ${row.location}: skip leaves out ${[...pops].join(", ")}, and no other POP is left: lower skip, or add endpoints at another POP`;
     add(context, "CONFIG_SKIP", ["policies", id, "skip"], detail);
   }
 }
@@ -98,7 +98,7 @@ function checkBranches(context: CheckContext): void {
       const detail = `policy ${id}: shares are nested more than ${SHARES_DEPTH_MAX} levels deep`;
       addAtKey(context, "CONFIG_SHARES", ["policies", id], detail);
     } else if (ways.length > BRANCHES_MAX || branchIds(id, ways).length > BRANCHES_MAX) {
-      const detail = `policy ${id}: its shares make more than ${BRANCHES_MAX} branches`;
+      const detail = `policy ${id}: its shares, with those of the policies that it refers to, split the clients into more than ${BRANCHES_MAX} branches`;
       addAtKey(context, "CONFIG_SHARES", ["policies", id], detail);
     }
   }

@@ -19,7 +19,7 @@ const V6_LENGTH_MAX = 64;
 export function checkPop(pop: Pop, context: CheckContext): void {
   checkCountry(pop, context);
   if (parseLocation(pop.id) === null) return;
-  const detail = `POP ${pop.id} has the same name as a continent`;
+  const detail = `POP ${pop.id} has the same name as a continent, which is ambiguous in a location: give the POP another id`;
   addAtKey(context, "CONFIG_VALUE", ["pops", pop.id], detail);
 }
 
@@ -83,7 +83,12 @@ function claim(
 function checkLength(prefix: string, path: () => Path, context: CheckContext): void {
   const length = Number(prefix.slice(prefix.indexOf("/") + 1));
   if (length <= V6_LENGTH_MAX) return;
-  add(context, "CONFIG_PREFIX", path(), `${prefix} is longer than /${V6_LENGTH_MAX}`);
+  add(
+    context,
+    "CONFIG_PREFIX",
+    path(),
+    `${prefix} is longer than /${V6_LENGTH_MAX}, but a map distinguishes IPv6 clients only by their first ${V6_LENGTH_MAX} bits`,
+  );
 }
 
 function checkWhere(rule: NetworkRule | AsnRule, path: Path, context: CheckContext): void {

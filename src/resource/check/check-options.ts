@@ -58,16 +58,16 @@ function findLearnObstacle(policy: Policy): string | null {
   if (learn === undefined) return null;
   if (policy.order === "weight") return "learn has no effect with order: weight";
   if (policy.skip)
-    return "learn cannot try other POPs with skip; set it in the policy without skip";
+    return "learn cannot try other POPs in a policy with skip; set learn in the policy that has no skip";
   if (policy.stickyV4Bits < LEARN_BITS_MIN)
     return `learn cannot try other POPs with sticky.v4 below ${LEARN_BITS_MIN}`;
 
   // A strategy may or may not use latencies.
   if (policy.strategy !== undefined) return null;
   if (learn === "on" && !usesLatency(policy))
-    return `learn: on moves no region, because the scorer ${scorer} ignores latency here; use preset: fastest`;
+    return `learn: on sends no clients to a faster POP, because the scorer ${scorer} ignores latency here; use preset: fastest`;
   if (learn === "preview" && usesLatency(policy))
-    return `learn: preview still moves regions, because the scorer ${scorer} follows latency; use preset: nearest`;
+    return `clients are moved in spite of learn: preview, because the scorer ${scorer} follows latency; use preset: nearest`;
   return null;
 }
 

@@ -81,10 +81,10 @@ function checkPicker({ id, picker, machines, answers }: Policy, context: CheckCo
   const path = ["policies", id];
   const used = machines ?? MACHINES_DEFAULT;
   if (picker !== "name" && machines !== undefined) {
-    const detail = `policy ${id}: machines has no effect without picker: name`;
+    const detail = `policy ${id}: \`machines\` has no effect without \`picker: name\``;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, "machines"], detail);
   } else if (picker === "name" && answers > used) {
-    const detail = `policy ${id}: answers must not be more than machines, which is ${used}`;
+    const detail = `policy ${id}: \`answers\` must not be more than \`machines\`, which is ${used}`;
     add(context, "CONFIG_VALUE", [...path, "answers"], detail);
   }
 }
@@ -135,7 +135,7 @@ function checkRow(row: GeoMatch, map: GeoMap, at: Path, context: CheckContext): 
     const rules = (kind === "net" ? map.networks : map.asns).map((rule) => rule.name);
     if (rules.includes(name) || context.decoded.broken.maps.has(map.id)) return;
     const key = kind === "net" ? "networks" : "asns";
-    const detail = `${row.location}: ${key} of map ${map.id} has no ${JSON.stringify(name)}`;
+    const detail = `${row.location}: map ${map.id} has no ${JSON.stringify(name)} in its ${key}`;
     addAtKey(context, "CONFIG_REFERENCE", at, `${detail}${suggestionText(name, rules)}`);
     return;
   }
@@ -197,7 +197,7 @@ export function checkSteer(steer: WrittenSteer, context: CheckContext): void {
   const { owner, types, policy } = steered;
   const isAlias = types.includes("CNAME");
   if (isAlias && types.length > 1) {
-    const detail = `${owner} is steered for ${types.join(", ")}`;
+    const detail = `${owner} is steered for ${types.join(", ")}, but a CNAME cannot be combined with other types`;
     add(context, "CONFIG_STEER_CNAME", typesPath ?? policyPath, detail);
   }
   if (!refer(context, "policies", policy, policyPath)) return;
@@ -253,7 +253,7 @@ function lackOf({ target, records = [] }: Endpoint, type: string): string {
   if (type === "CNAME") return "has no target";
   if (!isAddress(type)) return `has no ${type} record`;
   if (target !== null)
-    return "has a target but no address: `host` answers with the addresses of a name";
+    return "has a CNAME target but no address: to answer with the addresses of that name, write `host` instead of `target`";
   const types = records.map((one) => one.type).join(", ");
   return `has no address, only records: did you mean types: ${types}?`;
 }

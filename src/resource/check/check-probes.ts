@@ -120,7 +120,8 @@ function asksByAddress({ id, forceHost }: Probe, pools: readonly Pool[]): boolea
 }
 
 function hostDetail(name: string): string {
-  const need = "the certificate must contain the IP address of the endpoint, which is rare";
+  const need =
+    "the certificate must contain the IP address of the endpoint, which is rare: set host to a name in the certificate";
   return `${name} has no host, so ${need}`;
 }
 

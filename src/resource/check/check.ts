@@ -153,7 +153,7 @@ function checkPeriod(active: Period | undefined, path: Path, context: CheckConte
   }
   const except = [...path, "active", "except"];
   if (active?.weekly === undefined && valueAt(context.raw, except) !== undefined) {
-    const detail = `${path.at(-1)}: except needs weekly, such as weekdays 18:00-23:00`;
+    const detail = `${path.at(-1)}: \`except\` can be used only with \`weekly\`, such as \`weekly: weekdays 18:00-23:00\``;
     addAtKey(context, "CONFIG_KEY_MISSING", except, detail);
   }
   const { fromMs = null, untilMs = null } = active ?? {};
@@ -167,7 +167,7 @@ function checkProbe(probe: Probe, context: CheckContext): void {
   if (lastMs <= probe.intervalMs) return;
   const detail =
     `probe ${probe.id}: ${probe.retries + 1} attempts of ${probe.timeoutMs} ms take ` +
-    `${lastMs} ms, but the interval is ${probe.intervalMs} ms`;
+    `${lastMs} ms, but the interval is ${probe.intervalMs} ms: lower timeoutMs or retries, or raise intervalMs`;
   addAtKey(context, "CONFIG_PROBE_SLOW", ["probes", probe.id], detail);
 }
 

@@ -46,7 +46,8 @@ export function decodeCatalog(
   });
   const all = [members, ...groups.map(({ template }) => template)];
   if (all.every(({ transfer }) => transfer.primaries.length === 0)) {
-    const detail = "neither the catalog nor the template of its members has primaries";
+    const detail =
+      "the member zones have no primaries: set primaries for the catalog zone, or in catalog.members";
     faults.push(fault("CONFIG_CATALOG_PRIMARIES", placeOf(path), detail));
   }
   return { members, groups };

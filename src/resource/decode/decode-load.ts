@@ -55,7 +55,7 @@ export function decodeLoad(id: string, fields: LoadFields, context: RowContext):
     add("CONFIG_KEY_MISSING", given!, `${given} is given without ${other}`);
   }
   if (timeoutMs > intervalMs) {
-    const detail = `loads.${id}.timeoutMs is ${timeoutMs}, but the next request is due after ${intervalMs} ms`;
+    const detail = `loads.${id}.timeoutMs is ${timeoutMs}, but must not be more than intervalMs, which is ${intervalMs}`;
     add("CONFIG_VALUE", "timeoutMs", detail);
   }
   const resolve = (file: string | undefined): string =>

@@ -293,7 +293,8 @@ function decodeMatch(id: string, fields: PolicyFields, context: RowContext): Geo
   const [key, second] = SHORT_KEYS.filter((one) => fields[one] !== undefined);
   const { overflow = [] } = fields;
   if (fields.overflow !== undefined && fields.shares === undefined) {
-    const detail = "overflow is given without shares; in a list, the next pool takes the overflow";
+    const detail =
+      "`overflow` can be used only with `shares`; without shares, put the overflow pools at the end of the list of pools";
     add(context, "CONFIG_KEY_MISSING", [...path, "overflow"], detail);
   }
   if (second !== undefined) {

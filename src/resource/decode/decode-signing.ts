@@ -87,7 +87,7 @@ function checkSigning(policy: SigningPolicy, { placeOf, faults }: Findings): voi
       "renewDays must be less than validityDays, or signatures expire before they are renewed";
     add("CONFIG_VALUE", "renewDays", detail);
   } else if (leftSecs < dnskeyTtlSecs) {
-    const detail = `a signature has ${leftSecs} seconds left when it is replaced, but dnskeyTtlSecs is ${dnskeyTtlSecs}`;
+    const detail = `a signature has ${leftSecs} seconds left when it is replaced, but dnskeyTtlSecs is ${dnskeyTtlSecs}, so it can expire in caches: raise validityDays, or lower dnskeyTtlSecs`;
     add("DNSSEC_TIMES", "validityDays", detail);
   }
   const waitSecs = dnskeyTtlSecs + marginSecs;
@@ -96,7 +96,7 @@ function checkSigning(policy: SigningPolicy, { placeOf, faults }: Findings): voi
     ["kskDays", policy.kskSecs],
   ] as const) {
     if (secs === undefined || secs > waitSecs) continue;
-    const detail = `a key would live ${secs} seconds, but its successor must first be published for ${waitSecs} seconds (dnskeyTtlSecs plus marginSecs)`;
+    const detail = `a key would live ${secs} seconds, but its successor must first be published for ${waitSecs} seconds (dnskeyTtlSecs plus marginSecs): raise ${field}`;
     add("DNSSEC_TIMES", field, detail);
   }
 }

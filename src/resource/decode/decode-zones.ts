@@ -371,7 +371,7 @@ function decodeSteers(
       continue;
     }
     if (lacksDot(written, text, apex)) {
-      const detail = `${written} in the zone ${apex} means ${text}`;
+      const detail = `${written} has no final dot, so in the zone ${apex} it means ${text}`;
       faults.push(fault("CONFIG_STEER_DOT", place(), detail));
     }
     const short = typeof row === "string";

@@ -61,8 +61,12 @@ const ruleFields = z
       );
     }
     const isAny = (text: string): boolean => typeNumber(text) === Type.ANY;
-    if (!deny && types.some(isAny)) refuse("types", "ANY can only be denied; omit types for all");
-    if (exceptTypes.some(isAny)) refuse("exceptTypes", "ANY can only be denied");
+    if (!deny && types.some(isAny))
+      refuse(
+        "types",
+        "the type ANY may be used only in a rule with deny; to allow all types, omit types",
+      );
+    if (exceptTypes.some(isAny)) refuse("exceptTypes", "exceptTypes cannot contain the type ANY");
   })
   .register(z.globalRegistry, { description: "A rule. A record must meet all its conditions." });
 

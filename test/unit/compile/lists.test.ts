@@ -26,7 +26,7 @@ test("a list that is deleted, emptied or of another kind does not replace the la
   assert.equal(readFileSync(kept, "utf8"), GOOD);
   const users = Array.from({ length: 30 }, (_, i) => `44.1.${i}.1,44.2.1.1`).join("\n");
   for (const [bad, why] of [
-    ["", /it has no entries; the version of \d{4}-\d\d-\d\d is used/],
+    ["", /it has no entries; the last good version, of \d{4}-\d\d-\d\d, is used/],
     ["network,location\n", /no entries/],
     ["8.8.8.8,Sydney\n8.8.4.4,Perth\n44.1.2.4,EU\n", /most .* line 1: Sydney is not a location/],
     ["\u0000\u0001\u0002\n\u0003", /no entries/],

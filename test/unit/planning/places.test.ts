@@ -155,7 +155,7 @@ test("a region with a single server is a warning", (t) => {
   assert.deepEqual(placeWarnings(core), []);
   see({ ns2: ["itself"] });
   assert.deepEqual(placeWarnings(core), [
-    "only one server speaks for EU, so the common status of endpoints applies there",
+    "only one server reports health for EU (node.cluster.speaksFor), but two are needed, so the cluster-wide health applies there",
   ]);
 });
 

@@ -156,7 +156,7 @@ test("with a fence clients of one row have no other pools: their last endpoint c
   assert.deepEqual(
     preview(core, "down", "fra").lastLiving,
     told(
-      `no endpoint. ${SHARED_DENIAL}. A drain avoids that: the last endpoints stay in the answers`,
+      `no endpoint. ${SHARED_DENIAL}. To avoid that, use a drain: drained endpoints stay in the answers if no others are left`,
       "the clients of EU",
     ),
   );

@@ -40,6 +40,9 @@ test("a strategy that throws, returns nonsense or leaves nothing is an error wit
   assert.match(errorOf({ score: () => Number.NaN }), /own: EU\/DE, fra: the score is NaN/);
   assert.match(errorOf({ score: () => "7" as never }), /not a number/);
   assert.match(errorOf({ score: () => JSON.parse("{") }), /own: EU\/DE, fra: /);
-  assert.match(errorOf({ filter: () => false }), /no site is left for the region EU\/DE/);
+  assert.match(
+    errorOf({ filter: () => false }),
+    /the strategy excludes every POP for the region EU\/DE/,
+  );
   assert.match(scoreInput(new Map(), input).error!, /no strategy own/);
 });

@@ -76,7 +76,10 @@ test("a wrong record is refused with its place and a reason", () => {
     refusal("MX: [10 a.b, <CONFIG_RECORD>10 mail]"),
     /mail is not a complete name.* mail\./,
   );
-  assert.match(refusal("SRV: <CONFIG_RECORD>0 0 80 192.0.2.1"), /192\.0\.2\.1 is an address where/);
+  assert.match(
+    refusal("SRV: <CONFIG_RECORD>0 0 80 192.0.2.1"),
+    /192\.0\.2\.1 is an IP address, but the record needs/,
+  );
   assert.match(refusal("HTTPS: <CONFIG_RECORD>1 . ipv4hint=auto"), /for zone files/);
   assert.match(refusal('CAA: <CONFIG_RECORD>"0 issue \\"a"'), /CAA: /);
   assert.match(refusal('MX: <CONFIG_RECORD>"10 a.b\\n20 c.d"'), /MX: /);
@@ -92,5 +95,8 @@ test("a type that is none, or has a key of its own, is refused", () => {
   const many = Array.from({ length: 64 }, (_, i) => `TYPE${1000 + i}: '\\# 0', `).join("");
   assert.match(refusal(`${many}<CONFIG_RECORD>TXT: a`), /more than 64 types/);
   assert.match(refusal("TXT: <CONFIG_TYPE>42"), /42, but must be a text; write it in quotes/);
-  assert.match(refusal("TXT: hello, <CONFIG_RECORD>world"), /a comma needs quotes/);
+  assert.match(
+    refusal("TXT: hello, <CONFIG_RECORD>world"),
+    /contains a comma, put the record in quotes/,
+  );
 });

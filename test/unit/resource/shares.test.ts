@@ -54,8 +54,8 @@ test("wrong shares, and too many, are reported", () => {
     ["pool: a, shares: { b: 1 }", /either pool or shares/],
     ["shares: { policy:www: 1 }", /in a loop/],
     [`pools: [${step.repeat(5)}]`, /CONFIG_SHARES .* more than 4 levels/],
-    ["pool: a, machines: 2", /without picker: name/],
-    ["pool: a, picker: name, answers: 3", /more than machines/],
+    ["pool: a, machines: 2", /without `picker: name`/],
+    ["pool: a, picker: name, answers: 3", /more than `machines`/],
   ] as const;
   for (const [fields, finding] of rows) assert.match(load(`www: { ${fields} }`).findings, finding);
 });

@@ -63,7 +63,10 @@ test("a server that answers is withdrawn only while enough others are announced"
   const up = newSite(true, 0);
   const few = play(up, times(9, FAULTY), { others: 0 });
   assert.deepEqual(few.changes, []);
-  assert.equal(few.reason, "SERVFAIL, but only 0 other sites are announced");
+  assert.equal(
+    few.reason,
+    "SERVFAIL, but this site is not withdrawn, because only 0 other sites are announced",
+  );
   assert.deepEqual(play(up, times(9, FAULTY), { others: 1 }).changes, ["3 false"]);
   assert.deepEqual(play(up, times(9, DEAD), { others: 0 }).changes, ["3 false"]);
   const drained = play(up, times(2, SOUND), { forced: "draining", others: 1 });

@@ -32,7 +32,7 @@ test("a route that the daemon has dropped is set again, logged and reported", as
   const reason = "the BGP daemon has dropped a route, as after a reload or a restart";
   assert.deepEqual(await round(true), [{ announced: false, reason, trouble: "" }, ANNOUNCED]);
   assert.equal(daemon.holding, "all");
-  assert.deepEqual(lines, [`warn ${reason}; this is corrected`, "info announced"]);
+  assert.deepEqual(lines, [`warn ${reason}; the route is announced again`, "info announced"]);
   assert.deepEqual(await round(true), [ANNOUNCED]);
 });
 
@@ -49,7 +49,7 @@ test("an order that leaves the daemon without a route is trouble", async () => {
   const { daemon, keeper, lines, round } = await keep("none");
   daemon.best = "some";
   const [report] = await round(true);
-  assert.match(report!.trouble, /lacks a route/);
+  assert.match(report!.trouble, /has no route for at least one/);
   assert.equal(keeper.inForce(), null);
   assert.ok(!lines.includes("info announced"));
 });

@@ -42,7 +42,7 @@ test("reports become a state, transitions and metrics, until they end", () => {
   assert.deepEqual(turns(), [
     "unknown,announced,",
     "announced,withdrawn,drained",
-    "withdrawn,unknown,`azimuth announce` does not report: check that it is running",
+    "withdrawn,unknown,`azimuth announce` does not report the state of the routes to this server: check that it is running",
   ]);
 });
 

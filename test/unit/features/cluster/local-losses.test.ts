@@ -44,7 +44,7 @@ test("a family that is lost is found, for the clients and names that lose it", a
     `${BOTH}: all clients get no IPv6 address`,
   ]);
   assert.deepEqual(await losses(changed("v4: 192.0.2.1, ", "")), [
-    `${BOTH}: the clients of EU get no IPv4 address. ${SHARED_DENIAL}. A further pool in their rule avoids that`,
+    `${BOTH}: the clients of EU get no IPv4 address. ${SHARED_DENIAL}. To avoid that, add another pool to the \`match\` rule of these clients`,
   ]);
   assert.deepEqual(await losses(changed("www: geo", "www: legacy")), [noAddress(6)]);
   assert.deepEqual(await losses(changed("www: geo", "www: { policy: geo, types: [AAAA] }")), [

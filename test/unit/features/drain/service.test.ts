@@ -101,7 +101,7 @@ test("a state ends at its time, whether the server runs or not", (t) => {
   go(2 * HOUR_MS);
   const second = open(t, folder);
   assert.deepEqual(ids(second.core), []);
-  assert.deepEqual(second.reasons, ["it expired before the start"]);
+  assert.deepEqual(second.reasons, ["it expired before the server started"]);
 });
 
 test("two hours stay two hours when the clock is set, forward or back", (t) => {
@@ -212,9 +212,9 @@ test("what else decides for the endpoints is said", (t) => {
   };
   const warnings = (order: ForcedRequest) => resultOf(order).warnings;
   assert.deepEqual(warnings(wish("drain", "fra")), [
-    "1 of 1 endpoints of pop:fra is up, because the state of web/fra1 applies",
+    "1 of 1 endpoints of pop:fra is up, because of the forced state of web/fra1",
   ]);
-  const drained = ["web/fra1 is draining, because the state of pop:fra applies"];
+  const drained = ["web/fra1 is draining, because of the drain of pop:fra"];
   for (const action of ["auto", "undrain"] as const) {
     const result = resultOf(wish(action, "web/fra1"));
     assert.deepEqual([result.warnings, result.byProbes], [drained, false]);
@@ -335,6 +335,6 @@ test("the drain of an address names the other family that stays in service at it
   };
   assert.equal(drain("web/fra1"), "");
   assert.equal(drain("198.51.100.1"), "");
-  assert.match(drain("192.0.2.1", false), /stays in service at this POP \(2001:db8::1\)/);
+  assert.match(drain("192.0.2.1", false), /stay in service at this POP \(2001:db8::1\)/);
   assert.equal(drain("2001:db8::1"), "");
 });

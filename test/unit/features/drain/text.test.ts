@@ -238,7 +238,7 @@ test("where another state decides, the probes are not mentioned", () => {
   };
   const print = (subject: string, warning: string) =>
     forcedResultText({ ...result, subject, warnings: [warning] }, false);
-  const drain = "web/fra1 is draining, because the state of pop:fra applies";
+  const drain = "web/fra1 is draining, because of the drain of pop:fra";
   assert.equal(print("web/fra1", drain), lines(`${drain}.`));
   assert.equal(print("pool:web", "a"), lines("pool:web has no forced state of its own.", "a."));
   assert.equal(print("all", "a"), lines("All states forced by commands have ended.", "a."));

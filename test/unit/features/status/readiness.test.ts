@@ -27,6 +27,6 @@ test("after a start, zones of the saved table are warnings until their files are
     joining: { isHolding: () => false },
   };
   assert.deepEqual(dataWarnings(host as never), [
-    "zones of the saved table that are still being compiled: 1",
+    "zones that are still being compiled, and are served from the saved table meanwhile: 1",
   ]);
 });

@@ -13,7 +13,10 @@ test("a recent part near zero is explained, whatever was before", () => {
   assert.deepEqual(recent.explain(2), [], "local health checks are no trouble");
   counts.passed.route += 225;
   counts.socketQueries += 225;
-  assert.match(recent.explain(2)[0], /0 of the last 525 .* 225 for the reason "route"/);
+  assert.match(
+    recent.explain(2)[0],
+    /0 of the last 525 .* 225 to the UDP threads for the reason "route"/,
+  );
   counts.socketQueries += 9000;
   assert.match(recent.explain(2)[0], /not in node.xdp.interfaces/);
   assert.match(recent.explain(200)[0], /route/);

@@ -74,7 +74,7 @@ test("a new version that fails is put aside, and a removed strategy leaves no sc
   write("own.mjs", prefers("iad"));
   await rounds("it decides", () => pops("nearest") === "iad,iad");
   assert.deepEqual(strategies.warnings(), [
-    "there is no strategy other; the scorer decides instead",
+    "there is no strategy other in node.strategies, so policies that name it use their scorer instead",
   ]);
 
   const running = strategies.versions();
@@ -113,13 +113,13 @@ test("G2: a region without a site falls back for that round, and all else goes o
     () => failed().length === 1 && pops("nearest") === "iad,fra",
   );
   assert.deepEqual(strategies.warnings(), [
-    "a strategy is failing: own: no site is left for the region NA/US; the scorer decides for this region",
+    "a strategy is failing: own: the strategy excludes every POP for the region NA/US; the policy's scorer is used instead for this region",
   ]);
   report(10);
   await rounds("the strategy decides again", () => both() === "fra,fra fra,fra");
   assert.deepEqual([failed(), strategies.warnings()], [[], []]);
   assert.deepEqual(notes.slice(2), [
-    "failing: own: no site is left for the region NA/US",
+    "failing: own: the strategy excludes every POP for the region NA/US",
     "running: own.mjs",
   ]);
 });

@@ -81,7 +81,7 @@ test("endpoints that a policy reaches through others must have what a name is as
       zones: "zones: { example.org: { file: z, steer: { www: <CONFIG_STEER_KIND>www } } }",
     }),
   );
-  assert.match(details.join(), /endpoint cdn\/c1 has a target but no address/);
+  assert.match(details.join(), /endpoint cdn\/c1 has a CNAME target but no address/);
 });
 
 test("a policy that leaves out POPs needs others in each row", () => {

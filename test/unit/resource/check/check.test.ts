@@ -184,7 +184,7 @@ test("a weekly schedule needs unambiguous times and a time zone", () => {
   iad: { latitude: 39, longitude: -77 }`,
     }),
   );
-  assert.match(holiday!, /^fra: except needs weekly/);
+  assert.match(holiday!, /^fra: `except` can be used only with `weekly`/);
   const [time, zone] = expectMarked(
     configWith({
       pops: `pops:

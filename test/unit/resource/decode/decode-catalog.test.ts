@@ -71,7 +71,7 @@ keys: { k: { secretFile: k } }
   const { members } = sound(file("catalog: { members: { primaries: [p] } }"));
   assert.deepEqual([brief(members)[0], members.transfer.allowUpdate], [["p"], []]);
   assert.deepEqual(load(file("catalog: true")).told, [
-    "CONFIG_CATALOG_PRIMARIES@5 neither the catalog nor the template of its members has primaries",
+    "CONFIG_CATALOG_PRIMARIES@5 the member zones have no primaries: set primaries for the catalog zone, or in catalog.members",
   ]);
   const { members: none, groups } = sound(file("catalog: { groups: { g: { primaries: [p] } } }"));
   assert.deepEqual(

@@ -110,7 +110,9 @@ test("an owner that ends in the zone's name is absolute without a final dot", ()
   const { zones, faults } = decode({ "example.org": { file: "z", steer } });
   assert.deepEqual(
     faults.map(({ key, detail }) => `${key} ${detail}`),
-    ["CONFIG_STEER_DOT b.org in the zone example.org. means b.org.example.org."],
+    [
+      "CONFIG_STEER_DOT b.org has no final dot, so in the zone example.org. it means b.org.example.org.",
+    ],
   );
   assert.deepEqual(
     zones[0]?.steered.map((steered) => steered.owner),

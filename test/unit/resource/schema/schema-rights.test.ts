@@ -23,7 +23,7 @@ test("each refusal names its field", () => {
     [{ zones, names: ["www*"] }, /names\[0\].*whole labels/],
     [{ zones, types: ["TXTT"] }, /types\[0\].*not a record type.*TXT/],
     [{ zones, types: ["AXFR"] }, /types\[0\].*not a record type/],
-    [{ zones, types: ["ANY"] }, /types.*ANY can only be denied/],
+    [{ zones, types: ["ANY"] }, /types.*ANY may be used only in a rule with deny/],
     [{ zones, types: ["A"], manage: true }, /manage.*all records/],
     [{ zones, deny: true, manage: true }, /manage.*all records/],
   ];
