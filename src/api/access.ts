@@ -128,13 +128,13 @@ function callerOf(proof: Proof, credentials: Credentials): Caller | Stranger {
   }
   const certificate = tls?.getPeerX509Certificate();
   if (tls === null || certificate === undefined) {
-    return { detail: "This needs a token or a client certificate.", isGuess: false };
+    return { detail: "This request needs a token or a client certificate.", isGuess: false };
   }
   if (!tls.authorized) {
     return { detail: `The client certificate is refused: ${whyRefused(tls)}.`, isGuess: false };
   }
   const names = namesOf(certificate.subject, certificate.subjectAltName ?? "");
-  const detail = `The client certificate of ${names.join(", ")} has no role in this server.`;
+  const detail = `The client certificate of ${names.join(", ")} has no role on this server. Give it one in node.apiAccess.clients, or use a token.`;
   return credentials.ofCertificate(names) ?? { detail, isGuess: false };
 }
 

@@ -19,7 +19,7 @@ export function whyTooComplex(body: unknown): string | null {
   let values = 0;
   let level = [body].filter(isContainer);
   for (let depth = 1; level.length > 0; depth += 1) {
-    if (depth > DEPTH_MAX) return `The body has more than ${DEPTH_MAX} levels.`;
+    if (depth > DEPTH_MAX) return `The body is nested more than ${DEPTH_MAX} levels deep.`;
     const below: object[] = [];
     for (const container of level) {
       const parts = Array.isArray(container) ? container : Object.values(container);

@@ -51,7 +51,7 @@ export function refuseStranger(
   if (origin !== undefined && !own.includes(String(origin))) {
     return problemReply(
       403,
-      `Pages of ${JSON.stringify(origin)} are not allowed to change anything.`,
+      `Web pages from the origin ${JSON.stringify(origin)} are not allowed to change anything. If that is the address of the console, set node.apiAccess.publicUrl.`,
     );
   }
   return null;

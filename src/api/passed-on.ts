@@ -75,6 +75,6 @@ function refusalOf(reply: Reply, { view }: Pick<AppOptions, "view">): Reply {
   if (reply.status !== 401) return reply;
   return problemReply(
     503,
-    `The request was forwarded to ${view.name()}, which does not know the token.`,
+    `The request was forwarded to ${view.name()}, which does not know the token. Send the request to another server.`,
   );
 }

@@ -81,7 +81,7 @@ export const configCommands: Commands = {
 
 const NAMED_MAX = 10;
 const BETTER_MAP =
-  "each country is one point. `database: builtin` also has states and undersea cables; `azimuth what-if` shows which clients would move";
+  "all clients of a country are located at one point. With `database: builtin`, distances also take states and undersea cables into account; `azimuth what-if` shows which clients would then get another POP";
 
 async function runCheck(context: VerbContext<ConfigActions>, config: string): Promise<number> {
   const { terminal } = context;
@@ -101,7 +101,7 @@ async function runCheck(context: VerbContext<ConfigActions>, config: string): Pr
       const names = report.leftToServers.map((name) => name.replace(`${terminal.folder}/`, ""));
       const list = printable(listText(names, NAMED_MAX));
       terminal.out(
-        `Checked only on the servers, by \`azimuth apply --dry-run\`, because this machine lacks them: ${list}.\n`,
+        `Not checked, because this machine lacks them: ${list}. \`azimuth apply --dry-run\` checks them on the servers.\n`,
       );
     }
     terminal.out(summaryText(report));

@@ -90,7 +90,7 @@ function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
     ...(steering.shared === undefined
       ? []
       : [["shared", cell(sharedText(steering.shared))] as const]),
-    ["plan", cell(steering.allDownRule ? `${plan}, all-down rule` : plan, planStyle)],
+    ["plan", cell(steering.allDownRule ? `${plan}; no endpoint is available, so allDown applies` : plan, planStyle)],
   ];
 }
 
@@ -98,12 +98,12 @@ function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
 function whyRows({ destination }: Steering): (readonly [string, Cell])[] {
   const { why = "", detail = "" } = destination ?? {};
   if (!["failover", "load", "recovering", "all-down"].includes(why)) return [];
-  return [["why", cell(detail || "a POP takes its clients back slowly", "warn")]];
+  return [["why", cell(detail || "a recovered POP gets its clients back gradually", "warn")]];
 }
 
 function pickerText({ picker, machines, bundled }: Steering): string {
-  const used = machines === undefined ? "" : `, on ${machines} of a POP's machines`;
-  return `${picker}${used}${bundled ? ", within a bundle" : ""}`;
+  const used = machines === undefined ? "" : `, each name uses ${machines} of the endpoints of a POP`;
+  return `${picker}${used}${bundled ? ", from one fixed group of endpoints (a DNSSEC bundle)" : ""}`;
 }
 
 /** The share of each branch in the configuration and now. Families have a column each if they differ. */
@@ -152,7 +152,7 @@ function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
 const CANDIDATES_SHOWN = 16;
 
 function candidatesText(steering: Steering, colour: boolean): string {
-  if (steering.candidates.length === 0) return "The plan has no candidates.\n";
+  if (steering.candidates.length === 0) return "The policy has no endpoint to choose from for this query.\n";
   const placeOf = (each: Candidate): number => (each.picked ? 0 : each.kept ? 1 : 2);
   const sorted = steering.candidates.toSorted((a, b) => placeOf(a) - placeOf(b));
   const more = sorted.length - CANDIDATES_SHOWN;
@@ -219,7 +219,7 @@ function sitesText({ sites }: Steering, colour: boolean): string {
     const number = living === endpoints ? `all ${endpoints}` : `${living} of ${endpoints}`;
     const health = `${number} ${site.status ?? "up"}`;
     const by = site.policy === undefined ? "" : `policy ${site.policy}`;
-    const leftOut = site.leftOut === true ? "left out by skip" : "";
+    const leftOut = site.leftOut === true ? "left out by the policy's option skip" : "";
     const seenBy = site.unreached === true ? " (seen by browsers)" : "";
     const downHere = site.downHere === true ? `down for this region${seenBy}` : "";
     const rest = [site.standby ? "standby" : "", site.otherRow ? "last resort" : ""];

@@ -21,7 +21,7 @@ const zoneShape = z.object({
 });
 
 const DISABLED = "Left out, because they are disabled";
-const LUA = "Left out, because they are programs. `azimuth import powerdns` converts them";
+const LUA = "Left out, because they are LUA records. `azimuth import powerdns` converts them";
 
 export const isPowerDnsZone = (document: unknown): boolean =>
   Array.isArray(Object(document).rrsets) && Object(document).rrsets[0]?.records !== undefined;

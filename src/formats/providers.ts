@@ -32,7 +32,7 @@ export const USUAL_REPAIRS: readonly Repair[] = [
   {
     applies: ({ type, owner, origin }, { apex }) => type === "SOA" && lacksDot(owner, origin, apex),
     change: ({ owner }) => ({ owner: `${owner}.` }),
-    reason: "The name of the zone gets its final dot",
+    reason: "Repaired, because the name of the zone lacks its final dot",
   },
   {
     applies: ({ owner }) => /[^\\]\.@$/.test(owner),
@@ -72,7 +72,7 @@ const CLOUDFLARE: readonly Repair[] = [
   {
     applies: ({ comment }) => comment.includes("cf-proxied:true"),
     change: () => ({}),
-    reason: "Cloudflare's proxy is not imported, so clients get the origin itself",
+    reason: "Cloudflare's proxy is not imported, so clients get the address of your origin server",
   },
 ];
 
@@ -81,12 +81,12 @@ const FINAL_DOTS: readonly Repair[] = [
   {
     applies: ({ type, data }) => type === "SOA" && /^\S+\s+[^\s.]+\.\S*[^\s.](\s|$)/.test(data),
     change: ({ data }) => ({ data: data.replace(/^\S+\s+\S+/, "$&.") }),
-    reason: "Names in the data of records get their final dot",
+    reason: "Repaired, because names in their data lack the final dot",
   },
   {
     applies: ({ type, data }) => endsInName(type) && /\.[\w-]+$/.test(data),
     change: ({ data }) => ({ data: absolute(data) }),
-    reason: "Names in the data of records get their final dot",
+    reason: "Repaired, because names in their data lack the final dot",
   },
 ];
 
@@ -94,7 +94,7 @@ const GODADDY: readonly Repair[] = [
   {
     applies: ({ type, data }) => type === "A" && /^(Parked|[a-z ]+ Site)$/i.test(data),
     change: null,
-    reason: "Left out, because they stand for a site that GoDaddy hosts. Add its address",
+    reason: "Left out, because they name a site at GoDaddy instead of an address. Add A records with its address",
   },
 ];
 

@@ -33,7 +33,7 @@ const UNTIMELY =
 const ENDLESS = "Imported without the expiry time in their timestamp";
 const NO_ADDRESS = "Left out, as tinydns does, because they have no valid address";
 const SRV_ORDER =
-  "Read as port, weight, priority. Check that: some builds of tinydns swap the last two";
+  "The numbers of these SRV records are read as port, weight, priority. Check them: some builds of tinydns swap the last two";
 const OF_CHILD = "Left out, because they belong to a zone below this one. Import that too";
 
 type Made = Omit<PlainRecord, "ttl"> & { readonly ttl?: number };

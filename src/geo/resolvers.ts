@@ -156,7 +156,7 @@ export function problemOf(list: ResolverList): string | null {
 /** What else an operator should know of a list that is used; null if there is nothing. */
 export function doubtOf({ order }: ResolverList): string | null {
   if (order === "few") {
-    return `no resolver has users in ${USERS_MIN} networks, so the addresses of users have no effect`;
+    return `no resolver is listed with users from ${USERS_MIN} or more networks, so the addresses of users are too few to locate any resolver`;
   }
   return order === "unknown" ? `it is unclear which column has the resolvers: ${TITLE_HELP}` : null;
 }

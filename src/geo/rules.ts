@@ -78,7 +78,7 @@ export function readAsnRules(
     for (const asn of rule.asns) {
       const owner = owners.get(asn);
       if (owner !== undefined && owner !== rule.name) {
-        find(findings, "MAP_ASN_TWICE", `asn ${rule.name} has ${asn}, and so does ${owner}`);
+        find(findings, "MAP_ASN_TWICE", `AS${asn} is in two rules, ${rule.name} and ${owner}`);
       }
       if (owner !== undefined) continue;
       owners.set(asn, rule.name);

@@ -54,7 +54,7 @@ function negative(answer: Message, links: number, chainTtlSecs: number): Resolve
   if (!isMissing && soa === undefined) {
     const isReferral = authorities.some(({ type }) => type === Type.NS);
     if (isReferral || !(ra || (aa && links === 0)))
-      return "it does not resolve names for this server";
+      return "it does not offer recursion to this server";
     if (answers.some(({ type }) => type !== Type.CNAME && type !== Type.DNAME)) {
       return "the answer has only records that were not asked for";
     }

@@ -221,7 +221,7 @@ function takeCookie({ edns }: Message, memory: Memory | null): string | null {
   if (memory === null) return null;
   const data = edns === null ? undefined : cookieIn(edns);
   if (data === undefined) return memory.serverCookie === null ? null : "the answer has no cookie";
-  if (!startsWith(data, memory.clientCookie)) return "the answer has another cookie";
+  if (!startsWith(data, memory.clientCookie)) return "the answer has a wrong client cookie";
   if (data.length > CLIENT_COOKIE_SIZE) memory.serverCookie = data.slice(CLIENT_COOKIE_SIZE);
   return null;
 }

@@ -113,7 +113,7 @@ async function withSocket<Own>(
   }
   const config = printable(chosen.path);
   const why = terminal.exists(chosen.path)
-    ? `cannot find the state folder of the server in ${config}: correct it`
+    ? `cannot find the state folder of the server, because ${config} cannot be read or parsed: correct that file`
     : `the configuration ${config} does not exist: name another one`;
   terminal.err(`azimuth: ${why}, or give --socket\n`);
   return exitCodes.UNREACHABLE;

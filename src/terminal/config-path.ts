@@ -19,7 +19,7 @@ export function chooseConfig(
     text === undefined ? undefined : resolve(terminal.folder, text),
   );
   if (first !== undefined && second !== undefined && first !== second) {
-    return { error: `two configurations are given: ${argument} and ${option}` };
+    return { error: `two configurations are given, ${argument} and ${option}: give only one` };
   }
   // Its paths count from its own folder, and it is watched: a stream has neither folder nor changes.
   if (argument === "-" || option === "-") {

@@ -177,7 +177,7 @@ const IN_THE_WAY = [Type.A, Type.AAAA, Type.CNAME];
 function obstacleOf(c: Check, record: number, owner: number): string | null {
   const { zone, index } = c;
   const [name, rdata] = [recordOwner(zone, record), recordRdata(zone, record)];
-  if (!isAliasTarget(rdata)) return "has no name as its data";
+  if (!isAliasTarget(rdata)) return "has a target that is not a domain name";
   if (rdata.length === 1) return NO_TARGET;
   for (const type of IN_THE_WAY) {
     if (findRRset(zone, index, owner, type) >= 0) return `conflicts with ${typeText(type)}`;

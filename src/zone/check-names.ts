@@ -43,7 +43,7 @@ export function checkNames(c: Check): void {
     checkLetters(c, index.order[first]!, zone.octets, index.ownerAt[owner]!);
     if (isRemark(zone.octets, index.ownerAt[owner]!)) {
       const record = index.order[first]!;
-      const detail = `${describe(c, record)} is served: a comment begins with ";", not with "#"`;
+      const detail = `${describe(c, record)} is served as a record: a comment begins with ";", not with "#"`;
       report(c, "ZONE_NAME_REMARK", record, detail);
     }
     for (let i = first; i < index.start[owner + 1]!; i += 1) {

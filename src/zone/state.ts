@@ -179,7 +179,7 @@ export function stopTooLarge(s: ScanState, t: Tokeniser): void {
   const detail =
     s.recordCount >= s.recordsMax
       ? `the zone has more than ${s.recordCount} records`
-      : `its records need more than the ${mib} MiB that a zone may use with this limits.tableMiB`;
+      : `its records need more than the ${mib} MiB that one zone may use: raise node.limits.tableMiB`;
   addFault(s, t, "ZONE_TOO_LARGE", 0, detail);
   s.stopped = true;
 }

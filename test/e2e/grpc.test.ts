@@ -214,8 +214,8 @@ test("a client certificate gives its role to its own connection", { skip: skipTl
   const names = ["ops.example.org", "guest.example.org", "none"];
   assert.deepEqual(await Promise.all(names.map(callerOf)), [
     "operate",
-    "The client certificate of guest.example.org has no role in this server.",
-    "This needs a token or a client certificate.",
+    "The client certificate of guest.example.org has no role on this server. Give it one in node.apiAccess.clients, or use a token.",
+    "This request needs a token or a client certificate.",
   ]);
 });
 

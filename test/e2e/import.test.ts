@@ -246,7 +246,7 @@ const hosts = {
     hidden: ["catalog.example", "member.example"] as readonly string[],
     updates: false,
     told: [/nsd\.conf:4: server: username is not mapped/],
-    lost: /zones\.conf:18: zone empty\.example: provide-xfr with BLOCKED is left out as a whole/,
+    lost: /zones\.conf:18: zone empty\.example: every provide-xfr is left out: one is BLOCKED/,
   },
   bind: {
     daemon: "named",
@@ -276,7 +276,7 @@ const hosts = {
       /knot\.conf:5: the section database is not mapped/,
       /zones\.conf:13: catalog catalog\.example: Knot does not answer queries for it/,
     ],
-    lost: /zones\.conf:19: zone empty\.example: transfer is left out as a whole/,
+    lost: /zones\.conf:19: zone empty\.example: all rules for transfer are left out/,
   },
 } as const;
 

@@ -81,7 +81,7 @@ test("records over the API", async (t) => {
     ]);
     assert.deepEqual(both.map(({ status }) => status).sort(), [200, 412]);
     const loser = both.find(({ status }) => status === 412)!;
-    assert.match(loser.body.detail, /^the serial is \d+, not \d+\.$/);
+    assert.match(loser.body.detail, /^the zone has the serial \d+, but the request expects \d+: read the records again\.$/);
     const winner = both[0]!.status === 200 ? "192.0.2.1" : "192.0.2.2";
     assert.deepEqual(await ask(server.v4, "a.example.org"), [winner]);
   });
@@ -117,7 +117,7 @@ test("records over the API", async (t) => {
     const reload = await server.api("/api/v1/reload", "POST", undefined, '"1"');
     assert.deepEqual(
       [reload.status, reload.body.detail],
-      [412, "This path has no ETag to compare."],
+      [412, "This path has no ETag, so it does not support If-Match."],
     );
   });
 
@@ -136,18 +136,18 @@ test("records over the API", async (t) => {
       [{ ...row("b", "A"), ttl: -1 }, 400, /"changes\.1\.ttl"/],
       [row("b", "NOTHING", "x"), 400, /"changes\.1\.type"/],
       [row("alias", "A", "192.0.2.1"), 422, /beside a CNAME/],
-      [{ ...row("b", "NS"), name: "example.org" }, 422, /the zone needs it/],
-      [row("good", "A"), 400, /second change of A/],
+      [{ ...row("b", "NS"), name: "example.org" }, 422, /a zone needs its SOA and at least one NS/],
+      [row("good", "A"), 400, /given twice with the type A/],
       [row("b", "CNAME", "a.example.net", "b.example.net"), 400, /only one CNAME/],
       [row("b", "TXT", "a".repeat(40_000), "b".repeat(40_000)), 400, /does not fit/],
     ];
     const mistakes: typeof cases = [
-      [row("good", "A", "192.0.2.2"), 400, /second change of A/],
+      [row("good", "A", "192.0.2.2"), 400, /given twice with the type A/],
       [row("b", "CNAME", "@"), 400, /relative name @/],
       [{ ...row("b", "A", "192.0.2.1"), name: "@.example.org" }, 400, /@ as a label/],
       [row("bücher", "A", "192.0.2.1"), 400, /xn--bcher-kva\.example\.org/],
-      [row("app.own", "A", "192.0.2.1"), 422, /belongs in the zone own\.example\.org\./],
-      [row("own", "TXT", "a"), 422, /belongs in the zone own\.example\.org\./],
+      [row("app.own", "A", "192.0.2.1"), 422, /belongs in the child zone own\.example\.org\./],
+      [row("own", "TXT", "a"), 422, /belongs in the child zone own\.example\.org\./],
       [row("a.sub", "TXT", "a"), 422, /sub\.example\.org\. is delegated/],
     ];
     for (const [change, status, reason] of cases) {

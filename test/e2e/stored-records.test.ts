@@ -182,7 +182,7 @@ test("updates of a running server, and its next start", async (t) => {
     site.write("flushed.zone", `${text}e.flushed.example. 300 IN A 192.0.2\n`);
     const refused = await zoneVerb(site, "flush", "flushed.example");
     assert.equal(refused.code, 1);
-    assert.match(refused.said, /was changed/);
+    assert.match(refused.said, /has edits that are not in service/);
     assert.match(readFileSync(site.path("flushed.zone"), "utf8"), /IN A 192\.0\.2$/m);
   });
 

@@ -108,7 +108,7 @@ test("zones are imported, and imported again", async (t) => {
     await run("steer add shop.a.test policy=near --replace --force");
     const value = "x".repeat(43);
     await server.api("/api/v1/acme/present", "POST", { fqdn: "_acme-challenge.a.test", value });
-    assert.match(await again(first), /a policy answers them:\n {2}shop\.a\.test\. A/);
+    assert.match(await again(first), /a policy steers these names:\n {2}shop\.a\.test\. A/);
     assert.deepEqual(
       [await address("www"), await address("shop")],
       [["192.0.2.1"], ["192.0.2.80"]],

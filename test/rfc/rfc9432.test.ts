@@ -55,7 +55,7 @@ test("§4.1, §5.1: two zones at a node or two nodes of a zone break the catalog
   const two = `${VERSION}a.zones PTR one.example.\na.zones PTR two.example.\n`;
   assert.match(brokenBy(two), /a lists more than one zone/);
   const twice = `${VERSION}a.zones PTR one.example.\nb.zones PTR one.example.\n`;
-  assert.match(brokenBy(twice), /one\.example\. is listed by/);
+  assert.match(brokenBy(twice), /one\.example\. is listed twice/);
   const coos = `${VERSION}a.zones PTR one.example.\ncoo.a.zones PTR c1.\ncoo.a.zones PTR c2.\n`;
   assert.match(brokenBy(coos), /more than one coo/);
 });

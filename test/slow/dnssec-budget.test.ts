@@ -59,5 +59,5 @@ test("the API, a reload and check refuse what files and API need together", asyn
   assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
   await until("a bundle answers", async () => (await records("api")) === 5);
   const explained = await azimuth("explain", "api.example.org", ...config);
-  assert.match(explained.text, /rendezvous, within a bundle/);
+  assert.match(explained.text, /rendezvous, from one fixed group of endpoints/);
 });

@@ -138,7 +138,7 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
     append("azimuth.yaml", "  transfer: { secretFile: transfer.key }\n");
     assert.match(
       await inCi(`${COMMIT}\n${PREVIEW}`, 1),
-      /Checked only on the servers.*: transfer\.key\./,
+      /Not checked, because this machine lacks them: transfer\.key\./,
     );
     assert.match(read("../preview.md"), /failed.*on ns1, \S+transfer\.key error SECRET_FILE/s);
 

@@ -222,7 +222,7 @@ longTest(
     await edge.run(`move ${star.host("ns1")} --of ns1`);
 
     await two.run(await makeJoinLine(one, "voter", two));
-    await moveAndReturn(/cut off .* Open TCP 192\.0\.2\.99:5301/);
+    await moveAndReturn(/is not connected to its cluster .* Open TCP 192\.0\.2\.99:5301/);
     await change(one, star.host("ns2"), star.host("edge"));
   },
 );

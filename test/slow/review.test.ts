@@ -257,7 +257,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
     await until(`the log says "${finding}"`, () => log().split(finding).length > count);
     await run("undo --yes");
   };
-  await logged("x.own.a.example. TXT belongs in the zone own.a.example.", () =>
+  await logged("x.own.a.example. TXT belongs in the child zone own.a.example.", () =>
     dynamicZone(at, "a").update("x.own 60 TXT x"),
   );
   await logged("ftp.a.example.: all clients get no IPv6 address", () =>

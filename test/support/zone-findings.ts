@@ -242,7 +242,7 @@ const COUNTED = /^accepted.*and \d+ more/s;
 const ONLY_ONE: Answers = { ...byRecords(/^refused.*only one/s), update: MENDED };
 const NO_SIGNATURES: Answers = { ...byApi(/^refused.*RRSIG/s), update: REFUSED };
 const STEERED: Answers = {
-  import: /^accepted.*Left out, because a policy answers/s,
+  import: /^accepted.*Left out, because a policy steers/s,
   records: /^refused.*policy/s,
   update: REFUSED,
 };

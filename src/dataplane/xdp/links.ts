@@ -43,7 +43,7 @@ function explain(code: string, { kind, mtu }: Interface, mode: XdpStatus["mode"]
   if (mode === "generic") return `Linux refuses the program (${code})`;
 
   const fallback = "set node.xdp.mode: generic";
-  if (kind === "vlan") return "it is a VLAN; name the interface below it in node.xdp.interfaces";
+  if (kind === "vlan") return "it is a VLAN; name its parent interface in node.xdp.interfaces";
   if (mtu > USUAL_MTU) {
     return `its driver refuses XDP (${code}); lower its MTU of ${mtu}, or ${fallback}`;
   }

@@ -53,7 +53,7 @@ export function listLimits(sides: Sides, zones: CoveredZones, file: QueryFile | 
     return [stopped, ...describeZones(zones, file)];
   }
 
-  const skipped = `Skipped in the file: ${file?.skipped}, such as headings, transfers and queries for ANY.`;
+  const skipped = `Entries of the file that were skipped, such as headings, transfers and queries for ANY: ${file?.skipped}.`;
   return [
     ...describeZones(zones, file),
     ...(file?.skipped ? [skipped] : []),

@@ -85,7 +85,7 @@ const POP_PART_MIN = 0.001;
 
 const REPLACED: DatabaseOutcome = {
   result: "failed",
-  detail: "another update replaced the database meanwhile",
+  detail: "another update replaced the database meanwhile: try again",
   report: null,
 };
 
@@ -108,7 +108,7 @@ export async function updateDatabase(
   const { force = false, dryRun = false } = options;
   // Nothing to note: the server itself never polls for one.
   if (database.url === "")
-    return { result: "failed", detail: "it has no url in node.databases", report: null };
+    return { result: "failed", detail: "it has no url in node.databases: set one, or load a file with `azimuth database put`", report: null };
   // The version of a cluster may arrive during the download.
   const last = (): DatabaseNote =>
     force || dryRun || !existsSync(database.file) ? NOTHING_NOTED : readNote(database.file);

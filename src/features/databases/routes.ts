@@ -122,7 +122,7 @@ function outcomeReply(id: string, outcome: DatabaseReply, isDry: boolean): Reply
       return { ...reply, headers: { "retry-after": String(RETRY_SECS) } };
     }
     case "failed":
-      return problemReply(422, sentence(`The version in use stays: ${outcome.detail}`));
+      return problemReply(422, sentence(`The database was not changed: ${outcome.detail}`));
     case "refused":
       if (isDry) break;
       return problemReply(

@@ -117,7 +117,7 @@ function outcomeText({ id }: DatabaseRequest, { result, detail }: DatabaseOutcom
     new: "the new version would be used",
     current: "nothing to do",
     refused: "the new version was refused (--force uses it anyway)",
-    failed: "the version in use stays",
+    failed: "the database was not changed",
     restored: "rolled back",
   } as const;
   return `${id}: ${heads[result]}: ${detail}`;

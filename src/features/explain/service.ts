@@ -23,7 +23,7 @@ export const service = defineService(
   ({ memory, explainer, loop }): ExplainService => ({
     explain: (query) =>
       currentRoot(memory.control) === 0
-        ? { error: "no table is in force yet" }
+        ? { error: "the server has not loaded its zones yet: see `azimuth status`" }
         : explainer().explain(query),
     steeredNames: (query) => finishInSlices(findNames(served(loop.core).desired.zones, query)),
   }),

@@ -71,7 +71,7 @@ async function checkAs(
   if (summary["zones"] === 0) notes.push(NO_ZONES);
 
   const hasTests = errors.length === 0 && Boolean(summary["policies"]);
-  if (hasTests) progress?.("making the tests of failover");
+  if (hasTests) progress?.("generating failover tests");
   const tests = hasTests ? await failoverTests(file) : null;
   return {
     ...report,

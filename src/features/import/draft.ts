@@ -289,7 +289,7 @@ export function sourceFor(
   const [source = "*", port = "0"] = own[0]?.split("@") ?? [];
   if (port !== "0") note(draft, at, `the source port ${port} is not mapped: ports are random`);
   if (own.length > 1)
-    note(draft, at, `of the source addresses ${own.join(", ")} the first is used`);
+    note(draft, at, `only the first of the source addresses ${own.join(", ")} is used`);
   const address = parseAddress(source);
   if (address === null && source !== "*") note(draft, at, `the source ${source} is not an address`);
   return address?.octets.some((octet) => octet !== 0) ? source : undefined;

@@ -19,7 +19,7 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     rights: "own",
     path: PATH,
-    doc: "Your sessions on this server. The role `admin` without `rights` gets those of all users.",
+    doc: "Your sessions on this server. An admin who is not limited by `rights` gets the sessions of all users.",
     query: noQuery,
     replies: [list(SESSION, "The sessions, oldest first.")],
     handle: (sessions, _, request) => jsonReply(listVisible(sessions, request).map(describe)),

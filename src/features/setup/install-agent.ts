@@ -143,11 +143,11 @@ function describeNextStep({ listen: { port } }: AgentOptions): string {
   const tokenFile = `/run/credentials/azimuth.service/keys_${KEY_NAME}`;
   return `The agent reports load and latencies on port ${port}.
 
-Once on the name servers: put the token into ${KEYS_FOLDER}/${KEY_NAME}, restart them, and add
+Do this once on the name servers: put the token into ${KEYS_FOLDER}/${KEY_NAME}, restart them, and add
 
   loads:
     agent: { load: connections, port: ${port}, tokenFile: ${tokenFile} }
 
-Without systemd there, give the token's own path. Then write \`load: agent\` in the pool, and \`learn: on\` in the policy.
+If they run without systemd, set tokenFile to the path of the token. Then write \`load: agent\` in the pool, and \`learn: on\` in the policy.
 `;
 }

@@ -25,7 +25,7 @@ export async function manageInvitations(call: Call<SetupOptions>, site: Site): P
   if (isRole || call.args[0] || address || quiet || once || expires !== "1h") {
     const ended = named === null ? "all tokens" : "one token";
     const effect = list ? "--list shows all tokens" : `--revoke revokes ${ended}`;
-    warn(call, `${effect}: a role, --address, --expires, --once and --quiet have no effect`);
+    warn(call, `${effect}, so a role, --address, --expires, --once and --quiet have no effect`);
   }
 
   if (list) await printInvitations(call, site);

@@ -166,13 +166,13 @@ function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOp
   const hasCa = existsSync(identityPath(stateFolder, "ca"));
   const isSame = hasCa && clusterIdOf(readIdentity(stateFolder, "ca")) === token.cluster;
   if (!SERVER_NAME.test(name))
-    throw new Error(`${name} cannot be the name of a server: use --name`);
+    throw new Error(`${name} is not a valid server name: give a host name such as ns1 with --name`);
   requireIssued(site);
   if (cluster && hasCa && !isSame)
     throw new Error(`this server belongs to another cluster; ${anew}`);
   if (!isSame && (hasCa || !cluster)) requireNoCluster(stateFolder);
   if (cluster && "follow" in cluster !== (token.role === "follower"))
-    throw new Error(`the token is for a ${token.role}, which this server is not; ${anew}`);
+    throw new Error(`the token is for a ${token.role}, but this server is set up with another role; ${anew}`);
   if (cluster && name !== loaded.node.name)
     throw new Error(`this server is already named ${loaded.node.name}; ${anew}`);
   if (cluster || isNew) return;
@@ -243,7 +243,7 @@ async function lackOf(call: Call, site: Site, role: Role, version: number): Prom
   if (trouble !== "") return trouble;
   const own = members.find((one) => one.name === name);
   if (role === "voter" && own?.role !== "leader" && own?.role !== "follower")
-    return "it has no vote yet";
+    return "it is not a voting member yet";
   const serves = own ? progressOf(own, revision) === "serves" : following?.inForce === revision;
   if (revision === 0 || !serves)
     return [`it does not serve revision ${revision}`, ...((own ?? following)?.reasons ?? [])].join(

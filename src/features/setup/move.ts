@@ -99,7 +99,7 @@ async function moveServer(
       ? `Open TCP ${address} to the other voters, or repeat this command with another address`
       : "See `azimuth fleet`";
     throw new Error(
-      `${name} has the new address and keeps trying, but is cut off (${lack}). ${remedy}`,
+      `${name} has the new address, but is not connected to its cluster (${lack}), and keeps trying. ${remedy}`,
     );
   }
 
@@ -118,7 +118,7 @@ async function moveServer(
 
   print(`${name} has moved to ${plan.isVoter ? address : plan.address.address}.`);
   if (cluster && ("etcd" in cluster ? cluster.publish : cluster.listen))
-    print(`On a server that does not find it, run: ${redirect}`);
+    print(`If another server still uses the old address, run this there: ${redirect}`);
 }
 
 /** For a move that replaces no address. */
@@ -164,7 +164,7 @@ async function requireUnused(site: Site, { address }: Renumbering): Promise<void
   const members = typeof fleet === "string" ? [] : fleet.members;
   const holder = members.find((member) => member.address === listenText(address));
   if (holder && holder.name !== node.name)
-    throw new Error(`${holder.name} has the address ${holder.address}: choose another`);
+    throw new Error(`the server ${holder.name} already has the address ${holder.address}: choose another`);
 
   // This server may be the one that uses the port.
   if (isRunning(site) && (holder || findOwnAddress(node)?.port === address.port)) return;
@@ -224,7 +224,7 @@ async function redirectToServer(
   if (call.options.from !== undefined)
     throw new Error("--from is for this server's own address: omit it with --of");
   if (!cluster || "etcd" in cluster)
-    throw new Error(`${ownName} has no addresses of other servers: omit --of`);
+    throw new Error(`--of cannot be used on ${ownName}, because it has no cluster or uses etcd`);
 
   const editor = new NodeEditor(site.text);
   const paths = ["servers", "follow", "relays"]
@@ -274,5 +274,5 @@ async function restart(call: Call, site: Site): Promise<void> {
 async function findTrouble(site: Site): Promise<string> {
   const fleet = await readFleet(site);
   if (typeof fleet === "string") return fleet;
-  return fleet.trouble || (fleet.following?.server === null ? "it follows no server" : "");
+  return fleet.trouble || (fleet.following?.server === null ? "it is not connected to any voter or relay" : "");
 }

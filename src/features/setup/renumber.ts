@@ -52,7 +52,7 @@ export async function planRenumbering(
   const [bound] = editor.list(CLUSTER_LISTEN);
   const former = advertised ?? bound;
   if (former === undefined && hasPort(wanted))
-    throw new Error(`${name} has no port for a cluster: give the address without a port`);
+    throw new Error(`${name} does not listen for other servers of a cluster, so a port has no use: give the address without a port`);
 
   const formerPort = splitAddress(former ?? "").port;
   const address = lastAddress(voterAddress(wanted, formerPort))!;
@@ -176,7 +176,7 @@ async function findFormerHost(
   const missing = await listMissing(bound.filter(({ family }) => family === next.family));
   if (missing.length > 1)
     throw new Error(
-      `this machine lacks ${missing.join(" and ")}: name the former address with --from`,
+      `the configuration listens on ${missing.join(" and ")}, which this machine does not have: name the one to replace with --from`,
     );
   return missing[0];
 }

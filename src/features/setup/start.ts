@@ -106,7 +106,7 @@ async function start(call: Call, site: Site): Promise<void> {
 
   if (isAlive())
     throw new StillStarting(
-      `the server is still starting, and keeps its configuration: see \`azimuth status\` and ${logOf(site)}`,
+      `the server is still starting, and the configuration stays in place: see \`azimuth status\` and ${logOf(site)}`,
     );
   if (child === null) stopService();
   throw new Error(`the server has not started: see ${logOf(site)}`);

@@ -62,7 +62,7 @@ export function planUnits({ node, script }: Actions["program"]): SystemdFile[] {
   const hidden = [launcher, node].find((path) => /^\/(home|root|tmp)\//.test(path));
   if (hidden !== undefined)
     refuse(
-      `a service cannot read ${hidden}: install it below /opt or /usr, or use --start background with init or join`,
+      `a service cannot read ${hidden}, because systemd hides /home, /root and /tmp from it: install it below /opt or /usr, or use --start background with init or join`,
     );
 
   const root = dirname(dirname(launcher));
@@ -80,7 +80,7 @@ export function installService(program: Actions["program"]): string[] {
 
   const present = readProperty("FragmentPath");
   if (/^(\/usr)?\/lib\//.test(present))
-    refuse(`${present} belongs to a package, which keeps it up to date`);
+    refuse(`${present} belongs to a package, which keeps it up to date: there is nothing to install`);
   if (readProperty("DynamicUser") === "yes")
     refuse(`${present} uses DynamicUser: replace it by hand with deploy/${UNIT}`);
 

@@ -83,7 +83,7 @@ function warningsOn(host: Host, { rights }: TokenRow): readonly string[] {
 /** A repeated revocation is written again, so its reply names the servers that still lack it. */
 export async function revokeToken(host: Host, name: string): Promise<Reply> {
   const { store } = host;
-  const configured = `node.apiAccess of ${host.data.node.name} has a token ${name}: remove it there, and run \`azimuth reload\``;
+  const configured = `The token ${name} is defined in node.apiAccess of ${host.data.node.name}: remove it there, and run \`azimuth reload\``;
   const result = await store.commit(() => {
     const named = [...readTokens(store.reader)].filter(([, row]) => row.name === name);
     const valid = named.filter(([, row]) => !isRevoked(row));

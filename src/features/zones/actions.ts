@@ -36,7 +36,7 @@ export interface ZoneActionsOptions {
 const SHARED =
   "The changes are in the store of the cluster, and the zone file is left as it is. `azimuth export` writes them as files.";
 const NOT_APPLIED =
-  "differs from the file of the cluster, which stays in force: run `azimuth apply`";
+  "has edits that a reload does not load in a cluster: run `azimuth apply`";
 const NO_FILE = "The zone has no file; all its records are in the store.";
 
 const refuse = (reason: string): Condition => ({ ok: false, reasons: [reason] });
@@ -54,7 +54,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
         flushes.delete(apex);
         resolve(reason);
       };
-      flushes.get(apex)?.("another flush of this zone was requested");
+      flushes.get(apex)?.("a later flush of this zone has replaced this request");
       flushes.set(apex, end);
     });
 

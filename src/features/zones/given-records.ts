@@ -66,7 +66,7 @@ export function* givenRecords(
   const signing = sets.find(({ type }) => SIGNING_TYPES.has(type));
   if (signing !== undefined) {
     return refuse(
-      `has ${typeText(signing.type)}: a signed zone needs a file or primaries. To leave out its signatures, set dropSignatures (--drop-signatures of \`zone add\` and \`zone import\`)`,
+      `has ${typeText(signing.type)}: a zone that is signed elsewhere must come from a zone file in the configuration, or from primaries. To leave out its signatures, set dropSignatures (--drop-signatures of \`zone add\` and \`zone import\`)`,
     );
   }
   const notes = dropped.map((set) => noteOn("Signatures and keys are left out", set));

@@ -48,7 +48,7 @@ export interface ImportPlan extends Pick<GivenRecords, "warnings" | "reported"> 
 const OWNERS_MAX = 2 * NEW_RECORDS_MAX;
 
 const OWN_APEX = "Left out, because the zone keeps its own SOA and name servers";
-const STEERED = "Left out, because a policy answers them";
+const STEERED = "Left out, because a policy steers these names";
 const GLUE = "Kept although the file lacks them, because they are addresses of the name servers";
 
 export async function readImport(host: Host, zone: string, request: ImportRequest) {
@@ -86,7 +86,7 @@ function* compare(
     };
   const header = sourceZone(memory.table, currentRoot(memory.control), apex);
   if (header === null) return refused(`The zone ${zone} has no data`);
-  if (header.ownerCount > OWNERS_MAX) return refused(`The zone has more than ${OWNERS_MAX} names`);
+  if (header.ownerCount > OWNERS_MAX) return refused(`The zone has more than ${OWNERS_MAX} names, which is too many for an import`);
   const lasting = withoutChallenges(store.reader);
   const served = new Map<string, RRset>();
   for (const set of copiedRRsets(memory.table, header)) {

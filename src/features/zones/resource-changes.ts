@@ -111,7 +111,7 @@ export function changeZone(
 
     const current = describeZone(host, zone);
     if (options.ifMatch !== undefined && !options.ifMatch.includes(current.tag)) {
-      const reason = `The settings have changed: their ETag is now ${current.tag}`;
+      const reason = `The settings have changed since you read them: their ETag is now ${current.tag}`;
       return { outcome: "conflict", reason };
     }
 
@@ -148,7 +148,7 @@ export function deleteZone(
     const head = readZoneHead(host.store.reader, zoneScope(apex));
     const serial = head.file === null ? current.serial : head.serial;
     if ((options.serial ?? serial) !== serial) {
-      return { outcome: "conflict", reason: `The serial is ${serial}, not ${options.serial}` };
+      return { outcome: "conflict", reason: `The zone has the serial ${serial}, but the request expects ${options.serial}` };
     }
 
     const deletion = afterDeletion(host.configuration.state.loaded.state, oldRow);

@@ -149,8 +149,8 @@ function catalogLines(catalog: ZoneStatus["catalog"]): readonly string[] {
     ...(broken === null
       ? []
       : [`the catalog cannot be used, and its members stay as they were: ${broken}`]),
-    ...clashes.map(({ zone, owner }) => `${zone} already belongs to ${owner}`),
-    ...(withoutPrimaries === 0 ? [] : [`members without primaries: ${withoutPrimaries}`]),
+    ...clashes.map(({ zone, owner }) => `the member ${zone} is ignored, because it already belongs to ${owner}`),
+    ...(withoutPrimaries === 0 ? [] : [`members that are not served, because they have no primaries: ${withoutPrimaries}`]),
   ];
 }
 
@@ -159,7 +159,7 @@ export const DRY_RUN_TEXT = "This was a dry run: nothing has changed.\n";
 /** The line after a change that some servers have missed; "" if none has. */
 export function absentText(absent: readonly string[] = []): string {
   if (absent.length === 0) return "";
-  return `Not reached: ${printable(absent.join(", "))}. Each gets the change when it returns.\n`;
+  return `Not reached: ${printable(absent.join(", "))}. Unreachable servers get the change when they return.\n`;
 }
 
 export function warningsText(warnings: readonly string[] = []): string {

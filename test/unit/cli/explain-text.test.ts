@@ -91,8 +91,8 @@ test("no zone, no reply", () => {
 test("the all-down rule and an empty pick are reported", () => {
   const steering = { ...story.steering!, allDownRule: true, candidates: [], dropped: [] };
   const text = explainText({ ...story, steering }, false);
-  assert.match(text, /^plan {6}row 3, normal, all-down rule$/m);
-  assert.match(text, /^The plan has no candidates\.$/m);
+  assert.match(text, /^plan {6}row 3, normal; no endpoint is available, so allDown applies$/m);
+  assert.match(text, /^The policy has no endpoint to choose from for this query\.$/m);
   assert.match(text, /^pick {6}nothing$/m);
   assert.doesNotMatch(text, /NO CANDIDATE/);
 });

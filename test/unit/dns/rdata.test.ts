@@ -254,7 +254,7 @@ test("RFC 3597 §5: opaque types, and known ones whose octets must fit", () => {
     wire("TYPE731", "\\# 2 abcdef"),
     /^error at 1: the data has 3 bytes, but its size is given as 2/,
   );
-  assert.match(wire("TYPE731", "abcd"), /^error at 0: TYPE731 is written as/);
+  assert.match(wire("TYPE731", "abcd"), /^error at 0: TYPE731 must be written in the generic form/);
   assert.match(wire("TYPE731", "\\# 70000 00"), /^error at 1: not a size/);
   assert.equal(wire("TXT", '"\\#"'), "0123");
 });

@@ -144,7 +144,7 @@ test("if it is unclear which column has the resolvers, a title is asked for", ()
   assert.equal(doubtOf(readResolvers(["resolver,user", ...even].join("\n"))), null);
   assert.match(
     doubtOf(readResolvers("10.1.1.1,10.2.1.1"))!,
-    /no resolver has users in 20 networks/,
+    /no resolver is listed with users from 20 or more networks/,
   );
   assert.equal(problemOf(readResolvers("resolver,location")), "it has no entries");
 });

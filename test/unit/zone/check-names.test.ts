@@ -81,7 +81,7 @@ test("ZONE_NAME_LETTERS: names that no client asks for", () => {
 
 test("ZONE_NAME_REMARK: a record that was to be left out", () => {
   assert.deepEqual(checkTexts("#www A 192.0.2.1\nw#w A 192.0.2.1\n"), [
-    'zone:5:1 ~ZONE_NAME_REMARK #www.example.org. A is served: a comment begins with ";", not with "#"',
+    'zone:5:1 ~ZONE_NAME_REMARK #www.example.org. A is served as a record: a comment begins with ";", not with "#"',
   ]);
 });
 

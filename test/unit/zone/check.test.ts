@@ -19,7 +19,7 @@ test("a REFLECT record without effect is a warning, and other data of its type i
   assert.deepEqual(check("a REFLECT client\na TXT a\nb TYPE65453 \\# 1 00\nb A 192.0.2.1\n"), []);
   assert.deepEqual(check("a REFLECT client\na REFLECT both\nb REFLECT both A TXT\nb TXT b\n"), [
     "zone:5:1 ~ZONE_REFLECT_UNUSED a.example.org. REFLECT has several records, so none is used; keep one",
-    "zone:7:1 ~ZONE_REFLECT_UNUSED b.example.org. REFLECT is not used for TXT, which the name has already; remove one of them",
+    "zone:7:1 ~ZONE_REFLECT_UNUSED b.example.org. REFLECT is not used for TXT, which the name has already; remove those or the REFLECT record",
   ]);
 
   const signature = "@ RRSIG SOA 13 2 60 20370101000000 20200101000000 1 example.org. AAAA\n";

@@ -31,7 +31,7 @@ export function blackholeOf(
   const addNote = (text: string): void => note(draft, statement.at, `options: blackhole: ${text}`);
   if (!isPrivate) {
     addNote(
-      "these networks get no transfers or updates, but Azimuth answers their queries: use a firewall",
+      "these networks get no transfers or updates, but Azimuth answers their queries: block them with a firewall",
     );
   }
   if (unknown.length === 0) return { networks, isPrivate };

@@ -132,7 +132,7 @@ function openWanted(
 
   const apart = 1 + views.indexOf(shown);
   const before = views.slice(0, apart - 1).map(nameOf);
-  const rest = before.length === 0 ? [] : `not the clients of ${before.join(", ")}`;
+  const rest = before.length === 0 ? [] : `exclude the clients of ${before.join(", ")}`;
   note(draft, shown.at, `view ${view.name} ${apartText(apart)}: ${[own, rest].flat().join("; ")}`);
   return { ...view, apart, audience: find([view.statements], "match-clients") };
 }

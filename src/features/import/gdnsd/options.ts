@@ -69,8 +69,8 @@ const TUNING = /^(?:udp_|tcp_(?!proxy|pad)|lock_mem$|zones_(?:strict_data|rfc103
 
 /** Advice by option; for all others the note is only that they are not mapped. */
 const HINTS: Readonly<Record<string, string>> = {
-  acme_challenge_ttl: "`azimuth acme` adds such records",
-  acme_challenge_dns_ttl: "`azimuth acme` adds such records",
+  acme_challenge_ttl: "use `azimuth acme` to add ACME challenges",
+  acme_challenge_dns_ttl: "use `azimuth acme` to add ACME challenges",
   cookie_key_file: "write `node.cookies.secretFile`, whose secrets have another length",
   lock_mem: "limit swapping in the systemd unit",
   max_ncache_ttl: "the last field of the SOA applies",

@@ -64,7 +64,7 @@ function resolveResource(context: ResourceContext, request: ResourceRequest): Li
   }
   context.lookups.count += 1;
   if (context.lookups.count > LOOKUPS_MAX)
-    throw new ImportError(at, `${name} refers to too many others`);
+    throw new ImportError(at, `${name} refers to too many other resources`);
   context.used.add(name);
   const config = context.plugins.entries.get(plugin);
   const isMeta = plugin === "metafo" || plugin === "geoip";
@@ -178,7 +178,7 @@ function metaLines(context: ResourceContext, meta: Meta): Lines {
   if (!skip || near === 0 || map.points.size === 1) return lines;
   // A policy skips in all of its rows, or in none.
   if (near === map.rows.size && around.length === 1) return { ...lines, skip: true };
-  const text = `skip_first of ${name} is not mapped where the nearest datacenter serves`;
+  const text = `skip_first of ${name} is not mapped where datacenters are ordered by distance`;
   note(context.draft, hash.at, text);
   return lines;
 }

@@ -198,7 +198,7 @@ function familyStage(context: SetContext, source: SetSource, family: Family): St
   if (written.members.length === 0)
     throw new ImportError(family.value.at, `${name} has no address`);
   if (new Set(written.members.map((one) => one.target === undefined)).size > 1) {
-    throw new ImportError(family.value.at, `${name} has addresses and names`);
+    throw new ImportError(family.value.at, `${name} mixes addresses and CNAME targets`);
   }
   const members = written.members.map((member) => ({ ...member, down }));
   const stage = { place, name, members, probes, ttlSecs, choice: written.choice };
@@ -240,7 +240,7 @@ function weighted(
   });
   const multi = flagOf(settingOf(scopes, "multi"), "multi");
   if (groups.length > 1) {
-    const text = `the groups of ${name} are not mapped: an answer has one of all their addresses`;
+    const text = `the groups of ${name} are not mapped: each answer has one address, chosen from all groups`;
     note(draft, value.at, text);
   }
   // One group: its members are chosen as the groups are not.

@@ -59,7 +59,7 @@ export function rowAt(
   return parts.flatMap((part) => {
     if (part.map === map) return part.rows.get(location)!;
     if (part.map !== null) {
-      const text = `resource ${name} uses two maps: of ${part.map.id} only the default is mapped`;
+      const text = `resource ${name} uses two maps, but a policy has one: all clients get the default of map ${part.map.id}`;
       note(draft, at, text);
     }
     return part.rows.get("default")!;
@@ -80,7 +80,7 @@ export function nearStages(
   }));
   const stagesOfAll = columns.flatMap(({ stages }) => stages);
   if (stagesOfAll.some(({ minUpRatio }) => minUpRatio !== undefined)) {
-    const text = `up_thresh of ${name} is not mapped where the nearest datacenter serves`;
+    const text = `up_thresh of ${name} is not mapped where datacenters are ordered by distance`;
     note(draft, at, `${text}: a datacenter serves as long as one of its addresses is up`);
   }
   const depth = Math.max(0, ...columns.map(({ stages }) => stages.length));

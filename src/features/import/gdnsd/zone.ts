@@ -143,7 +143,7 @@ function directive(state: State, source: Source, t: Tokeniser, raw: string): voi
     include(state, source, t, at);
   } else if (word.startsWith("$ADDR_LIMIT_")) {
     state.changed = true;
-    const text = `${word} ${value} is not mapped: the policy of a name has \`answers\``;
+    const text = `${word} ${value} is not mapped: limit the number of addresses with \`answers\` in the policy`;
     state.notes.push({ at, text });
   } else state.out.push(raw);
 }

@@ -92,7 +92,7 @@ export function rowsOfRemote(draft: Draft, id: string, block: Block): AccessList
     note(
       draft,
       block.at,
-      `remote ${id} gets no access: ${unsupported} cannot be required of a client`,
+      `remote ${id} gets no access: Azimuth cannot require ${unsupported} of a client`,
     );
     return [];
   }
@@ -112,7 +112,7 @@ export function accessOf(
   const denying = rules.find(([, rule]) => rule === null);
   const rows = rules.flatMap(([, rule]) => rule ?? []);
   if (denying === undefined || rows.length === 0) return rows;
-  const text = `zone ${apex}: ${action} is left out as a whole: the acl ${denying[0]} denies`;
+  const text = `zone ${apex}: all rules for ${action} are left out: the acl ${denying[0]} is a deny rule, and access lists of Azimuth have no exceptions`;
   note(names.draft, acl!.at, text);
   return [];
 }
@@ -156,7 +156,7 @@ function readRule(names: KnotNames, id: string, block: Block, action: KnotAction
   const isSecure = protocols.includes("tls") && !protocols.some((one) => /^(?:udp|tcp)$/.test(one));
   if (unsupported !== undefined || !(protocols.length === 0 || isPlain || isSecure)) {
     const what = unsupported ?? `protocol ${protocols.join(" ")}`;
-    note(draft, block.at, `acl ${id} is left out: ${what} cannot be required of a client`);
+    note(draft, block.at, `acl ${id} is left out: Azimuth cannot require ${what} of a client`);
     return [];
   }
   const remote = block.items.get("remote");

@@ -99,12 +99,12 @@ function readTop(item: Item, read: ReadText, depth: number, sections: DraftSecti
     const files = includedFiles(value, folderOf(at.file)).filter((one) => !isFolder(one));
     for (const one of files) readSections(one, read, depth + 1, at, sections);
   } else if (key === "clear") {
-    if (value === "") throw new ImportError(at, "clear has no pattern");
+    if (value === "") throw new ImportError(at, "clear needs a pattern of section names");
     const kept = sections.filter(({ name }) => !posix.matchesGlob(name, value));
     sections.length = 0;
     append(sections, kept);
   } else if (values.length > 0) {
-    throw new ImportError(at, `${key} is outside any section, or text follows the name of one`);
+    throw new ImportError(at, `${key} is outside any section, or is a section name with text after it`);
   } else sections.push({ at, name: key, blocks: [] });
 }
 

@@ -83,8 +83,8 @@ function combine(draft: Draft, apex: string, key: string, all: readonly Step[]) 
     if (isAlike || isDenial(step)) return true;
     const holds = covers(step.rows, rows);
     if (holds && covers(rows, step.rows)) return true;
-    const result = holds ? "is limited to the addresses" : "is left out: it lacks addresses";
-    const text = `acl ${step.acl} ${result} of acl ${grants[0]!.acl}, which has the key ${key} too`;
+    const result = holds ? "is limited to the addresses" : "is left out: it lacks some addresses";
+    const text = `acl ${step.acl} ${result} of acl ${grants[0]!.acl}, which has the key ${key} too, and Azimuth gives a key the same rights from all addresses`;
     note(draft, step.block.at, `zone ${apex}: ${text}`);
     return holds;
   });

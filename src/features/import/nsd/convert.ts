@@ -372,7 +372,7 @@ function accessOf(
 ): readonly (string | DraftAccess)[] {
   const blocked = attributes.find((one) => one.values[1] === "BLOCKED");
   if (blocked !== undefined) {
-    note(draft, blocked.at, `zone ${apex}: ${blocked.key} with BLOCKED is left out as a whole`);
+    note(draft, blocked.at, `zone ${apex}: every ${blocked.key} is left out: one is BLOCKED, and access lists of Azimuth have no exceptions`);
     return [];
   }
   return attributes.flatMap(({ at, key: what, values }) => {

@@ -148,8 +148,8 @@ export function signerOf(source: ZoneSource): FormerSigner {
   const keys = isPresigned(source) ? null : database || null;
   const hasNsec3 = metadata.get("NSEC3PARAM")?.some(Boolean) === true;
   const advice = isPresigned(source)
-    ? "it is presigned: KEYS are those of its signer. Or make it a secondary of that signer"
-    : `KEYS is a file with the output of \`pdnsutil export-zone-key ${name} ID\` for each key`;
+    ? "it is presigned: in `azimuth dnssec import`, replace KEYS with the keys of its signer. Or make it a secondary of that signer"
+    : `in \`azimuth dnssec import\`, replace KEYS with a file that has the output of \`pdnsutil export-zone-key ${name} ID\` for each key`;
   if (keys === null) note(draft, at, `zone ${name}: ${advice}`);
   return { name: hasNsec3 ? "powerdns-nsec3" : "powerdns", keys, hasNsec3 };
 }

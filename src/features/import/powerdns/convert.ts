@@ -86,7 +86,7 @@ function noteTransfers(draft: Draft, file: string): void {
   const isRemote = (rule: unknown): boolean => !/^(?:127\.|::1$)/.test(String(rule));
   for (const [name, { steer, allowTransfer }] of draft.zones) {
     if (steer === undefined || !allowTransfer?.some(isRemote)) continue;
-    const text = `zone ${name}: its dynamic records became policies, so its transfers need transferSteered`;
+    const text = `zone ${name}: its dynamic records became policies, so its secondaries are refused until you set \`transferSteered: flatten\``;
     note(draft, { file, line: 0 }, text);
   }
 }
@@ -211,7 +211,7 @@ async function addZone(
   const zone = await client.get(path, shapes.zone);
   const converted = await convertRecords(server, source, lowerName(apex), zone);
   if (converted === null) {
-    if (isOfGeoip(server.settings, zone)) return leave("the API has none of its records");
+    if (isOfGeoip(server.settings, zone)) return leave("the API of PowerDNS returns none of its records: import pdns.conf instead");
     // PowerDNS does not serve it either.
     return note(draft, at, `zone ${name}: it is left out: its SOA is missing or disabled`, {
       kind: "none",

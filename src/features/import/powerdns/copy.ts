@@ -84,7 +84,7 @@ export async function copyPowerDns(source: PowerDnsSource, send: Send): Promise<
     addListeners(c);
     for (const [name, list] of Object.entries(GLOBAL_LISTS)) {
       const value = settings.get(name);
-      if (value) note(draft, c.at, `${name} is not copied: zoneDefaults.${list} needs ${value}`);
+      if (value) note(draft, c.at, `${name} is not copied: add ${value} to zoneDefaults.${list}`);
       settings.delete(name);
     }
     await copyKeys(c);
@@ -184,7 +184,7 @@ function requestOf(
   if (isSecondary && primaries.length === 0) return "it has no primary that can be used";
   const rrsets = isSecondary ? [] : acceptedRRsets(source, name, zone);
   if (rrsets === null && isOfGeoip(source.settings, zone)) {
-    return "the API has none of its records: import pdns.conf into files";
+    return "the API of PowerDNS returns none of its records: import pdns.conf into files";
   }
   if (rrsets === null) return "its SOA is missing or disabled";
   // The signatures of a presigned zone come with its transfers.

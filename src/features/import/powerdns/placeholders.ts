@@ -41,7 +41,7 @@ export function expand(
     if (differs === undefined || !TOO_FINE.includes(word)) {
       throw new Unconvertible(`it uses ${word}, which is not known at import`);
     }
-    differs(`${word} is taken to be unknown for all clients`);
+    differs(`the placeholder ${word} is replaced by "unknown" for all clients`);
     return "unknown";
   });
 }

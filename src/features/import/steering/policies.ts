@@ -251,7 +251,7 @@ function sharesOf(outer: Outer, shares: Shares, hint: string): Entry {
   const isEven = shares.branches.every(({ weight }) => weight === 0);
   let { branches } = shares;
   if (branches.length > STEP_BRANCHES_MAX) {
-    const text = `only the ${STEP_BRANCHES_MAX} heaviest of its ${branches.length} weighted sets serve`;
+    const text = `of its ${branches.length} weighted sets, only the ${STEP_BRANCHES_MAX} with the highest weights are used`;
     outer.writing.differs(text);
     branches = branches.toSorted((a, b) => b.weight - a.weight).slice(0, STEP_BRANCHES_MAX);
   }

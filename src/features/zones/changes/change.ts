@@ -125,7 +125,7 @@ export function evaluateChange(
 /** Refuses a request that expects another serial, or another version of an RRset. */
 function checkConditions(view: UpdateView, serial: number, request: ChangeRequest): Applied | null {
   if (request.serial !== null && request.serial !== serial) {
-    return refuse(Rcode.NXRRSET, `the serial is ${serial}, not ${request.serial}`, "conflict");
+    return refuse(Rcode.NXRRSET, `the zone has the serial ${serial}, but the request expects ${request.serial}: read the records again`, "conflict");
   }
 
   const changed = request.expected?.find(
@@ -185,7 +185,7 @@ const RCODE_REASONS: Readonly<Record<number, string>> = {
   [Rcode.NOTZONE]: "a name is not in the zone",
   [Rcode.FORMERR]: "the data of a record is not valid for its type",
   [Rcode.REFUSED]:
-    "RRSIG, NSEC, NSEC3 and NSEC3PARAM cannot be changed; or a DNAME would hide records",
+    "either the change adds RRSIG, NSEC, NSEC3 or NSEC3PARAM, which cannot be changed, or a DNAME would hide records",
 };
 
 /** Returns why the records of this zone cannot be changed, or null if they can. */
@@ -225,7 +225,7 @@ function checkSteeredNames(
 
   const name = nameToText(steered.owner);
   const types = after.typesOf(lowerName(steered.owner)).map(typeText).join(", ");
-  return refuseSet(steered, "name", `${name} is answered by a policy (${types})`);
+  return refuseSet(steered, "name", `${name} is answered by a policy (${types}), so these records cannot be changed: see \`azimuth steer\``);
 }
 
 function dependsOnSerial({
@@ -314,7 +314,7 @@ function checkNothingIgnored(
     if (cls !== Class.IN) {
       const isRemoved = cls === Class.ANY ? rdatas.length === 0 : !isPresent;
       if (isRemoved) continue;
-      return refuseSet(set, "name", `${rrsetText(set)} cannot be removed: the zone needs it`);
+      return refuseSet(set, "name", `${rrsetText(set)} cannot be removed: a zone needs its SOA and at least one NS record at the apex`);
     }
 
     if (isPresent) continue;
@@ -349,7 +349,7 @@ function checkZoneCuts(
       if (isZone(cut)) {
         const isGlue = isAddress && servers.some((server) => equalName(lowerName(server), owner));
         if (isGlue) continue;
-        const reason = `${rrsetText(set)} belongs in the zone ${nameToText(cut)} of this server`;
+        const reason = `${rrsetText(set)} belongs in the child zone ${nameToText(cut)}, which this server also serves: add it there`;
         return refuseSet(set, "name", reason);
       }
 

@@ -193,7 +193,7 @@ function refuseNonPrimary(context: TransferContext, zone: WantedZone | undefined
     return refuse(Rcode.NOTAUTH, "the zone does not exist", outcome);
   }
   return isSecondary(zone)
-    ? refuse(Rcode.REFUSED, "the zone is received from a primary server")
+    ? refuse(Rcode.REFUSED, "the zone is received from a primary server: change its records there")
     : refuse(Rcode.SERVFAIL, "the zone has no data", "unavailable");
 }
 
@@ -211,7 +211,7 @@ async function storeWithRetries(
   let isConfirmed = false;
 
   for (let tries = 0; ; tries += 1) {
-    const basis = (await context.basisOf(apex)) ?? "the control thread was restarted";
+    const basis = (await context.basisOf(apex)) ?? "the control thread was restarted: try again";
     const zone = context.zoneOf(apex);
     if (typeof basis === "string") throw new Error(basis);
     if (zone === undefined) throw new Error("the zone was removed");
@@ -249,7 +249,7 @@ async function storeWithRetries(
 }
 
 function explainTimeout({ store }: TransferContext, prepared: Prepared): string {
-  if (prepared.kind === "behind") return "earlier changes are not served here yet";
+  if (prepared.kind === "behind") return "this server has not loaded earlier changes yet: try again";
 
   // If the store has not changed, only the revision can have caused the conflict.
   return store.head().version === prepared.transaction.base

@@ -81,7 +81,7 @@ async function servedHead(
   if (typeof basis === "string") return basis;
   // F2
   const isServed = basis?.file === head.file.digest && !basis.isStale && basis.rebase === undefined;
-  return isServed ? head : `${file} was changed and is not in service yet`;
+  return isServed ? head : `${file} has edits that are not in service yet, and a flush would overwrite them: reload the zone first`;
 }
 
 /** False if the file has changed since `stamp`. Keeps its owner, its mode, and a link to it. */

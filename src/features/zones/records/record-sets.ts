@@ -86,7 +86,7 @@ function* fillSets(
     else if (data.length > 0 && !isAscii(name)) doubt(index, "name", notAscii(name));
     else if (data.length > 0 && hasOriginSign(name, owner)) doubt(index, "name", ORIGIN_SIGN);
     if (before.length > 0) {
-      const detail = `has a second change of ${typeText(type)}: put all data into one`;
+      const detail = `is given twice with the type ${typeText(type)}: put all its data into one change`;
       (data.length === 0 ? report : doubt)(index, "name", detail);
     }
     const rdatas = [...before];

@@ -26,5 +26,5 @@ test("a driver without XDP and a VLAN each get their remedy", () => {
     "native",
   );
   assert.equal(keep(at(4)), "its driver does not support XDP; set node.xdp.mode: generic");
-  assert.match(keep({ ...at(5), kind: "vlan" }), /name the interface below it/);
+  assert.match(keep({ ...at(5), kind: "vlan" }), /name its parent interface/);
 });

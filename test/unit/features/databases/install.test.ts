@@ -175,7 +175,7 @@ test("a version that somebody else has put in place meanwhile stays", async (t) 
   write("country.mmdb", WRONG);
   assert.deepEqual(await slow, {
     ...{ result: "failed", report: null },
-    detail: "another update replaced the database meanwhile",
+    detail: "another update replaced the database meanwhile: try again",
   });
   assert.ok(inUse().equals(WRONG));
 });

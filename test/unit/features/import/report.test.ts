@@ -188,7 +188,7 @@ test("updates that only a journal may have are to check", async (t) => {
 test("a file that cannot be read gets one line, without a heading", async (t) => {
   const { code, err } = await importer(t, "knot", "acl: ; no comment\n")();
   assert.equal(code, 1);
-  assert.match(err, /^\S*old.conf:1: acl .* text follows the name of one\n$/);
+  assert.match(err, /^\S*old.conf:1: acl .* is a section name with text after it\n$/);
 });
 
 test("a signed zone does not count as exact before it has its keys", async (t) => {

@@ -119,8 +119,8 @@ test("members with their catalog, and what is wrong with a catalog", () => {
       "",
       "catalog c.",
       "  the catalog cannot be used, and its members stay as they were: the TXT record `version` is missing",
-      "  own. already belongs to the configuration",
-      "  members without primaries: 1",
+      "  the member own. is ignored, because it already belongs to the configuration",
+      "  members that are not served, because they have no primaries: 1",
     ),
   );
 });

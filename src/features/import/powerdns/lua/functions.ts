@@ -174,7 +174,7 @@ function ifUp(
     world.checked.set(one, check);
   }
   for (const name of IGNORED_OPTIONS.filter((one) => one in own)) {
-    world.differences.add(`its probes lack the option ${name}`);
+    world.differences.add(`the option ${name} of its health check is ignored`);
   }
   const up = lists.map((list) => list.filter(world.isUp)).find(({ length }) => length > 0);
   const selector = own[up === undefined ? "backupSelector" : "selector"] ?? "random";

@@ -45,7 +45,7 @@ test("what cannot be expressed is reported, and allows less", () => {
   assert.match(counted.told, /A\(1\) is denied/);
   const external = convert('{ deny "local:/s" external * MX; grant b zonesub ANY; }');
   assert.deepEqual(external.rights("b"), [{ types: ["MX"], deny: true }, {}]);
-  assert.match(external.told, /external now applies to all keys/);
+  assert.match(external.told, /external is not supported, so it now applies to all keys/);
   for (const policy of ["local", "{ grant * tcp-self . PTR; }", "{ grant c zonesub ANY; }"]) {
     const { made, told } = convert(policy);
     assert.equal(made.zones["z.test"].allowUpdate, undefined);

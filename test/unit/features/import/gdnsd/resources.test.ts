@@ -82,7 +82,7 @@ test("a resource that refers to itself is reported at once", (t) => {
   });
   assert.match(
     meta(t, tower.join("\n"), "", "metafo!r0").notes.join(),
-    /refers to too many others$/,
+    /refers to too many other resources$/,
   );
 });
 

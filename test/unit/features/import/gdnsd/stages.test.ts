@@ -61,7 +61,7 @@ test("a chain has the rows of the map that is in it", () => {
   assert.deepEqual(names(rowAt({ draft, name: "r", at }, [geo, other], geo.map, "EU")), ["b", "d"]);
   assert.deepEqual(
     draft.notes.map(({ text }) => text),
-    ["resource r uses two maps: of n only the default is mapped"],
+    ["resource r uses two maps, but a policy has one: all clients get the default of map n"],
   );
 });
 

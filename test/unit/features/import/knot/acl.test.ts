@@ -145,5 +145,5 @@ test("a remote that must show a certificate may do nothing, one with tls only ov
   const remotes = new Map([...names.remotes, ["pinned", section!.blocks[0]!] as const]);
   const rows = accessOf({ ...names, remotes }, "z", item("r"), "transfer");
   assert.deepEqual(rows, [{ prefix: "192.0.2.3/32", tls: true }]);
-  assert.match(names.draft.notes[0]!.text, /remote pinned gets no access: cert-key/);
+  assert.match(names.draft.notes[0]!.text, /remote pinned gets no access: Azimuth cannot require cert-key/);
 });

@@ -38,7 +38,7 @@ test("rights from one address are not given to another", () => {
   const wide = "key: k; address: 192.0.2.1";
   const { rights, admitted, told } = convert("key: k; update-type: TXT", wide);
   assert.deepEqual([admitted, rights[0], rights.length], [[{ key: "k" }], { types: ["TXT"] }, 2]);
-  assert.match(told, /acl r1 is left out: it lacks addresses of acl r0/);
+  assert.match(told, /acl r1 is left out: it lacks some addresses of acl r0/);
   const other = convert(wide, "key: k; update-type: TXT");
   assert.deepEqual(other.admitted, [{ prefix: "192.0.2.1/32", key: "k" }]);
   assert.match(other.told, /acl r1 is limited to the addresses of acl r0/);
