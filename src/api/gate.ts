@@ -167,7 +167,10 @@ function refuseOrigin({ headers }: GuardedRequest, publicOrigin: string): Reply 
   const { origin, host } = headers;
   if (publicOrigin !== "" && origin === publicOrigin) return null;
   if (origin === undefined || origin === `https://${String(host)}`) return null;
-  return problemReply(403, `Web pages from the origin ${JSON.stringify(origin)} may not use this API. If that is the address of the console, set node.apiAccess.publicUrl.`);
+  return problemReply(
+    403,
+    `Web pages from the origin ${JSON.stringify(origin)} may not use this API. If that is the address of the console, set node.apiAccess.publicUrl.`,
+  );
 }
 
 function askForCredentials(knock: Knock, detail: string, { signInUrl }: AccessRules): Reply {

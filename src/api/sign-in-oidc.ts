@@ -61,12 +61,16 @@ export function createOidcSignIn(options: SignInOptions) {
   return async (path: string, visit: Visit): Promise<SignInReply> => {
     const config = sessions?.config() ?? null;
     if (sessions === undefined || config === null) {
-      return problemReply(404, "Sign-in by OpenID Connect is off, because node.apiAccess.oidc is not set. Use a token.");
+      return problemReply(
+        404,
+        "Sign-in by OpenID Connect is off, because node.apiAccess.oidc is not set. Use a token.",
+      );
     }
 
     waiting += 1;
     try {
-      if (waiting > WAITING_MAX) throw new SignInFailure(503, "Too many sign-ins are in progress. Try again in a moment.");
+      if (waiting > WAITING_MAX)
+        throw new SignInFailure(503, "Too many sign-ins are in progress. Try again in a moment.");
       const step = path === CALLBACK_PATH ? returnFromProvider : leaveForProvider;
       return await step({ ...options, sessions, config }, visit);
     } catch (error) {

@@ -90,7 +90,13 @@ function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
     ...(steering.shared === undefined
       ? []
       : [["shared", cell(sharedText(steering.shared))] as const]),
-    ["plan", cell(steering.allDownRule ? `${plan}; no endpoint is available, so allDown applies` : plan, planStyle)],
+    [
+      "plan",
+      cell(
+        steering.allDownRule ? `${plan}; no endpoint is available, so allDown applies` : plan,
+        planStyle,
+      ),
+    ],
   ];
 }
 
@@ -102,7 +108,8 @@ function whyRows({ destination }: Steering): (readonly [string, Cell])[] {
 }
 
 function pickerText({ picker, machines, bundled }: Steering): string {
-  const used = machines === undefined ? "" : `, each name uses ${machines} of the endpoints of a POP`;
+  const used =
+    machines === undefined ? "" : `, each name uses ${machines} of the endpoints of a POP`;
   return `${picker}${used}${bundled ? ", from one fixed group of endpoints (a DNSSEC bundle)" : ""}`;
 }
 
@@ -152,7 +159,8 @@ function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
 const CANDIDATES_SHOWN = 16;
 
 function candidatesText(steering: Steering, colour: boolean): string {
-  if (steering.candidates.length === 0) return "The policy has no endpoint to choose from for this query.\n";
+  if (steering.candidates.length === 0)
+    return "The policy has no endpoint to choose from for this query.\n";
   const placeOf = (each: Candidate): number => (each.picked ? 0 : each.kept ? 1 : 2);
   const sorted = steering.candidates.toSorted((a, b) => placeOf(a) - placeOf(b));
   const more = sorted.length - CANDIDATES_SHOWN;

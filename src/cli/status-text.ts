@@ -156,7 +156,9 @@ function endpointsCell(counts: EndpointCounts): Cell {
   const { forced, waiting = 0 } = counts;
   const more = [
     ...(forced === 0 ? [] : [`; ${forced} forced`]),
-    ...(waiting === 0 ? [] : [`; ${waiting} healthy again, but not yet in answers (see azimuth resume)`]),
+    ...(waiting === 0
+      ? []
+      : [`; ${waiting} healthy again, but not yet in answers (see azimuth resume)`]),
   ];
   return cell(`${text}${more.join("")}`, style);
 }

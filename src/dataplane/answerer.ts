@@ -87,7 +87,8 @@ export function inlineMore(): void {
 
 function createNative(memory: KernelMemory, options: KernelOptions): TimedAnswerer {
   const loaded = loadNative();
-  if (loaded.addon === null) throw new Error(`the native addon cannot be used to answer queries: ${loaded.reason}`);
+  if (loaded.addon === null)
+    throw new Error(`the native addon cannot be used to answer queries: ${loaded.reason}`);
   const kernel = createNativeKernel(loaded.addon, memory, options);
   const refuser = createKernel(memory, options);
   const answerer: TimedAnswerer = {

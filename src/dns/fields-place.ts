@@ -196,7 +196,9 @@ function readGateway(tokens: TokenList, index: number, sink: Sink, type: number)
   const field = GATEWAYS[type];
   if (field === undefined) return refuse(sink, index, "a gateway type above 3");
   if (field !== null) return field.read(tokens, index, sink);
-  return tokenText(tokens, index) === "." ? index + 1 : refuse(sink, index, 'not ".", which the type 0 requires');
+  return tokenText(tokens, index) === "."
+    ? index + 1
+    : refuse(sink, index, 'not ".", which the type 0 requires');
 }
 
 function gatewaySize(octets: Uint8Array, at: number, end: number, type: number): number {

@@ -221,7 +221,11 @@ function readFields(type: number, tokens: TokenList, index: number, sink: Sink):
   if (isGeneric(tokens, index)) return readGeneric(tokens, index, sink);
   const row = rdataRow(type);
   if (row === undefined) {
-    return refuse(sink, index, `${typeText(type)} must be written in the generic form of RFC 3597: \\# LENGTH HEX`);
+    return refuse(
+      sink,
+      index,
+      `${typeText(type)} must be written in the generic form of RFC 3597: \\# LENGTH HEX`,
+    );
   }
   let next = index;
   for (let i = 0; i < row.fields.length; i += 1) {

@@ -94,7 +94,8 @@ const GODADDY: readonly Repair[] = [
   {
     applies: ({ type, data }) => type === "A" && /^(Parked|[a-z ]+ Site)$/i.test(data),
     change: null,
-    reason: "Left out, because they name a site at GoDaddy instead of an address. Add A records with its address",
+    reason:
+      "Left out, because they name a site at GoDaddy instead of an address. Add A records with its address",
   },
 ];
 

@@ -27,7 +27,10 @@ export function* repairZoneFile(text: string, apex: string): Generator<void, Rep
   for (const { type, line, data, origin } of all) {
     if (type !== "$ORIGIN" || !lacksDot(data, origin, apex)) continue;
     lines[line] = `$ORIGIN ${apex}`;
-    notes.push({ reason: "Repaired, because the name of the zone lacks its final dot", record: `$ORIGIN ${data}` });
+    notes.push({
+      reason: "Repaired, because the name of the zone lacks its final dot",
+      record: `$ORIGIN ${data}`,
+    });
   }
   const soa = entries.find(({ type }) => type === "SOA")?.data ?? "";
   const provider = PROVIDERS.find(({ inSoa, inText }) => inSoa.test(soa) || inText?.test(text));
@@ -111,7 +114,10 @@ function commentedRecords(lines: readonly string[], zone: Zone, isDnsimple: bool
     );
     const note = (reason: string) => notes.push({ reason, record: recordText(record) });
     if (!isDnsimple) {
-      if (!hasAddress) note("Left out, because the file has them only as comments. These names now have no address");
+      if (!hasAddress)
+        note(
+          "Left out, because the file has them only as comments. These names now have no address",
+        );
     } else if (type !== "ALIAS") note("Left out, because their type is a service of DNSimple");
     else if (hasAddress) note("Left out, because an ALIAS cannot coexist with addresses");
     else {

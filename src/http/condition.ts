@@ -58,7 +58,8 @@ async function handleTagged(
   if (wanted === null) {
     return fieldReply("If-Match", 'If-Match must be an ETag, such as "7", or *.');
   }
-  if (tagOf === undefined) return problemReply(412, "This path has no ETag, so it does not support If-Match.");
+  if (tagOf === undefined)
+    return problemReply(412, "This path has no ETag, so it does not support If-Match.");
   // What is done to a thing has the last part of its path.
   const thing = `${path.slice(0, path.lastIndexOf("/"))} ${JSON.stringify(params)}`;
   return inTurn(thing, async () => {

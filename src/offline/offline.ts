@@ -135,7 +135,8 @@ export async function compileConfig(config: string, wanted: string | null): Prom
 function refuseSigned({ node, state }: Loaded): void {
   const hasKeys = existsSync(join(node.stateFolder, KEYS_FOLDER));
   if (!hasKeys && !state.zones.some(isToBeSigned)) return;
-  const text = "this server signs zones, so it must build its table itself: start it without `azimuth compile`";
+  const text =
+    "this server signs zones, so it must build its table itself: start it without `azimuth compile`";
   throw Object.assign(new Error(text), { code: "ZONES_SIGNED" });
 }
 

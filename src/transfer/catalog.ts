@@ -88,7 +88,8 @@ function membersOf(drafts: ReadonlyMap<string, Draft>): Catalog {
     if (coos.length > 1) return { broken: `${label} has more than one coo property` };
     const zone = zones[0]!;
     const other = members.get(zone);
-    if (other !== undefined) return { broken: `${zone} is listed twice, as ${other.label} and ${label}` };
+    if (other !== undefined)
+      return { broken: `${zone} is listed twice, as ${other.label} and ${label}` };
     members.set(zone, { zone, label, groups: [...groups].sort(), coo: coos[0] ?? null });
   }
   return { members: [...members.values()].sort(byZone) };

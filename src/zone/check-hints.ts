@@ -40,7 +40,12 @@ export function checkHints(c: Check, owner: number, type: number, from: number, 
   }
   const [signed, end] = signaturesOf(zone, index, owner, type);
   if (signed === end && !isSigned(zone, index)) return;
-  report(c, "ZONE_HINT_SIGNED", record, `${describe(c, record)} has auto hints, which would invalidate its signature`);
+  report(
+    c,
+    "ZONE_HINT_SIGNED",
+    record,
+    `${describe(c, record)} has auto hints, which would invalidate its signature`,
+  );
 }
 
 /** Gives the number of hints that are to be filled in. */

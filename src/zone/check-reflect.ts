@@ -28,5 +28,7 @@ export function checkReflect(c: Check, owner: number, from: number, to: number):
   if (to - from > 1) warn("has several records, so none is used; keep one");
   else if (isSigned(zone, index)) warn("is in a signed zone; move it to an unsigned child zone");
   else if (taken.length > 0)
-    warn(`is not used for ${taken.join(" and ")}, which the name has already; remove those or the REFLECT record`);
+    warn(
+      `is not used for ${taken.join(" and ")}, which the name has already; remove those or the REFLECT record`,
+    );
 }

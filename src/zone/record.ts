@@ -76,7 +76,13 @@ export function scanRecord(s: ScanState, t: Tokeniser, line: number): boolean {
     if (code >= CLASS_FLAG && !classSeen) {
       classSeen = true;
       if (code === (CLASS_FLAG | 1)) continue;
-      addFault(s, t, "ZONE_CLASS", index, `the class is ${tokenText(list, index)}, but only IN is supported`);
+      addFault(
+        s,
+        t,
+        "ZONE_CLASS",
+        index,
+        `the class is ${tokenText(list, index)}, but only IN is supported`,
+      );
       return false;
     }
     if (code < 0 || code >= CLASS_FLAG) {
@@ -86,7 +92,13 @@ export function scanRecord(s: ScanState, t: Tokeniser, line: number): boolean {
     type = code;
   }
   if (isMetaType(type)) {
-    addFault(s, t, "ZONE_META_TYPE", index - 1, `${typeText(type)} is a query or meta type, which a zone cannot contain`);
+    addFault(
+      s,
+      t,
+      "ZONE_META_TYPE",
+      index - 1,
+      `${typeText(type)} is a query or meta type, which a zone cannot contain`,
+    );
     return false;
   }
   const size = writeRdata(type, list, index, s.sink);

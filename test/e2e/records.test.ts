@@ -81,7 +81,10 @@ test("records over the API", async (t) => {
     ]);
     assert.deepEqual(both.map(({ status }) => status).sort(), [200, 412]);
     const loser = both.find(({ status }) => status === 412)!;
-    assert.match(loser.body.detail, /^the zone has the serial \d+, but the request expects \d+: read the records again\.$/);
+    assert.match(
+      loser.body.detail,
+      /^the zone has the serial \d+, but the request expects \d+: read the records again\.$/,
+    );
     const winner = both[0]!.status === 200 ? "192.0.2.1" : "192.0.2.2";
     assert.deepEqual(await ask(server.v4, "a.example.org"), [winner]);
   });

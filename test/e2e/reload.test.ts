@@ -177,7 +177,10 @@ test("files are watched", async (t) => {
         return reply.status === 503 ? null : { status: reply.status, body };
       });
     const wrong = await put("0".repeat(64));
-    assert.match(wrong.body, /The database was not changed: the received data has the SHA-256 digest/);
+    assert.match(
+      wrong.body,
+      /The database was not changed: the received data has the SHA-256 digest/,
+    );
     assert.deepEqual(await ask(server.v4, "www.example.org.", "A", CLIENT), ["198.51.100.1"]);
     const used = await put(hash("sha256", sent));
     assert.equal(used.status, 200, used.body);

@@ -225,7 +225,10 @@ test("with manualResume a POP that failed waits for its operator, over a restart
   assert.equal(await german(server), IAD);
   const told = /^edge\/fra1 +draining \(healthy again, gets clients on `azimuth resume`\)$/m;
   assert.match((await azimuth(site, "endpoints")).out, told);
-  assert.match((await azimuth(site, "status")).out, /; 1 healthy again, but not yet in answers \(see azimuth resume\)$/m);
+  assert.match(
+    (await azimuth(site, "status")).out,
+    /; 1 healthy again, but not yet in answers \(see azimuth resume\)$/m,
+  );
   const why = await azimuth(site, "explain", "www.example.org", "--subnet", GERMAN);
   assert.match(why.out, /draining: healthy again, gets clients on `azimuth resume`/);
   assert.match((await azimuth(site, "undrain", "fra")).out, /`azimuth resume pop:fra` ends that/);

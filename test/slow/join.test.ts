@@ -181,7 +181,10 @@ suite("setting up", { concurrency: 3 }, () => {
     await setRecord(one, 2);
     await two.run(joinLine(one, token, two));
     await serves(two, 2);
-    await two.refuses(`join ${one.address} ${token} --api *:1`, /--api differs from node\.api in .*: edit that file/);
+    await two.refuses(
+      `join ${one.address} ${token} --api *:1`,
+      /--api differs from node\.api in .*: edit that file/,
+    );
     await stranger.refuses(`join ${one.address} ${token}`, /belongs to another cluster/);
   });
 

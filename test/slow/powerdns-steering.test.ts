@@ -173,7 +173,10 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
     const lost = err.split("\n\n").find((part) => part.startsWith("Lost")) ?? "";
     assert.equal(code, 1);
     assert.match(lost, /a record of split\.lua\.test\. LUA is left out/);
-    assert.match(lost, /zone geo\.test: it is not copied: the API of PowerDNS returns none of its records/);
+    assert.match(
+      lost,
+      /zone geo\.test: it is not copied: the API of PowerDNS returns none of its records/,
+    );
   });
   for (const stopped of [[EU, US], ...(isLong ? [[EU2, SPARE]] : [])]) {
     for (const address of stopped) backends.get(address)!.close().closeAllConnections();

@@ -65,7 +65,8 @@ export function watchHealth(isReady: () => boolean): GrpcMethod["handle"] {
   return ({ replies, refuse }, octets) => {
     const current = statusOf(octets, wasReady);
     if (current === null) return refuse(NO_REQUEST);
-    if (watches >= WATCHES_MAX) return refuse(problemReply(429, "Too many Watch streams of the health service are open."));
+    if (watches >= WATCHES_MAX)
+      return refuse(problemReply(429, "Too many Watch streams of the health service are open."));
     let sent: number | null = null;
     const send = (): void => {
       const status = current();

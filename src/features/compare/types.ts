@@ -50,7 +50,10 @@ export const CAUSES = {
   signatures: ["different", "only one server returns DNSSEC signatures"],
   moved: ["moved", "these clients get records that the other server gives to other clients"],
   apex: ["equivalent", "SOA, name servers or keys of a zone differ, as is usual after a move"],
-  places: ["spot-checked", "too many questions: these were asked from each continent, but not from each country"],
+  places: [
+    "spot-checked",
+    "too many questions: these were asked from each continent, but not from each country",
+  ],
   weights: [
     "spot-checked",
     "too many names on one policy: these have the same endpoints, but their shares were not measured",
@@ -61,7 +64,10 @@ export const CAUSES = {
     "not compared",
     "the answer depends on the client, and a server ignores client subnets",
   ],
-  clients: ["not compared", "the answer depends on the client: give --config, or a packet capture with --queries"],
+  clients: [
+    "not compared",
+    "the answer depends on the client: give --config, or a packet capture with --queries",
+  ],
   rare: ["not compared", "too many different questions: the rarest were left out"],
 } as const satisfies Record<string, readonly [Verdict, string]>;
 export type Cause = keyof typeof CAUSES;

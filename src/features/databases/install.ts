@@ -108,7 +108,12 @@ export async function updateDatabase(
   const { force = false, dryRun = false } = options;
   // Nothing to note: the server itself never polls for one.
   if (database.url === "")
-    return { result: "failed", detail: "it has no url in node.databases: set one, or load a file with `azimuth database put`", report: null };
+    return {
+      result: "failed",
+      detail:
+        "it has no url in node.databases: set one, or load a file with `azimuth database put`",
+      report: null,
+    };
   // The version of a cluster may arrive during the download.
   const last = (): DatabaseNote =>
     force || dryRun || !existsSync(database.file) ? NOTHING_NOTED : readNote(database.file);

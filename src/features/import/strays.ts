@@ -203,7 +203,12 @@ function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly
     drop(owner, "SOA", "approximated", "only the apex can have an SOA");
     // Without their SOA these would hide the other records of the name.
     if (listServers(owner) === listServers(apex))
-      drop(owner, "NS", "approximated", "it repeats the NS records of the apex, and would become a delegation");
+      drop(
+        owner,
+        "NS",
+        "approximated",
+        "it repeats the NS records of the apex, and would become a delegation",
+      );
   }
 
   const { findCover } = createLookup(apex, nodes);

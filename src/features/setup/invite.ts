@@ -70,7 +70,9 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   const address = cluster ? choosePrintedAddress(call, made.address) : made.address;
   const invited = { ...made, address };
   if (!cluster)
-    terminal.err("This server is now a cluster of one. From now on, edits of its files take effect only after `azimuth apply`.\n");
+    terminal.err(
+      "This server is now a cluster of one. From now on, edits of its files take effect only after `azimuth apply`.\n",
+    );
   if (json) terminal.out(jsonText({ role, ...invited }));
   else terminal.out(options.quiet ? `${invited.token}\n` : invitationText(site, role, invited));
   return exitCodes.GOOD;
@@ -99,7 +101,9 @@ export function requireIssued({ loaded: { node } }: Site): void {
       "this cluster uses etcd: to add a server, give it the same node.cluster.etcd and start it",
     );
   if (node.cluster && !isIssued(node.stateFolder, node.cluster.files))
-    throw new Error("this cluster uses certificates that Azimuth did not issue, so join tokens do not work: add servers with `azimuth fleet add`");
+    throw new Error(
+      "this cluster uses certificates that Azimuth did not issue, so join tokens do not work: add servers with `azimuth fleet add`",
+    );
 }
 
 /** Makes the secrets of a new cluster. */

@@ -172,7 +172,9 @@ function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOp
     throw new Error(`this server belongs to another cluster; ${anew}`);
   if (!isSame && (hasCa || !cluster)) requireNoCluster(stateFolder);
   if (cluster && "follow" in cluster !== (token.role === "follower"))
-    throw new Error(`the token is for a ${token.role}, but this server is set up with another role; ${anew}`);
+    throw new Error(
+      `the token is for a ${token.role}, but this server is set up with another role; ${anew}`,
+    );
   if (cluster && name !== loaded.node.name)
     throw new Error(`this server is already named ${loaded.node.name}; ${anew}`);
   if (cluster || isNew) return;

@@ -164,7 +164,9 @@ async function requireUnused(site: Site, { address }: Renumbering): Promise<void
   const members = typeof fleet === "string" ? [] : fleet.members;
   const holder = members.find((member) => member.address === listenText(address));
   if (holder && holder.name !== node.name)
-    throw new Error(`the server ${holder.name} already has the address ${holder.address}: choose another`);
+    throw new Error(
+      `the server ${holder.name} already has the address ${holder.address}: choose another`,
+    );
 
   // This server may be the one that uses the port.
   if (isRunning(site) && (holder || findOwnAddress(node)?.port === address.port)) return;
@@ -274,5 +276,8 @@ async function restart(call: Call, site: Site): Promise<void> {
 async function findTrouble(site: Site): Promise<string> {
   const fleet = await readFleet(site);
   if (typeof fleet === "string") return fleet;
-  return fleet.trouble || (fleet.following?.server === null ? "it is not connected to any voter or relay" : "");
+  return (
+    fleet.trouble ||
+    (fleet.following?.server === null ? "it is not connected to any voter or relay" : "")
+  );
 }

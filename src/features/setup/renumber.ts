@@ -52,7 +52,9 @@ export async function planRenumbering(
   const [bound] = editor.list(CLUSTER_LISTEN);
   const former = advertised ?? bound;
   if (former === undefined && hasPort(wanted))
-    throw new Error(`${name} does not listen for other servers of a cluster, so a port has no use: give the address without a port`);
+    throw new Error(
+      `${name} does not listen for other servers of a cluster, so a port has no use: give the address without a port`,
+    );
 
   const formerPort = splitAddress(former ?? "").port;
   const address = lastAddress(voterAddress(wanted, formerPort))!;

@@ -117,7 +117,10 @@ export function refuseOptions(call: Call<SetupOptions>, site: Site): void {
     api: api && api !== node?.["api"],
     state: state && pathOf(call, state) !== resolve(site.loaded.node.stateFolder),
   }).find(([, differs]) => differs)?.[0];
-  if (other) throw new Error(`--${other} differs from node.${other} in ${site.file}: edit that file, or omit --${other}`);
+  if (other)
+    throw new Error(
+      `--${other} differs from node.${other} in ${site.file}: edit that file, or omit --${other}`,
+    );
 }
 
 /** Throws the first error. */

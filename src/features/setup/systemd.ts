@@ -80,7 +80,9 @@ export function installService(program: Actions["program"]): string[] {
 
   const present = readProperty("FragmentPath");
   if (/^(\/usr)?\/lib\//.test(present))
-    refuse(`${present} belongs to a package, which keeps it up to date: there is nothing to install`);
+    refuse(
+      `${present} belongs to a package, which keeps it up to date: there is nothing to install`,
+    );
   if (readProperty("DynamicUser") === "yes")
     refuse(`${present} uses DynamicUser: replace it by hand with deploy/${UNIT}`);
 

@@ -35,8 +35,7 @@ export interface ZoneActionsOptions {
 /** The next revision would replace a flushed file, and the rows would be gone by then. */
 const SHARED =
   "The changes are in the store of the cluster, and the zone file is left as it is. `azimuth export` writes them as files.";
-const NOT_APPLIED =
-  "has edits that a reload does not load in a cluster: run `azimuth apply`";
+const NOT_APPLIED = "has edits that a reload does not load in a cluster: run `azimuth apply`";
 const NO_FILE = "The zone has no file; all its records are in the store.";
 
 const refuse = (reason: string): Condition => ({ ok: false, reasons: [reason] });

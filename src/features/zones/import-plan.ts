@@ -86,7 +86,8 @@ function* compare(
     };
   const header = sourceZone(memory.table, currentRoot(memory.control), apex);
   if (header === null) return refused(`The zone ${zone} has no data`);
-  if (header.ownerCount > OWNERS_MAX) return refused(`The zone has more than ${OWNERS_MAX} names, which is too many for an import`);
+  if (header.ownerCount > OWNERS_MAX)
+    return refused(`The zone has more than ${OWNERS_MAX} names, which is too many for an import`);
   const lasting = withoutChallenges(store.reader);
   const served = new Map<string, RRset>();
   for (const set of copiedRRsets(memory.table, header)) {

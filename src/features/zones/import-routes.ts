@@ -74,7 +74,10 @@ async function importInto(
     const forbidden = refuseWrite(request, apex, sets);
     if (forbidden !== null) return forbidden;
     if ((required ?? serial) !== serial)
-      return problemReply(412, `The zone has the serial ${serial}, but the request expects ${required}.`);
+      return problemReply(
+        412,
+        `The zone has the serial ${serial}, but the request expects ${required}.`,
+      );
     const refusesHarm = zones.refusesHarm(query.force === "true", request.prefer);
     const change = {
       sets,

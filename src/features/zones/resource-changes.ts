@@ -148,7 +148,10 @@ export function deleteZone(
     const head = readZoneHead(host.store.reader, zoneScope(apex));
     const serial = head.file === null ? current.serial : head.serial;
     if ((options.serial ?? serial) !== serial) {
-      return { outcome: "conflict", reason: `The zone has the serial ${serial}, but the request expects ${options.serial}` };
+      return {
+        outcome: "conflict",
+        reason: `The zone has the serial ${serial}, but the request expects ${options.serial}`,
+      };
     }
 
     const deletion = afterDeletion(host.configuration.state.loaded.state, oldRow);

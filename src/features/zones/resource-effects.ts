@@ -104,7 +104,9 @@ export function reviewZoneChange(
   if (typeof staged === "string") warnings.push(staged);
   warnings.push(...idleSettings(old, changes.put, served));
   if (isDemoted)
-    warnings.push(`${apex}: its records will be replaced by those of its primaries, or will expire if no transfer succeeds`);
+    warnings.push(
+      `${apex}: its records will be replaced by those of its primaries, or will expire if no transfer succeeds`,
+    );
   if (after) warnings.push(...host.storedZones.lostToRollout(before, after));
   else {
     const isShown = holder && createReadTest(holder);

@@ -149,8 +149,12 @@ function catalogLines(catalog: ZoneStatus["catalog"]): readonly string[] {
     ...(broken === null
       ? []
       : [`the catalog cannot be used, and its members stay as they were: ${broken}`]),
-    ...clashes.map(({ zone, owner }) => `the member ${zone} is ignored, because it already belongs to ${owner}`),
-    ...(withoutPrimaries === 0 ? [] : [`members that are not served, because they have no primaries: ${withoutPrimaries}`]),
+    ...clashes.map(
+      ({ zone, owner }) => `the member ${zone} is ignored, because it already belongs to ${owner}`,
+    ),
+    ...(withoutPrimaries === 0
+      ? []
+      : [`members that are not served, because they have no primaries: ${withoutPrimaries}`]),
   ];
 }
 

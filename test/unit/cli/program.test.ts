@@ -180,7 +180,10 @@ test("a configuration that does not exist is reported as missing, not as wrong",
   const missing = await run("status -c missing.yaml", actions);
   assert.equal(missing.code, 3);
   assert.match(missing.err, /the configuration \/etc\/here\/missing\.yaml does not exist/);
-  assert.match((await run("status", actions)).err, /cannot find the state folder .* correct that file/);
+  assert.match(
+    (await run("status", actions)).err,
+    /cannot find the state folder .* correct that file/,
+  );
 });
 
 test("help and versions are 0 and go to stdout", async () => {

@@ -80,7 +80,10 @@ test("the native kernel is not made without the addon", () => {
   try {
     const make = () =>
       createAnswerer("native", kernelMemory(memory, counters), { udpSizeMax: 1232 });
-    assert.throws(make, /the native addon cannot be used to answer queries: AZIMUTH_NATIVE=off is set/);
+    assert.throws(
+      make,
+      /the native addon cannot be used to answer queries: AZIMUTH_NATIVE=off is set/,
+    );
   } finally {
     if (before === undefined) delete process.env["AZIMUTH_NATIVE"];
     else process.env["AZIMUTH_NATIVE"] = before;

@@ -248,7 +248,10 @@ test("tinydns: lines of the patch for SRV", async () => {
   const text =
     "S_s._tcp.a.test::b.test:80:50:10:60\nS_t._tcp.a.test:192.0.2.1:x:81\n.a.test::ns.b.test\n";
   const { records, notes } = await imported(text);
-  assert.match(notes.join(), /^The numbers of these SRV records are read as port, weight, priority[^,]* SRV 10 50 80 b\.test\.$/);
+  assert.match(
+    notes.join(),
+    /^The numbers of these SRV records are read as port, weight, priority[^,]* SRV 10 50 80 b\.test\.$/,
+  );
   assert.deepEqual(records, [
     "_s._tcp 60 SRV 10 50 80 b.test.",
     "_t._tcp 86400 SRV 0 0 81 x.srv._t._tcp.a.test.",

@@ -40,7 +40,10 @@ test("RFC 2308: denials, also at the end of a chain", () => {
 test("loops, referrals, foreign and malformed records are failures and no denials", () => {
   const wrong: readonly (readonly [Partial<Message>, RegExp])[] = [
     [{ answers: [record("a.test.", "b.test."), record("b.test.", "a.test.")] }, /loop/],
-    [{ authorities: [{ ...record("test.", "ns.test."), type: Type.NS }] }, /does not offer recursion/],
+    [
+      { authorities: [{ ...record("test.", "ns.test."), type: Type.NS }] },
+      /does not offer recursion/,
+    ],
     [{ ra: false, aa: true, answers: [record("a.test.", "b.other.")] }, /does not offer recursion/],
     [{ answers: [record("other.test.", "192.0.2.66")] }, /not asked for/],
     [{ answers: [{ ...record("a.test.", "2001:db8::1"), type: Type.A }] }, /malformed/],

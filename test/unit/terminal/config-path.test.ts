@@ -13,7 +13,9 @@ test("what is named is meant, whether it is there or not", () => {
   assert.deepEqual(chooseConfig(on(), undefined, "/b.yaml"), { path: "/b.yaml" });
   assert.deepEqual(chooseConfig(on(), "a.yaml", "./a.yaml"), { path: "/home/op/a.yaml" });
   const two = chooseConfig(on(), "a.yaml", "b.yaml");
-  assert.deepEqual(two, { error: "two configurations are given, a.yaml and b.yaml: give only one" });
+  assert.deepEqual(two, {
+    error: "two configurations are given, a.yaml and b.yaml: give only one",
+  });
 });
 
 test("standard input is refused as a configuration", () => {

@@ -57,7 +57,9 @@ test("ZONE_HINT_SIGNED: no auto hint beside signatures, of the RRset or of the z
   const service = "a A 192.0.2.1\na HTTPS 1 . ipv4hint=auto\n";
   const keys = (texts: readonly string[]) =>
     texts.filter((text) => text.includes("ZONE_HINT_SIGNED"));
-  const told = ["zone:6:1 ZONE_HINT_SIGNED a.example.org. HTTPS has auto hints, which would invalidate its signature"];
+  const told = [
+    "zone:6:1 ZONE_HINT_SIGNED a.example.org. HTTPS has auto hints, which would invalidate its signature",
+  ];
   assert.deepEqual(keys(checkTexts(service)), []);
   assert.deepEqual(keys(checkTexts(service + rrsig("a", "HTTPS"))), told);
   assert.deepEqual(keys(checkTexts(service + rrsig("@", "SOA"))), told);

@@ -173,7 +173,8 @@ function noteDefaults(
   );
   const open = served.find((one) => find([blockOf(one), ...outer], "allow-transfer") === null);
   if (open !== undefined) {
-    const text = "without allow-transfer BIND allows transfers to everybody, Azimuth to nobody: list your secondaries in allowTransfer";
+    const text =
+      "without allow-transfer BIND allows transfers to everybody, Azimuth to nobody: list your secondaries in allowTransfer";
     note(draft, open.at, text);
   }
 }

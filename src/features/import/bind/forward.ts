@@ -23,7 +23,8 @@ export function noteResolver(draft: Draft, scopes: Scopes): void {
   if (isNo(wordOf(recursion?.parts[1])) || lists.some((one) => one && isEmpty(one))) return;
   const sign = [recursion, ...lists, forwarders].find((one) => one);
   if (!sign) return;
-  const text = "BIND is also a recursive resolver, Azimuth is not: point those clients at another resolver";
+  const text =
+    "BIND is also a recursive resolver, Azimuth is not: point those clients at another resolver";
   note(draft, sign.at, `${keyword(sign)}: ${text}`);
 }
 

@@ -79,7 +79,11 @@ function noteOpaque(draft: Draft, { views, lists }: Audiences, index: number): r
     `view ${wordOf(parts[1])}: ${text} in match-clients is not mapped`;
   return listLeaves(lists[index]!).flatMap((leaf) => {
     if (leaf.kind === "key" || leaf.kind === "local")
-      note(draft, at, `${describe(leaf.text)}: the view of such clients is chosen by their address alone`);
+      note(
+        draft,
+        at,
+        `${describe(leaf.text)}: the view of such clients is chosen by their address alone`,
+      );
     if (leaf.kind === "networks" && leaf.prefixes.some(isTooLong))
       return describe("an IPv6 network longer than /64");
     return leaf.kind === "unknown" ? describe(leaf.text) : [];

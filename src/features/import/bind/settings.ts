@@ -82,7 +82,11 @@ function fillNames(draft: Draft, hostname: Statement | null, serverId: Statement
   setIdentity(origin, "nsid", id);
   if (id !== "" || hostname !== null) setIdentity(origin, "serverId", id || host);
   if (id !== "" && host !== "" && id !== host) {
-    note(draft, hostname!.at, "options: hostname is not mapped: queries for hostname.bind are answered with the server-id");
+    note(
+      draft,
+      hostname!.at,
+      "options: hostname is not mapped: queries for hostname.bind are answered with the server-id",
+    );
   }
 }
 

@@ -64,7 +64,9 @@ function rulesOf(
   }
   const typed = typeRules(typeWords, isGrant, tell);
   if (reach === undefined) {
-    tell(`a deny rule of the kind ${kind} is not supported, so it now applies to all keys and names`);
+    tell(
+      `a deny rule of the kind ${kind} is not supported, so it now applies to all keys and names`,
+    );
     return [...keys.values()].flatMap(({ id }) => typed.map((rule) => [id, rule] as const));
   }
   const signers = signersOf(keys, identity);
@@ -110,7 +112,9 @@ function typeRules(
       if (!isGrant) plain.push(Type.ANY);
     } else if (isGrant && Number(most) > 0) {
       // Leaving it out is not enough: a later rule might grant it without the limit.
-      tell(`${word} is denied instead of granted, because Azimuth cannot limit the number of records`);
+      tell(
+        `${word} is denied instead of granted, because Azimuth cannot limit the number of records`,
+      );
       counted.push(type);
     } else plain.push(type);
   }

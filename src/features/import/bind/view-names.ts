@@ -97,7 +97,9 @@ function mergeOwner(
   let answers: readonly Answers[] = versions.map(({ lookup }) => lookup.find(owner));
   const listTypes = () => new Set(answers.flatMap((own) => [...own.keys()]));
   if (listTypes().has("CNAME") && listTypes().size > 1) {
-    differs("a name cannot be a CNAME for some clients only, so those get the records of the CNAME's target");
+    differs(
+      "a name cannot be a CNAME for some clients only, so those get the records of the CNAME's target",
+    );
     answers = answers.map((own, i) => followAlias(versions[i]!.lookup, apex, own));
   }
 

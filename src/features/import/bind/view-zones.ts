@@ -181,7 +181,11 @@ function writeZone(
 
   const title = `zone ${id}: names that differ between views became policies`;
   if (row.allowTransfer !== undefined)
-    note(draft, at, `${title}, so its secondaries are refused until you set \`transferSteered: flatten\``);
+    note(
+      draft,
+      at,
+      `${title}, so its secondaries are refused until you set \`transferSteered: flatten\``,
+    );
   if (row.allowUpdate !== undefined)
     note(
       draft,

@@ -181,7 +181,9 @@ function typesOf({ differs }: Name, views: readonly View[], own: OwnRecords): re
   const types = new Set(views.flatMap(({ records }) => [...records.keys()]));
   const all = new Set([...types, ...own.keys()]);
   if (!all.has("CNAME") || all.size === 1) return [...types];
-  differs("a name cannot be a CNAME for some clients only, so those get the records of the CNAME's target");
+  differs(
+    "a name cannot be a CNAME for some clients only, so those get the records of the CNAME's target",
+  );
   return [...types.add("A").add("AAAA")].filter((type) => type !== "CNAME");
 }
 

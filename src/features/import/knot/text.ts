@@ -104,7 +104,10 @@ function readTop(item: Item, read: ReadText, depth: number, sections: DraftSecti
     sections.length = 0;
     append(sections, kept);
   } else if (values.length > 0) {
-    throw new ImportError(at, `${key} is outside any section, or is a section name with text after it`);
+    throw new ImportError(
+      at,
+      `${key} is outside any section, or is a section name with text after it`,
+    );
   } else sections.push({ at, name: key, blocks: [] });
 }
 

@@ -372,7 +372,11 @@ function accessOf(
 ): readonly (string | DraftAccess)[] {
   const blocked = attributes.find((one) => one.values[1] === "BLOCKED");
   if (blocked !== undefined) {
-    note(draft, blocked.at, `zone ${apex}: every ${blocked.key} is left out: one is BLOCKED, and access lists of Azimuth have no exceptions`);
+    note(
+      draft,
+      blocked.at,
+      `zone ${apex}: every ${blocked.key} is left out: one is BLOCKED, and access lists of Azimuth have no exceptions`,
+    );
     return [];
   }
   return attributes.flatMap(({ at, key: what, values }) => {

@@ -211,7 +211,8 @@ async function addZone(
   const zone = await client.get(path, shapes.zone);
   const converted = await convertRecords(server, source, lowerName(apex), zone);
   if (converted === null) {
-    if (isOfGeoip(server.settings, zone)) return leave("the API of PowerDNS returns none of its records: import pdns.conf instead");
+    if (isOfGeoip(server.settings, zone))
+      return leave("the API of PowerDNS returns none of its records: import pdns.conf instead");
     // PowerDNS does not serve it either.
     return note(draft, at, `zone ${name}: it is left out: its SOA is missing or disabled`, {
       kind: "none",

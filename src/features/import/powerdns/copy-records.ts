@@ -49,7 +49,9 @@ export function acceptedRRsets(
   const served = new Set(accepted.filter(isServed).map(({ type }) => type));
   if (!served.has("SOA")) return null;
   if (served.has("LUA"))
-    say("its dynamic records become policies, so its secondaries are refused until you set `transferSteered: flatten`");
+    say(
+      "its dynamic records become policies, so its secondaries are refused until you set `transferSteered: flatten`",
+    );
   return accepted.map((one) => (one.type === "SOA" && serial ? withSerial(one, serial) : one));
 }
 

@@ -172,7 +172,8 @@ export async function convertName(
   const types = new Set(variants.flatMap((all) => all.filter(isServed).map(({ type }) => type)));
   // Such a record is only there to be included.
   if (types.delete("LUA") && types.size === 0) {
-    const text = "it has only LUA code that other records include, so it gets NXDOMAIN instead of an empty answer";
+    const text =
+      "it has only LUA code that other records include, so it gets NXDOMAIN instead of an empty answer";
     say(converter, zone, name, "approximated", text);
   }
   const reflecting: SourceRecord[] = [];
@@ -227,7 +228,8 @@ interface Outcome extends Answer {
 }
 
 const APPROXIMATIONS: Readonly<Record<string, string>> = {
-  sticky: "the hash function is different, so clients may get another address than from PowerDNS, and then keep it",
+  sticky:
+    "the hash function is different, so clients may get another address than from PowerDNS, and then keep it",
   name: "the hash function is different, so names may get another address than from PowerDNS, and then keep it",
   nearest: "distances are measured in another way, so some clients get another address",
 };
@@ -296,7 +298,8 @@ function outcomeOf(
     return evaluate!({ code: codeOf(record), zone: zone.name, include }, client);
   });
   const drawn = records.filter(({ weight }) => weight !== undefined);
-  if (drawn.some(({ kind }) => kind === "lua")) throw new Unconvertible("weights on LUA records are not supported");
+  if (drawn.some(({ kind }) => kind === "lua"))
+    throw new Unconvertible("weights on LUA records are not supported");
   const fixed = records.filter(({ kind, weight }) => kind !== "lua" && weight === undefined);
   const items = drawn.map(({ content, weight = 1 }) => ({ value: content, weight }));
   const only = (tier: Selection) => ({ tiers: [tier], differences: [] });

@@ -106,7 +106,10 @@ function siteOf({ routing, label }: NearBranch, differs: (text: string) => void)
     differs(`the place of the region ${region} is not known, so it serves only if all others fail`);
     return null;
   }
-  if (localZone !== undefined) differs(`the local zone ${localZone} gets the coordinates of ${region}: correct them in its POP`);
+  if (localZone !== undefined)
+    differs(
+      `the local zone ${localZone} gets the coordinates of ${region}: correct them in its POP`,
+    );
   const [country, latitude, longitude] = REGIONS[region]!;
   return { name: named(localZone ?? region), latitude, longitude, country, bias };
 }

@@ -74,7 +74,8 @@ export function tiersOf(context: RoutingContext, sets: Sets, depth = 0): readonl
         all.map((one) => ({ ...one, weight: 1 })),
         "random",
       );
-      if (!("members" in tier)) context.differs("each answer has the values of only one of its multivalue records");
+      if (!("members" in tier))
+        context.differs("each answer has the values of only one of its multivalue records");
       return ["members" in tier ? { ...tier, answers: ANSWERS_MAX } : tier];
     }
     case "latency":
@@ -147,7 +148,9 @@ function tiersOfSet(context: RoutingContext, set: Route53Set, depth: number, isC
     return id ? mapMembers(tiers, withCheck) : tiers;
   }
   if (alias === undefined && values.length === 0)
-    throw new Unservable("it is answered by a traffic policy of Route 53, which is not in the export");
+    throw new Unservable(
+      "it is answered by a traffic policy of Route 53, which is not in the export",
+    );
   const plain = alias ? hostSet(context, set, isChosen || depth > 0) : setOf(type, values);
   const label = set.id === undefined ? {} : { label: set.id.toLowerCase() };
   return [{ ...plain, ...label, members: plain.members.map(withCheck), ttlSecs: ttl }];

@@ -125,7 +125,11 @@ export function evaluateChange(
 /** Refuses a request that expects another serial, or another version of an RRset. */
 function checkConditions(view: UpdateView, serial: number, request: ChangeRequest): Applied | null {
   if (request.serial !== null && request.serial !== serial) {
-    return refuse(Rcode.NXRRSET, `the zone has the serial ${serial}, but the request expects ${request.serial}: read the records again`, "conflict");
+    return refuse(
+      Rcode.NXRRSET,
+      `the zone has the serial ${serial}, but the request expects ${request.serial}: read the records again`,
+      "conflict",
+    );
   }
 
   const changed = request.expected?.find(
@@ -225,7 +229,11 @@ function checkSteeredNames(
 
   const name = nameToText(steered.owner);
   const types = after.typesOf(lowerName(steered.owner)).map(typeText).join(", ");
-  return refuseSet(steered, "name", `${name} is answered by a policy (${types}), so these records cannot be changed: see \`azimuth steer\``);
+  return refuseSet(
+    steered,
+    "name",
+    `${name} is answered by a policy (${types}), so these records cannot be changed: see \`azimuth steer\``,
+  );
 }
 
 function dependsOnSerial({
@@ -314,7 +322,11 @@ function checkNothingIgnored(
     if (cls !== Class.IN) {
       const isRemoved = cls === Class.ANY ? rdatas.length === 0 : !isPresent;
       if (isRemoved) continue;
-      return refuseSet(set, "name", `${rrsetText(set)} cannot be removed: a zone needs its SOA and at least one NS record at the apex`);
+      return refuseSet(
+        set,
+        "name",
+        `${rrsetText(set)} cannot be removed: a zone needs its SOA and at least one NS record at the apex`,
+      );
     }
 
     if (isPresent) continue;

@@ -249,7 +249,8 @@ async function storeWithRetries(
 }
 
 function explainTimeout({ store }: TransferContext, prepared: Prepared): string {
-  if (prepared.kind === "behind") return "this server has not loaded earlier changes yet: try again";
+  if (prepared.kind === "behind")
+    return "this server has not loaded earlier changes yet: try again";
 
   // If the store has not changed, only the revision can have caused the conflict.
   return store.head().version === prepared.transaction.base

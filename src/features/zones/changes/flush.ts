@@ -81,7 +81,9 @@ async function servedHead(
   if (typeof basis === "string") return basis;
   // F2
   const isServed = basis?.file === head.file.digest && !basis.isStale && basis.rebase === undefined;
-  return isServed ? head : `${file} has edits that are not in service yet, and a flush would overwrite them: reload the zone first`;
+  return isServed
+    ? head
+    : `${file} has edits that are not in service yet, and a flush would overwrite them: reload the zone first`;
 }
 
 /** False if the file has changed since `stamp`. Keeps its owner, its mode, and a link to it. */

@@ -89,7 +89,11 @@ test("what is not used is an error, except in a dry run", async () => {
   assert.deepEqual(await go(refused), [422, undefined, why]);
   assert.deepEqual(await go(refused, "&dryRun=true"), [200, undefined, "refused"]);
   const failed = { result: "failed", detail: "it is damaged", report: null } as const;
-  assert.deepEqual(await go(failed), [422, undefined, "The database was not changed: it is damaged."]);
+  assert.deepEqual(await go(failed), [
+    422,
+    undefined,
+    "The database was not changed: it is damaged.",
+  ]);
   const busy = "The server is busy with another update. Try again later.";
   assert.deepEqual(await go({ result: "busy" }), [503, "30", busy]);
   const unknown = "There is no database city in node.databases.";

@@ -125,7 +125,11 @@ test("wrong types are reported with their line", (t) => {
       "{ a => [ 192.0.2.1, 0 ] }",
       'the weight of a must be an integer from 1 to 1048575, not "0"',
     ],
-    ["weighted", "{ a => [ 192.0.2.1, 1 ], b => [ b.example., 1 ] }", "r mixes addresses and CNAME targets"],
+    [
+      "weighted",
+      "{ a => [ 192.0.2.1, 1 ], b => [ b.example., 1 ] }",
+      "r mixes addresses and CNAME targets",
+    ],
     ["weighted", "[ 192.0.2.1 ]", "weighted: r must be a hash"],
     ["simplefo", "{ primary => 192.0.2.1 }", "simplefo: r has no secondary"],
     [

@@ -85,7 +85,7 @@ test("never wider: a setting that cannot be expressed gives nothing, and a note"
   assert.match(unknown.notes[0]!, /key k9 does not exist/);
   const open = `${rule("action: [ transfer, notify ]")}  - id: no\n    deny: on\n    action: transfer\n`;
   assert.deepEqual(access("transfer", open, "no", "r").rows, []);
-  assert.match(access("transfer", open, "no", "r").notes[0]!, /the acl no denies/);
+  assert.match(access("transfer", open, "no", "r").notes[0]!, /the acl no is a deny rule/);
   assert.deepEqual(access("notify", open, "no", "r").rows, ["any"]);
   assert.deepEqual(access("transfer", open, "no").notes, [], "nothing was lost");
   assert.match(access("transfer", rule(transfer), "q").notes[0]!, /acl q does not exist/);
@@ -119,11 +119,11 @@ test("servers: by their names, in groups, with all their addresses", () => {
 test("a condition without a counterpart here leaves a rule out, one that is not known as well", () => {
   const transfer = "action: Transfer";
   for (const [line, told] of [
-    ["cert-key: [ c2VjcmV0 ]", /acl r is left out: cert-key/],
-    ["cert-hostname: a.example", /acl r is left out: cert-hostname/],
-    ["protocol: quic", /acl r is left out: protocol quic/],
-    ["protocol: tcp", /acl r is left out: protocol tcp/],
-    ["moon-phase: full", /acl r is left out: moon-phase/],
+    ["cert-key: [ c2VjcmV0 ]", /acl r is left out: Azimuth cannot require cert-key/],
+    ["cert-hostname: a.example", /acl r is left out: Azimuth cannot require cert-hostname/],
+    ["protocol: quic", /acl r is left out: Azimuth cannot require protocol quic/],
+    ["protocol: tcp", /acl r is left out: Azimuth cannot require protocol tcp/],
+    ["moon-phase: full", /acl r is left out: Azimuth cannot require moon-phase/],
   ] as const) {
     const { rows, notes } = access("transfer", rule(line, transfer));
     assert.deepEqual(rows, [], line);
@@ -145,5 +145,8 @@ test("a remote that must show a certificate may do nothing, one with tls only ov
   const remotes = new Map([...names.remotes, ["pinned", section!.blocks[0]!] as const]);
   const rows = accessOf({ ...names, remotes }, "z", item("r"), "transfer");
   assert.deepEqual(rows, [{ prefix: "192.0.2.3/32", tls: true }]);
-  assert.match(names.draft.notes[0]!.text, /remote pinned gets no access: Azimuth cannot require cert-key/);
+  assert.match(
+    names.draft.notes[0]!.text,
+    /remote pinned gets no access: Azimuth cannot require cert-key/,
+  );
 });

@@ -90,7 +90,10 @@ test("E1: tiers follow from what a script does, and a standby is in the last", a
     err,
     /odd.a.test: its answers differ from those of PowerDNS while 192.0.2.1 is down/,
   );
-  assert.match(err, /sites.a.test: it has only LUA code that other records include, so it gets NXDOMAIN/);
+  assert.match(
+    err,
+    /sites.a.test: it has only LUA code that other records include, so it gets NXDOMAIN/,
+  );
   assert.match(err, /Names in them: 3 approximated, 0 lost/);
 });
 
