@@ -222,6 +222,25 @@ export const destinationShape = z.looseObject({
     ),
   /** What is the matter with POPs that would come first, or how clients are shared; "" if nothing. */
   detail: text,
+  causes: z
+    .array(
+      z.looseObject({
+        kind: z.enum(["pop", "pool"]),
+        id: text,
+        state: z
+          .enum(["passed-over", "draining", "full", "filling"])
+          .describe(
+            "`passed-over`: it comes first, but does not serve. `draining`: its clients leave gradually. " +
+              "`filling`: it was full, and its clients return gradually.",
+          ),
+      }),
+    )
+    .optional()
+    .describe("POPs and pools that `detail` names as the reason why clients have moved."),
+  byShares: z
+    .boolean()
+    .optional()
+    .describe("With `weight`: the `shares` of the policy decide, and `detail` lists them."),
   count: count.describe(
     "Number of regions. `regions` has the busiest first, then the largest, and not all if the map has more than 5000.",
   ),
@@ -495,6 +514,12 @@ export const steeringShape = z.looseObject({
       why: text,
       pop: text.optional(),
       health: text.optional().describe("The part of `why` that is about its health."),
+      status: text.optional().describe("Its health: `up`, `down`, `draining` or `unknown`."),
+      reason: text.optional().describe("Why it has this status."),
+      decidedBy: z
+        .enum(["probes", "order"])
+        .optional()
+        .describe("`order`: a drain or a forced state. Not given if neither decides."),
     }),
   ),
   machines: count
@@ -519,7 +544,7 @@ export const steeringShape = z.looseObject({
     .optional()
     .describe("Branches of the steps with shares that the client has passed."),
   destination: destinationShape
-    .pick({ pops: true, why: true, detail: true })
+    .pick({ pops: true, why: true, detail: true, causes: true, byShares: true })
     .optional()
     .describe("Where all clients of the region go, within the branch, and why."),
 });

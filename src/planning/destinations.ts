@@ -23,7 +23,14 @@ import { popsNearTarget } from "./endpoint-summary.ts";
 import type { PolicyRecord, SteeringCore } from "./state.ts";
 import { roundRate } from "./traffic.ts";
 
-type Reason = Pick<Destination, "why" | "detail">;
+type Reason = Pick<Destination, "why" | "detail" | "causes" | "byShares">;
+
+/** One clause of `detail`, such as `fra is down`, and the same fact for programs. */
+interface Clause {
+  readonly text: string;
+  readonly cause?: Cause;
+}
+type Cause = NonNullable<Destination["causes"]>[number];
 
 /** Regions that all destinations name together: a map of cities may have sixty thousand. */
 const REGIONS_MAX = 5000;
@@ -126,7 +133,7 @@ function describe(
   const plan = record.plans[region]!;
   const pops = partsOf(policy, row);
   const calm = row === plan ? pops : partsOf(policy, plan);
-  const full = (): string => fullText(pops, calm, isFull);
+  const full = (): readonly Clause[] => describeFullPops(pops, calm, isFull);
   const reason =
     row.branches === undefined || row.state === planStates.ALL_DOWN
       ? reasonOf(core, record, region, pops, full)
@@ -255,7 +262,7 @@ function reasonOf(
   { structure, plans, rows }: PolicyRecord,
   region: number,
   pops: Destination["pops"],
-  fullText: () => string,
+  describeFull: () => readonly Clause[],
 ): Reason {
   const { regions } = structure;
   const row = rows[region]!;
@@ -277,9 +284,9 @@ function reasonOf(
     plans[region]!,
     absent,
   );
-  const full = isShared ? fullText() : "";
-  if (full !== "") return { why: "load", detail: [...passed, full].join("; ") };
-  if (passed.length > 0) return { why: "failover", detail: passed.join("; ") };
+  const full = isShared ? describeFull() : [];
+  if (full.length > 0) return joinClauses("load", [...passed, ...full]);
+  if (passed.length > 0) return joinClauses("failover", passed);
   // A drain and its end change no state of the plan, since they are no trouble.
   const partial = row.entries.filter(({ group }) => {
     const { weight, fullWeight } = planned.strengths[group]!;
@@ -288,7 +295,8 @@ function reasonOf(
   const leaving = partial.find(({ group }) => planned.strengths[group]!.leaving);
   if (leaving !== undefined && pops.length > 1) {
     const { pop, pool } = structure.groups[leaving.group]!;
-    return { why: "failover", detail: `${pop?.id ?? `pool ${pool}`} is being drained` };
+    const text = `${pop?.id ?? `pool ${pool}`} is being drained`;
+    return joinClauses("failover", [{ text, cause: createCause(pop, pool, "draining") }]);
   }
   // Not by the state of the plan, which is RECOVERING for as long as the short TTL is held.
   if (partial.length > 0 && pops.length > 1) return { why: "recovering", detail: "" };
@@ -300,14 +308,36 @@ function reasonOf(
   return { why: byWeight ? "weight" : "nearest", detail };
 }
 
+function joinClauses(why: Reason["why"], clauses: readonly Clause[]): Reason {
+  const detail = clauses.map(({ text }) => text).join("; ");
+  return { why, detail, causes: clauses.flatMap(({ cause }) => cause ?? []) };
+}
+
+/** Without a POP, the cause is the pool as a whole. */
+function createCause(
+  pop: { readonly id: string } | null,
+  pool: string,
+  state: Cause["state"],
+): Cause {
+  return pop === null ? { kind: "pool", id: pool, state } : { kind: "pop", id: pop.id, state };
+}
+
 /** `calm`: where the region would go if there were room everywhere. */
-function fullText(pops: Destination["pops"], calm: Destination["pops"], isFull: IsFull): string {
+function describeFullPops(
+  pops: Destination["pops"],
+  calm: Destination["pops"],
+  isFull: IsFull,
+): readonly Clause[] {
   // POPs that are equally near share by capacity, full or not. Only full ones send clients farther.
-  if (pops.every(({ pop }) => calm.some((one) => one.pop === pop))) return "";
+  if (pops.every(({ pop }) => calm.some((one) => one.pop === pop))) return [];
   const parts = new Map(pops.map(({ pop, part }) => [pop, part]));
   const full = calm.filter(({ pop, part }) => (parts.get(pop) ?? 0) < part);
   // After a crowd the clients return in steps, while the POP has room again.
-  return full.map(({ pop }) => `${pop} is ${isFull(pop) ? "full" : "filling slowly"}`).join("; ");
+  return full.map(({ pop: id }) =>
+    isFull(id)
+      ? { text: `${id} is full`, cause: { kind: "pop", id, state: "full" } }
+      : { text: `${id} is filling slowly`, cause: { kind: "pop", id, state: "filling" } },
+  );
 }
 
 /** For people: what is the matter with a branch. */
@@ -320,7 +350,10 @@ export const BRANCH_WORDS: Readonly<Record<RegionBranch["state"], string>> = {
   empty: "has no endpoints in service",
 };
 
-function reasonOfShares(branches: readonly RegionBranch[], fullText: () => string): Reason {
+function reasonOfShares(
+  branches: readonly RegionBranch[],
+  describeFull: () => readonly Clause[],
+): Reason {
   const shared = branches.filter(({ share }) => share > 0);
   const troubled = shared.filter(({ state }) => state !== "up");
   if (troubled.length > 0) {
@@ -331,12 +364,12 @@ function reasonOfShares(branches: readonly RegionBranch[], fullText: () => strin
   const isByLoad = shared.every(
     ({ plan }) => plan.by === undefined || sharedBy(plan.by) === "load",
   );
-  const full = isByLoad ? fullText() : "";
-  if (full !== "") return { why: "load", detail: full };
+  const full = isByLoad ? describeFull() : [];
+  if (full.length > 0) return joinClauses("load", full);
   const parts = shared.map(
     ({ id, share }) => `${wayOfBranch(id)} ${Number((100 * share).toFixed(2))} %`,
   );
-  return { why: "weight", detail: `shares: ${parts.join(", ")}` };
+  return { why: "weight", detail: `shares: ${parts.join(", ")}`, byShares: true };
 }
 
 export const PENDING = "no endpoint is known yet: SERVFAIL";
@@ -367,12 +400,16 @@ function passedOver(
   strengths: readonly Strength[],
   { entries, considered, gates }: RegionPlan,
   absent: Absent | undefined,
-): readonly string[] {
+): readonly Clause[] {
   const { groups } = structure;
   let open = structure.lines[structure.lineOf[region]!]!.families;
-  const passed = new Set<string>();
+  /** By text, because two pools may have the same POP. */
+  const passed = new Map<string, Cause>();
   const thin = gates.filter((group) => strengths[group]!.thin);
-  for (const group of thin) passed.add(`pool ${groups[group]!.pool} has too few endpoints up`);
+  for (const group of thin) {
+    const { pool } = groups[group]!;
+    passed.set(`pool ${pool} has too few endpoints up`, createCause(null, pool, "passed-over"));
+  }
   for (const group of considered) {
     if (open === 0) break;
     if (thin.includes(group)) continue;
@@ -388,10 +425,12 @@ function passedOver(
     const family = missing === families ? "" : `${familyOf(missing)} of `;
     const here = absent?.has(group) === true ? " for these clients" : "";
     const state = stateOf(strengths[group]!, missing) + here;
-    passed.add(`${family}${pop?.id ?? `pool ${pool}`} is ${state}`);
+    const text = `${family}${pop?.id ?? `pool ${pool}`} is ${state}`;
+    passed.set(text, createCause(pop, pool, "passed-over"));
   }
-  const names = [...passed];
-  return names.length <= NAMED_MAX ? names : [...names.slice(0, NAMED_MAX), "and others"];
+  const clauses = Array.from(passed, ([text, cause]) => ({ text, cause }));
+  if (clauses.length <= NAMED_MAX) return clauses;
+  return [...clauses.slice(0, NAMED_MAX), { text: "and others" }];
 }
 
 function familyOf(flags: number): string {

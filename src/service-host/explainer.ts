@@ -24,6 +24,7 @@ import type {
   ExplainRefusal,
   SelectDocument,
 } from "../documents/documents.ts";
+import type { EndpointTargets } from "../health/targets.ts";
 import { browsersPlace } from "../health/verdict.ts";
 import { COUNTER_BLOCK_WORDS } from "../layout/gen/counters.ts";
 import { SETTINGS_FLAGS } from "../layout/gen/settings.ts";
@@ -31,6 +32,7 @@ import { settingsFlags } from "../layout/settings.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { comparedLatencies, createFullness } from "../planning/balance.ts";
 import { BRANCH_WORDS, destinationAt, sharedBy } from "../planning/destinations.ts";
+import { forcedText } from "../planning/forced.ts";
 import { served } from "../planning/state.ts";
 import type { CoreView } from "../reconcile/state.ts";
 import { printServer } from "../resource/server-address.ts";
@@ -282,7 +284,13 @@ function thoughts(core: CoreView | null, steering: Steering) {
       .map(([endpoint, site]) => {
         const { pop } = endpoints.endpoints[endpoints.at.get(endpoint)!]!;
         const health = healthOf(core, endpoint);
-        return { endpoint, why: `${placeText(site)}; ${health}`, pop: pop.id, health };
+        return {
+          endpoint,
+          why: `${placeText(site)}; ${health}`,
+          pop: pop.id,
+          health,
+          ...findHealthFacts(core, endpoint),
+        };
       }),
     ...(plan && !isHidden(planned) && { destination: destinationAt(core, record!, region) }),
   };
@@ -295,12 +303,29 @@ function healthOf(core: CoreView, id: string): string {
   if (verdict === undefined) return "unknown";
   const text = verdict.reason === "" ? verdict.status : `${verdict.status}: ${verdict.reason}`;
   const wanted = asked.endpoints.get(id);
-  const targets = [wanted?.v4, wanted?.v6, wanted?.whole].flatMap((keys) => keys ?? []);
-  if (targets.length === 0) return `${text}, ${wanted?.observed ? "only observed" : "not probed"}`;
+  if (!isProbed(wanted)) return `${text}, ${wanted?.observed ? "only observed" : "not probed"}`;
   const judged = byProbes[probed.at.get(id) ?? -1];
   return verdict.forced === null || judged === undefined
     ? text + (wanted?.upMin === undefined ? "" : `; needs ${wanted.upMin} of its probes`)
     : `${text}; according to its probes ${judged.status}`;
+}
+
+type HealthFacts = Pick<Explained["dropped"][number], "status" | "reason" | "decidedBy">;
+
+/** The main facts of `healthOf`, for programs. */
+function findHealthFacts(core: CoreView, id: string): HealthFacts {
+  const { endpoints, verdicts } = core.planned;
+  const verdict = verdicts[endpoints.at.get(id) ?? -1];
+  if (verdict === undefined) return {};
+
+  const { status, reason, forced } = verdict;
+  if (forced?.state === status) return { status, reason: forcedText(forced), decidedBy: "order" };
+  const isByProbes = forced === null && isProbed(served(core).targets.endpoints.get(id));
+  return { status, reason, ...(isByProbes && { decidedBy: "probes" }) };
+}
+
+function isProbed(wanted: EndpointTargets | undefined): boolean {
+  return [wanted?.v4, wanted?.v6, wanted?.whole].flatMap((keys) => keys ?? []).length > 0;
 }
 
 type ExplainedBranch = NonNullable<NonNullable<ExplainDocument["steering"]>["shares"]>[number];

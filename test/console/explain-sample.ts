@@ -46,7 +46,17 @@ const steering: SteeringExplanation = {
       unreached: true,
     },
   ],
-  dropped: [{ endpoint: "www/gru1", why: "rank 0; down: late", pop: "gru", health: "down: late" }],
+  dropped: [
+    {
+      endpoint: "www/gru1",
+      why: "rank 0; down: late",
+      pop: "gru",
+      health: "down: late",
+      status: "down",
+      reason: "late",
+      decidedBy: "probes",
+    },
+  ],
   machines: 2,
   branch: "www/own",
   shares: [
@@ -57,6 +67,8 @@ const steering: SteeringExplanation = {
     pops: [{ pop: "iad", part: 1, family: null }],
     why: "failover",
     detail: "gru is down",
+    causes: [{ kind: "pop", id: "gru", state: "passed-over" }],
+    byShares: false,
   },
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The one sentence that answers the question. */
 import type { ExplainDocument, SteeringExplanation } from "../../documents/documents.ts";
-import { movedTone, targetText } from "../overview/clients.ts";
+import { isCause, movedTone, targetText } from "../overview/clients.ts";
 import { bareName, numberText, percentText, regionText, type Tone } from "../parts/words.ts";
 
 export interface Verdict {
@@ -10,6 +10,10 @@ export interface Verdict {
 }
 
 type Site = SteeringExplanation["sites"][number];
+type RegionDestination = NonNullable<SteeringExplanation["destination"]>;
+
+/** By number (RFC 1035 §4.1.1, RFC 6672 §2.2). */
+const RCODES = ["NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "YXDOMAIN"];
 
 /** The addresses of an ALIAS have no map or no POP. */
 export const isSteered = ({ map, candidates }: SteeringExplanation): boolean =>
@@ -31,8 +35,7 @@ export function verdictOf(story: ExplainDocument): Verdict {
   const code = flags & 0xf;
   if (code === 3) return { tone: "warn", text: `${name} does not exist in the zone ${zone}` };
   if (code !== 0) {
-    const word = /status: (\w+)/.exec(replyText)?.[1] ?? "an error";
-    return { tone: "bad", text: `All clients get ${word} for ${name}.` };
+    return { tone: "bad", text: `All clients get ${RCODES[code] ?? "an error"} for ${name}.` };
   }
   if (steering !== undefined) {
     return {
@@ -53,7 +56,7 @@ export function verdictOf(story: ExplainDocument): Verdict {
 function whoOf(region: string): string {
   if (region === "default") return "A client that the map does not know";
   if (region === "site") return "A resolver near this server";
-  return regionText(region).replace(/^network/, "The network");
+  return region.startsWith("net/") ? `The ${regionText(region)}` : regionText(region);
 }
 
 function steeredVerdict(steering: SteeringExplanation, type: string): Verdict {
@@ -75,7 +78,7 @@ function steeredVerdict(steering: SteeringExplanation, type: string): Verdict {
   const within = branch === undefined ? "" : `, in the branch ${branch}${whys && ` (${whys})`}`;
   const reason = destination ? reasonOf(steering, destination, site) : "";
   // A POP that is full, or is being drained, keeps some clients: they do not go there because of that.
-  if (destination && pops.some((pop) => ` ${destination.detail}`.includes(` ${pop} is `))) {
+  if (destination && pops.some((pop) => isCause(destination, pop))) {
     const text = `${who} is split, because ${reason}: ${targetText(destination)}. This client goes to ${where}${within}.`;
     if (destination.pops.length > 1) return { tone: movedTone(destination), text };
   }
@@ -91,11 +94,12 @@ const kmText = (km: number): string => `${numberText(Number(km.toPrecision(2)))}
 
 function reasonOf(
   steering: SteeringExplanation,
-  { why, detail }: NonNullable<SteeringExplanation["destination"]>,
+  destination: RegionDestination,
   site: Site | undefined,
 ): string {
+  const { why, detail, causes = [] } = destination;
   if (why === "all-down") return detail;
-  if (why === "failover") return detail + evidenceOf(steering, detail);
+  if (why === "failover") return detail + evidenceOf(steering, destination);
   if (why === "recovering") return "a recovered POP gets its clients back gradually";
   // The reason for a sharing by scores does not name the POPs that are out of it.
   const first = steering.sites.find(({ serves }) => serves)?.rank ?? 0;
@@ -110,7 +114,9 @@ function reasonOf(
   if (why === "wish") return `${out}clients are shared by ${detail}`;
   if (why === "weight") return "clients are shared by weight";
   if (why === "load") {
-    const full = steering.shared?.pops.find(({ pop }) => ` ${detail}`.endsWith(` ${pop} is full`));
+    // The load is appended to the text, so it must be that of the last POP in it.
+    const last = causes.at(-1);
+    const full = steering.shared?.pops.find(({ pop }) => last?.state === "full" && pop === last.id);
     return detail + (full?.fullRatio ? ` (load ${percentText(full.fullRatio)})` : "");
   }
   const own = site?.distanceKm ?? 0;
@@ -123,21 +129,25 @@ function reasonOf(
   return `that is the nearest POP of pool ${site.pool}; ${nearer.pop} is nearer, but ${later}`;
 }
 
-/** Of an endpoint that is out: its state, the subject of an order, the reason, and what probes say. */
-const HEALTH =
-  /^(down|draining): ((?:pop|pool):\S+, )?(.*?)(; according to its probes \w+|, not probed|, only observed)?$/s;
+const DOWN_WORDS = { order: "forced down", probes: "failed" };
 
 /** What is the matter with the endpoints of the first POP that a reason names. */
-function evidenceOf({ sites, dropped }: SteeringExplanation, detail: string): string {
-  const site = sites.find(({ pop, serves }) => !serves && ` ${detail}`.includes(` ${pop} is `));
-  const states = dropped
-    .filter(({ pop, endpoint }) => pop === site?.pop && endpoint.startsWith(`${site?.pool}/`))
-    .map(({ health = "" }) => HEALTH.exec(health))
-    .filter((one) => one !== null);
-  if (site === undefined || states.length === 0) return "";
-  const [, state, subject, reason, byProbes] = states[0]!;
-  const count = states.filter((one) => one[1] === state).length;
-  const at = detail.includes("; ") ? ` at ${site.pop}` : "";
-  const down = subject ? "forced down" : byProbes ? "down" : "failed";
-  return `: ${count} of ${site.endpoints} endpoints${at} ${state === "down" ? down : "drained"} (${reason})`;
+function evidenceOf(
+  { sites, dropped }: SteeringExplanation,
+  destination: RegionDestination,
+): string {
+  const site = sites.find(({ pop, serves }) => !serves && isCause(destination, pop));
+  if (site === undefined) return "";
+
+  const out = dropped
+    .filter(({ pop, endpoint }) => pop === site.pop && endpoint.startsWith(`${site.pool}/`))
+    .filter(({ status }) => status === "down" || status === "draining");
+  if (out.length === 0) return "";
+
+  const { status, reason, decidedBy } = out[0]!;
+  const count = out.filter((endpoint) => endpoint.status === status).length;
+  const at = destination.causes!.length > 1 ? ` at ${site.pop}` : "";
+  const down = decidedBy === undefined ? "down" : DOWN_WORDS[decidedBy];
+  const because = reason ? ` (${reason})` : "";
+  return `: ${count} of ${site.endpoints} endpoints${at} ${status === "down" ? down : "drained"}${because}`;
 }

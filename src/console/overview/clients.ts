@@ -55,9 +55,15 @@ export function partAt({ to }: Clients, pop: string): number {
   return Math.max(0, ...to.pops.filter((one) => one.pop === pop).map(({ part }) => part));
 }
 
+/** Whether the reason of a destination names a POP. */
+export const isCause = (
+  { causes = [] }: Pick<Destination, "causes">,
+  pop: string | null,
+): boolean => causes.some(({ kind, id }) => kind === "pop" && id === pop);
+
 /** Whether some of the clients have gone elsewhere because of a POP. */
 export const hasLeft = ({ tone, to }: Clients, pop: string): boolean =>
-  tone !== "" && ` ${to.detail}`.includes(` ${pop} is `);
+  tone !== "" && isCause(to, pop);
 
 /** Such as `fra 87 %, lhr 13 %`. */
 export function targetText({ pops }: Pick<Destination, "pops">): string {
@@ -78,8 +84,9 @@ export function fullPops(
   const full = troubles.filter(({ kind }) => kind === "pop-full" || kind === "pop-overloaded");
   const named = full.flatMap((one) => [one, ...one.examples]).map(({ subject }) => subject.id);
   const left = destinations
-    .filter(({ why }) => why === "load")
-    .flatMap(({ detail }) => detail.match(/\S+(?= is full)/g) ?? []);
+    .flatMap(({ causes = [] }) => causes)
+    .filter(({ state }) => state === "full")
+    .map(({ id }) => id);
   return new Set([...named, ...left]);
 }
 

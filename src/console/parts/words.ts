@@ -160,10 +160,15 @@ const WHY: Readonly<Record<Destination["why"], string>> = {
   "all-down": "",
 };
 
-export function whyText({ why, detail }: Pick<Destination, "why" | "detail">): string {
+export function whyText({
+  why,
+  detail,
+  causes,
+  byShares,
+}: Pick<Destination, "why" | "detail" | "causes" | "byShares">): string {
   if (why === "wish") return `${WHY.wish} ${detail}`;
-  if (why === "weight" && detail.startsWith("shares: ")) return detail;
-  if (why === "failover" && detail.startsWith("pool ")) return `next pool: ${detail}`;
+  if (byShares) return detail;
+  if (why === "failover" && causes?.[0]?.kind === "pool") return `next pool: ${detail}`;
   return [WHY[why], detail].filter((one) => one !== "").join(": ");
 }
 

@@ -76,6 +76,30 @@ test("a POP that is drained or down is named as the reason", (t) => {
   ]);
 });
 
+test("the POP or pool that a reason names is also given as a cause", (t) => {
+  const listCauses = (core: ControlCore) =>
+    destinationsOf(core, "nearest")!.flatMap(({ causes = [] }) => causes);
+  const core = created(t);
+  assert.deepEqual(listCauses(core), []);
+  force(core, "drain", "fra");
+  assert.deepEqual(listCauses(core), [{ kind: "pop", id: "fra", state: "passed-over" }]);
+
+  const twoPools = CONFIG.replace("order: nearest", "order: weight")
+    .replace("pool: web,", "pools: [first, web],")
+    .replace("maps:", "  first: { endpoints: { a: { pop: fra, v4: 192.0.2.9 } } }\nmaps:");
+  const byWeight = created(t, twoPools);
+  force(byWeight, "drain", "pool:first");
+  assert.deepEqual(listCauses(byWeight), [{ kind: "pool", id: "first", state: "passed-over" }]);
+});
+
+test("a destination is marked if shares decide", (t) => {
+  const text = CONFIG.replace("pool: web,", "shares: { web: 90, far: 10 },")
+    .replace("    probes: [web]\n", "")
+    .replace("maps:", "  far: { endpoints: { a: { pop: fra, v4: 192.0.2.9 } } }\nmaps:");
+  const { detail, byShares } = destinationsOf(created(t, text), "nearest")![0]!;
+  assert.deepEqual([detail, byShares], ["shares: web 90 %, far 10 %", true]);
+});
+
 test("the slow start after a drain is named as the reason", (t) => {
   const core = created(t, CONFIG.replace("    probes: [web]\n", ""));
   force(core, "drain", "fra");
@@ -105,6 +129,7 @@ test("a full POP is named, and what its clients still get", (t) => {
   step(core, { kind: "tick", now: 10_000 });
   const shared = destinationsOf(core, "nearest")!.filter(({ why }) => why === "load");
   assert.deepEqual([...new Set(shared.map(({ detail }) => detail))], ["fra is full"]);
+  assert.deepEqual(shared[0]!.causes, [{ kind: "pop", id: "fra", state: "full" }]);
   for (const { pops } of shared)
     assert.deepEqual(pops.map(({ pop }) => pop).sort(), ["fra", "iad"]);
 });

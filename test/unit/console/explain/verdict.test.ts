@@ -6,14 +6,14 @@ import { sample } from "../../../console/explain-sample.ts";
 
 const base = { ...sample.steering!, branch: undefined, shares: [] };
 const told = (more: object) => verdictOf({ ...sample, steering: { ...base, ...more } });
-const because = (why: string, detail: string) => ({
-  destination: { ...base.destination, why, detail },
+const GRU_DOWN = { kind: "pop", id: "gru", state: "passed-over" };
+const IAD_FULL = { kind: "pop", id: "iad", state: "full" };
+const because = (why: string, detail: string, causes: object[] = []) => ({
+  destination: { ...base.destination, why, detail, causes },
 });
 
 test("an order is not called a failure", () => {
-  const dropped = [
-    { ...base.dropped[0], health: "down: pop:gru, by ann; according to its probes up" },
-  ];
+  const dropped = [{ ...base.dropped[0], reason: "by ann", decidedBy: "order" }];
   assert.match(told({ dropped }).text, /gru is down: 1 of 3 endpoints forced down \(by ann\)\.$/);
   assert.match(told({}).text, /gru is down: 1 of 3 endpoints failed \(late\)\.$/);
 });
@@ -21,7 +21,7 @@ test("an order is not called a failure", () => {
 test("a sharing also names the nearer POP that is out", () => {
   assert.match(told(because("wish", "latency")).text, /gru is down; clients are shared by latency/);
   assert.match(
-    told(because("load", "gru is down; iad is full")).text,
+    told(because("load", "gru is down; iad is full", [GRU_DOWN, IAD_FULL])).text,
     /because gru is down; iad is full \(load 80 %\)\.$/,
   );
 });
@@ -35,6 +35,11 @@ test("no endpoint is bad if all are down, and a warning if the type is missing",
   assert.equal(told({ candidates: [] }).tone, "warn");
 });
 
+test("an error is named by the response code", () => {
+  const { text } = verdictOf({ ...sample, steering: null, hints: [], replyBase64: "AACEAgABAAA=" });
+  assert.equal(text, "All clients get SERVFAIL for www.example.org.");
+});
+
 test("a forwarded query has no reply to explain", () => {
   const replyText = ";; The query is forwarded to 127.0.0.1.\n";
   const { text } = verdictOf({ ...sample, steering: null, hints: [], replyBase64: "", replyText });
@@ -44,7 +49,7 @@ test("a forwarded query has no reply to explain", () => {
 test("a client does not go to a POP because that is full", () => {
   const pops = ["iad", "fra"].map((pop) => ({ pop, part: 0.5, family: null }));
   assert.match(
-    told({ destination: { why: "load", detail: "iad is full", pops } }).text,
+    told({ destination: { why: "load", detail: "iad is full", causes: [IAD_FULL], pops } }).text,
     /^Brazil is split, because iad is full \(load 80 %\): iad 50 %, fra 50 %\. This client goes to iad/,
   );
 });

@@ -27,7 +27,10 @@ function to(
 const DESTINATIONS = [
   to("iad", "nearest", "", { "NA/US/NY": 90, "NA/CA": 5 }),
   to("fra", "wish", "latency", { "EU/AT": 20 }),
-  to("fra", "load", "sjc is full; gru is full", { "NA/US/CA": 1, "SA/BR": 7 }),
+  {
+    ...to("fra", "load", "sjc is full; gru is full", { "NA/US/CA": 1, "SA/BR": 7 }),
+    causes: ["sjc", "gru"].map((id) => ({ kind: "pop", id, state: "full" }) as const),
+  },
 ];
 const all = clientsOf(DESTINATIONS);
 

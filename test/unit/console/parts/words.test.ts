@@ -45,8 +45,15 @@ test("rates, reasons and long names", () => {
   ]);
   assert.deepEqual([80, 1500].map(microsText), ["80 µs", "1.5 ms"]);
   assert.equal(whyText({ why: "failover", detail: "fra is down" }), "next POP: fra is down");
-  assert.equal(whyText({ why: "weight", detail: "shares: a 100 %" }), "shares: a 100 %");
-  assert.equal(whyText({ why: "failover", detail: "pool a is down" }), "next pool: pool a is down");
+  assert.equal(
+    whyText({ why: "weight", detail: "shares: a 100 %", byShares: true }),
+    "shares: a 100 %",
+  );
+  const causes = [{ kind: "pool", id: "a", state: "passed-over" } as const];
+  assert.equal(
+    whyText({ why: "failover", detail: "pool a is down", causes }),
+    "next pool: pool a is down",
+  );
   assert.equal(whyText({ why: "wish", detail: "strategy cheap" }), "shared by strategy cheap");
   assert.equal(shorten("🚀🚀🚀🚀", 3), "🚀🚀…");
   assert.equal(shorten("fra", 3), "fra");
