@@ -26,6 +26,10 @@ const rankOf = ({ severity }: Trouble): number => -severities.indexOf(severity);
 /** No id has a line feed. */
 const regionKey = (id: string, region = ""): string => `region ${id}\n${region}`;
 
+/** The note of a region is no message, but the ids of its POPs. Older servers send the same format. */
+const encodePops = (pops: readonly string[]): string => pops.join(" ");
+const decodePops = (text = ""): string[] => (text === "" ? [] : text.split(" "));
+
 export function partOfTroubles(troubles: readonly Trouble[]): SurveyPart {
   const sums: Sums = new Map();
   const notes = new Map<string, Note>();
@@ -36,7 +40,7 @@ export function partOfTroubles(troubles: readonly Trouble[]): SurveyPart {
     for (const { region, queriesPerSecond, pops } of clients?.regions ?? []) {
       if (!queriesPerSecond) continue;
       addSum(sums, regionKey(id, region), queriesPerSecond);
-      notes.set(regionKey(id, region), { text: pops.join(" "), rank: 0 });
+      notes.set(regionKey(id, region), { text: encodePops(pops), rank: 0 });
     }
   }
   return { sums, notes };
@@ -90,7 +94,7 @@ function clientsOf({ id, clients }: Trouble, { sums, notes }: Survey): Clients |
   const regions = rankedSums(sums, regionKey(id)).map(([region, own]) => ({
     region,
     queriesPerSecond: roundRate(own),
-    pops: notes.get(regionKey(id, region))?.text.match(/\S+/g) ?? [],
+    pops: decodePops(notes.get(regionKey(id, region))?.text),
   }));
   return { ...clients, queriesPerSecond: roundRate(rate), regions: regions.slice(0, NAMED_MAX) };
 }
