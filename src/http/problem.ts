@@ -4,7 +4,8 @@
  *
  * All errors have the same shape, whether they come from the router, the HTTP parser or a route.
  * `type` is about:blank, because the status gives the kind of problem and `detail` explains what to
- * do; a catalogue of problem URIs would repeat the statuses.
+ * do; a catalogue of problem URIs would repeat the statuses. A client that must distinguish refusals
+ * with the same status reads `code`, never the wording of `detail`.
  *
  * RFC 9457 §3, §4.2.1.
  */
@@ -36,11 +37,20 @@ export interface Reply {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
+/** Only refusals that a client treats specially have a code. docs/api.md explains each. */
+export type ProblemCode =
+  | "no-cluster"
+  | "already-steered"
+  | "place-required"
+  | "too-many-records"
+  | "has-signatures";
+
 export interface Problem {
   readonly type: "about:blank";
   readonly title: string;
   readonly status: number;
   readonly detail: string;
+  readonly code?: ProblemCode;
   /** One sentence per thing that is wrong, where there may be several. */
   readonly reasons?: readonly string[];
   /** The invalid fields of the request, if they are known. */
@@ -55,6 +65,9 @@ export interface Problem {
 export interface FieldError {
   readonly field: string;
   readonly detail: string;
+  readonly code?: ProblemCode;
+  /** If the field is a zone file: the line with the error, counted from 1. */
+  readonly line?: number;
 }
 
 /** A document as JSON, on lines of its own and ended by a line end: people read it with curl. */
@@ -104,6 +117,12 @@ export function problemReply(
     ...(errors === undefined ? {} : { errors }),
     ...(tags === undefined ? {} : { tags }),
   };
+  return { ...jsonReply(problem, status), media: PROBLEM_MEDIA };
+}
+
+/** A refusal with a code, which is not about one field. */
+export function codeReply(status: number, code: ProblemCode, detail: string): Reply {
+  const problem: Problem = { ...(problemReply(status, detail).document as Problem), code };
   return { ...jsonReply(problem, status), media: PROBLEM_MEDIA };
 }
 

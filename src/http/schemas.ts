@@ -37,18 +37,31 @@ import {
   rolloutShape,
 } from "../revision/schemas.ts";
 import { completeEndpoints, completeStatus } from "./older-reply.ts";
-import type { Problem } from "./problem.ts";
+import type { Problem, ProblemCode } from "./problem.ts";
 
 const text = z.string();
+
+/** Not an enumeration, because a later release may send other codes. */
+const problemCode = (text as z.ZodType<ProblemCode>)
+  .optional()
+  .describe("Identifies the refusal for programs, such as `no-cluster`. Most refusals have none.");
 
 export const problemShape: z.ZodType<Problem> = z.looseObject({
   type: z.literal("about:blank"),
   title: text,
   status: z.int().nonnegative(),
   detail: text,
+  code: problemCode,
   reasons: z.array(text).optional(),
   errors: z
-    .array(z.looseObject({ field: text, detail: text }))
+    .array(
+      z.looseObject({
+        field: text,
+        detail: text,
+        code: problemCode,
+        line: z.int().positive().optional().describe("Line of the zone file that has the error."),
+      }),
+    )
     .optional()
     .describe("Parameters that are not valid."),
   tags: z

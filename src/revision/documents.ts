@@ -135,7 +135,12 @@ export type FilePartDocument = Plain<z.infer<typeof schemas.filePartShape>>;
 /** What comes of a question. */
 export type ClusterReply =
   | { readonly kind: "answer"; readonly value: unknown }
-  | { readonly kind: "refused" | "unreachable"; readonly detail: string };
+  | {
+      readonly kind: "refused" | "unreachable";
+      readonly detail: string;
+      /** With "unreachable": the server has no `node.cluster`. Otherwise its cluster thread has failed. */
+      readonly hasNoCluster?: true;
+    };
 
 /** A server that is to take part, or to take part no more. */
 export interface ServerOptions {

@@ -19,6 +19,8 @@ export interface KeyStatus {
   readonly since: number;
   /** What happens next, and when. */
   readonly next: string;
+  /** `next` without its time; given if `until` is. */
+  readonly nextStep?: string;
   /** When that happens; null if it depends on others, or if nothing is planned. */
   readonly until: number | null;
   /** What holds it up. */
@@ -59,10 +61,10 @@ export function describe(state: KeyState, nowSecs: number): KeyStatus {
   };
 }
 
-function nextOf(state: KeyState, nowSecs: number): Pick<KeyStatus, "next" | "until"> {
+function nextOf(state: KeyState, nowSecs: number): Pick<KeyStatus, "next" | "nextStep" | "until"> {
   const timed = (text: string, until: number) => {
     const when = until > nowSecs ? `at ${dateText(until)}` : `(due since ${dateText(until)})`;
-    return { next: `${text} ${when}`, until };
+    return { next: `${text} ${when}`, nextStep: text, until };
   };
   const row = phaseRow(state);
   if (row === null) {

@@ -74,7 +74,10 @@ test("an empty console leads to a steered name", { skip: skipBrowser }, async (t
       "Place 2": NASTY.slice(0, 50),
       "Path to probe": "health",
     });
-    await sees(dialog.locator(".field", { hasText: "Place 1" }), /not known: add a city/);
+    await sees(
+      dialog.locator(".field", { hasText: "Place 1" }),
+      /not known: add a city or an airport\./,
+    );
     await sees(dialog.locator(".field", { hasText: "Place 2" }), /is called "<img src/);
     await sees(dialog.locator(".field", { hasText: "Path to probe" }), /not a probe/);
     await look("errors", assertSoundEverywhere);
@@ -106,6 +109,14 @@ test("an empty console leads to a steered name", { skip: skipBrowser }, async (t
     assert.equal(validate(await askSigned(server.v4, `${NAME}.`, "A"), keys), null);
     await sees(page, /POPs up\s+2\s+of 2/);
     await look("steered");
+  });
+
+  await t.test("a name that is steered already is refused without advice on commands", async () => {
+    await page.goto(`${url}/#/zones/example.org/steered`);
+    await click("Steer a name");
+    await send({ Name: NAME, "Address 1": FRANKFURT, "Place 1": "Frankfurt" });
+    await sees(dialog.locator(".field-error"), /^This name is steered already\.$/);
+    await click("Cancel");
   });
 
   await t.test("a name with records needs consent, and Undo brings them back", async () => {

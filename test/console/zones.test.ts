@@ -101,7 +101,7 @@ async function trouble({ page, main, server, open, click, dialog }: Hands) {
   await click("Close");
   await click("Delete www A");
   await click("Delete 1 record");
-  await sees(dialog, /First correct this existing error in the zone/);
+  await sees(dialog, /Your input is not the cause.*the zone cannot be compiled: .*not an IPv4/s);
   await click("Close");
   server.site.replace("shop.test.zone", zoneText(6, "www A 192.0.2.6"));
   await sees(main, /served.*Serial 6/s);
@@ -172,7 +172,7 @@ async function importFiles(hands: Hands) {
   await begin();
   const text = `$ORIGIN file.test.\n${zoneText(9, "www A 192.0.2.9")}`;
   await send({ "Or paste its text": `${text}bad A ${NASTY}\n` }, "Preview");
-  await sees(dialog, /The zone file has errors.*Line 7: .*<img src=x/s);
+  await sees(dialog, /The zone file has errors.*Line 7: .*“bad A <img src=x/s);
   await assertSoundEverywhere(page);
   await choose("a.txt", Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le"));
   await until("it is read", async () => (await field("Or paste its text").inputValue()) === text);

@@ -28,7 +28,7 @@ export function Cluster({ parts: [tab, number] }: { parts: readonly string[] }) 
   const path = apiPath(["fleet"], { find, cursor, limit: FOLLOWERS_AT_ONCE });
   const fleet = useDocument<ClusterDocument>(path, EVERY_MS);
   // The status is also 404 if the thread of the cluster has failed.
-  if (fleet.error?.status === 404 && fleet.error.message.includes("has no cluster")) {
+  if (fleet.error?.code === "no-cluster") {
     return (
       <View title="Cluster">
         <p class="soft">

@@ -9,15 +9,17 @@ const CHANGE_TIMEOUT_MS = 120_000;
 /** A reply with another status than 2xx. The status is 0 if there was no reply. */
 export class Refusal extends Error {
   readonly status: number;
+  readonly code: Problem["code"];
   readonly reasons: readonly string[];
   readonly errors: readonly FieldError[];
   readonly tags: Problem["tags"];
   readonly signInUrl: Problem["signInUrl"];
 
   constructor(problem: Partial<Problem>) {
-    const { detail = "", status = 0, reasons = [], errors = [], tags, signInUrl } = problem;
+    const { detail = "", status = 0, code, reasons = [], errors = [], tags, signInUrl } = problem;
     super(detail);
     this.status = status;
+    this.code = code;
     this.reasons = reasons;
     this.errors = errors;
     this.tags = tags;

@@ -112,10 +112,10 @@ async function send(zone: string, steps: readonly Step[]): Promise<Sent> {
 function savedIn(error: unknown): Sent {
   const { status, message, tags } = refusalOf(error);
   if (tags !== undefined) return { tags, lacking: ` T${message.slice(1)}` };
-  // Its reason would seem to be about what was typed.
-  if (status === 503 && message.startsWith("the zone cannot be compiled")) {
-    const detail = "Nothing was changed. First correct this existing error in the zone:";
-    throw new Refusal({ status, detail, reasons: [message.replace(/^.*?: /, "")] });
+  // An existing error in the zone file would otherwise seem to be about what was typed.
+  if (status === 503) {
+    const detail = "The zone cannot be changed at the moment. Your input is not the cause:";
+    throw new Refusal({ status, detail, reasons: [message] });
   }
   throw error;
 }

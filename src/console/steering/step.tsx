@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the dialogs of one step share: addresses with their places, the dry run, and the change with its undo. */
 import type { ResultDocument } from "../../features/resources/documents.ts";
+import type { ProblemCode } from "../../http/problem.ts";
 import { apiPath, type Method, Refusal, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { tell } from "../parts/dialog.tsx";
@@ -49,11 +50,17 @@ export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
   return id === undefined ? undefined : () => change("POST", apiPath(["changes", id, "undo"]));
 }
 
-/** The message of the server repeats its first error, and has the remedy of the command line. */
+/** For these errors the server gives advice that works only on the command line. */
+const FORM_TEXTS: Partial<Record<ProblemCode, string>> = {
+  "already-steered": "This name is steered already.",
+  "place-required": "The place of this address is not known: add a city or an airport.",
+};
+
+/** The message of the server repeats its first error. */
 export function atFields(refusal: Refusal): Refusal {
   if (refusal.errors[0]?.detail !== refusal.message) return refusal;
-  const errors = refusal.errors.map(({ field, detail }) => {
-    return { field, detail: detail.replace(/, as in \S+@\w+\.$|: change its addresses .*/, ".") };
+  const errors = refusal.errors.map(({ field, detail, code }) => {
+    return { field, detail: (code && FORM_TEXTS[code]) ?? detail };
   });
   const reasons = errors.map(({ detail }) => detail);
   return new Refusal({ detail: "Correct the marked fields.", reasons, errors });

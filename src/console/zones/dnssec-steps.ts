@@ -89,8 +89,3 @@ export function dnskeyFields(dnskey: string) {
   const [flags = "", protocol = "", algorithm = "", ...key] = dnskey.split(" ");
   return { flags, protocol, algorithm: algorithmText(algorithm), key: key.join("") };
 }
-
-/** The sentence of the server without its time, which the page shows in its own way. */
-export function withoutTime(next: string): string {
-  return next.replace(/ (at \d{4}-\S+Z|\(due since \S+\))$/, "");
-}

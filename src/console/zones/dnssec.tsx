@@ -10,14 +10,7 @@ import { type Column, Table } from "../parts/table.tsx";
 import { Ago, Badge, Copy, Marked } from "../parts/values.tsx";
 import { durationText, numberText } from "../parts/words.ts";
 import { ConfirmButton, RollButton, SwitchButton } from "./dnssec-actions.tsx";
-import {
-  algorithmText,
-  courseOf,
-  dnskeyFields,
-  dsFields,
-  keysForParent,
-  withoutTime,
-} from "./dnssec-steps.ts";
+import { algorithmText, courseOf, dnskeyFields, dsFields, keysForParent } from "./dnssec-steps.ts";
 import { sentence, signingWords } from "./words.ts";
 
 type Key = DnssecDocument["keys"][number];
@@ -113,7 +106,7 @@ function Progress({ zone, dnssec }: Props) {
 }
 
 function NextStep({ zone, dnssec }: Props) {
-  const { action, next, nextAt, phase } = dnssec;
+  const { action, next, nextStep, nextAt, phase } = dnssec;
   if (action !== null) {
     return (
       <Notice tone="warn">
@@ -147,7 +140,7 @@ function NextStep({ zone, dnssec }: Props) {
           )}
           :
         </strong>{" "}
-        {withoutTime(next)}.
+        {nextStep ?? next}.
       </p>
       {phase === "signing" && (
         <p>

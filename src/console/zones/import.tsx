@@ -12,7 +12,7 @@ import { openDialog } from "../parts/dialog.tsx";
 import { Check, Field, Form, useAction, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
-import { countText, numberText, shorten } from "../parts/words.ts";
+import { capitalised, countText, numberText, shorten } from "../parts/words.ts";
 import { zoneIn } from "./create.tsx";
 import { Preview, type Trial } from "./import-preview.tsx";
 import { asciiName, wordsOf } from "./words.ts";
@@ -73,16 +73,24 @@ function withLines(refusal: Refusal, text: string): Refusal {
     refusal.errors.filter(({ field }) => (field === "text") === is),
   );
   if (ofText!.length === 0) return refusal;
-  if (ofText!.some(({ detail }) => detail.includes(`${NEW_RECORDS_MAX} records`)))
+  if (ofText!.some(({ code }) => code === "too-many-records"))
     return new Refusal({ detail: TOO_LARGE });
   const lines = text.split(text.includes("\n") ? "\n" : "\r");
-  const reasons = ofText!.slice(0, ERRORS_SHOWN).map(({ detail }) => {
-    const line = lines[Number(/^line (\d+)/.exec(detail)?.[1]) - 1];
-    const quoted = line === undefined ? "" : ` — “${shorten(line.trim(), 100)}”`;
-    return `${detail.replace(/^line /, "Line ").replace(/^has /, "It has ")}${quoted}`;
+  const reasons = ofText!.slice(0, ERRORS_SHOWN).map(({ detail, code, line }) => {
+    if (code === "has-signatures") return "It has DNSSEC signatures.";
+    if (line === undefined) return detail;
+
+    const content = lines[line - 1]?.trim() ?? "";
+    return capitalised(detail) + (content && ` — “${shorten(content, 100)}”`);
   });
   const more = ofText!.length > ERRORS_SHOWN ? ` These are the first ${ERRORS_SHOWN}.` : "";
-  return new Refusal({ detail: `The zone file has errors.${more}`, reasons, errors: others! });
+  const isSigned = ofText!.some(({ code }) => code === "has-signatures");
+  return new Refusal({
+    detail: `The zone file has errors.${more}`,
+    ...(isSigned && { code: "has-signatures" }),
+    reasons,
+    errors: others!,
+  });
 }
 
 function Import({ close }: { close: () => void }) {
@@ -93,7 +101,7 @@ function Import({ close }: { close: () => void }) {
     try {
       setTrial(await tryImport(file, values));
     } catch (error) {
-      if (refusalOf(error).reasons.some((one) => one.includes("dropSignatures"))) setSigned(true);
+      if (refusalOf(error).code === "has-signatures") setSigned(true);
       throw error;
     }
   };

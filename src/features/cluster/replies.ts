@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the routes of a cluster share: fields of requests, and replies from answers of its thread. */
 import * as z from "zod";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { codeReply, fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { one } from "../../http/route.ts";
 import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../planning/forced-order.ts";
 import type {
@@ -49,6 +49,7 @@ export async function answer<K extends ClusterQuestion["kind"]>(
 ): Promise<Reply> {
   const outcome: ClusterReply = await cluster.ask(question);
   if (outcome.kind === "answer") return reply(outcome.value as ClusterAnswers[K]);
+  if (outcome.hasNoCluster) return codeReply(404, "no-cluster", `${outcome.detail}.`);
   return problemReply(outcome.kind === "refused" ? status : 404, `${outcome.detail}.`);
 }
 

@@ -33,6 +33,7 @@ export const dnssecDocument = {
     condition: z.enum(CONDITIONS).describe("The most severe problem of the zone on this server."),
     since: time("When the phase began."),
     next: z.string().describe("What happens next, and when."),
+    nextStep: z.string().optional().describe("`next` without its time; given if `nextAt` is."),
     nextAt: time(
       "Null if the time depends on the parent zone or on other servers, or if nothing is planned.",
     ),

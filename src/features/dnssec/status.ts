@@ -37,6 +37,7 @@ export function statusOf(parts: Parts, apex: string): DnssecDocument | null {
     condition,
     since: timeOf(status?.since),
     next: status?.next ?? "the zone is signed when it has keys",
+    ...(status?.nextStep !== undefined && { nextStep: status.nextStep }),
     nextAt: timeOf(status?.until),
     waitsFor: [...(status?.waitsFor ?? [])],
     action: status?.action ?? null,

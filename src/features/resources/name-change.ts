@@ -69,5 +69,5 @@ function newKey(served: Readable, name: string): ResourceKey | Reply {
   const key = nameKey(served, name, "name", ": add its zone first, with `azimuth zone add`");
   if ("status" in key || valueIn(served.view, key) === null) return key;
   const detail = `${name} is steered already: change its addresses with \`azimuth endpoint add ${name} ADDRESS@CITY\` or \`azimuth endpoint replace\`, or remove the name with \`azimuth steer remove\`.`;
-  return problemReply(409, detail, [], [{ field: "name", detail }]);
+  return problemReply(409, detail, [], [{ field: "name", detail, code: "already-steered" }]);
 }

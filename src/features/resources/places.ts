@@ -41,7 +41,8 @@ export function placeAddresses(
     const text = given.place?.trim() ?? "";
     const place = known.has(text) ? null : findPlace(gazetteer, address, text);
     if (typeof place === "string") {
-      errors.push({ field: `addresses.${i}.place`, detail: place });
+      const error = { field: `addresses.${i}.place`, detail: place };
+      errors.push(text === "" ? { ...error, code: "place-required" } : error);
       continue;
     }
     const pop = place === null ? text : popAt(pops, place);

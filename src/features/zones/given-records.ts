@@ -5,6 +5,7 @@ import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { Type, typeText } from "../../dns/iana.ts";
 import { isSubdomain, nameToText } from "../../dns/names.ts";
 import { type RecordNote, UNKNOWN } from "../../formats/records.ts";
+import type { FieldError, ProblemCode } from "../../http/problem.ts";
 import { readSpelling } from "../../zone/aliases.ts";
 import { checkRecords } from "../../zone/check-records.ts";
 import { withNewlines } from "../../zone/encoding.ts";
@@ -50,7 +51,8 @@ export function* givenRecords(
   strict: boolean,
 ): Generator<void, GivenRecords | ZoneFailure> {
   const { text, converted } = request;
-  const refuse = (detail: string) => refused(INVALID, [{ field: fieldOf(request), detail }]);
+  const refuse = (detail: string, code?: ProblemCode) =>
+    refused(INVALID, [{ field: fieldOf(request), detail, ...(code && { code }) }]);
   if (text !== undefined && request.sets?.length) return refuse("cannot be combined with records");
   const isUnsigned = request.dropSignatures === true;
   const read = text === undefined ? null : yield* readText(apex, text, isUnsigned);
@@ -62,11 +64,13 @@ export function* givenRecords(
     ({ type }) => (isUnsigned && SIGNER_TYPES.has(type) ? "dropped" : "sets"),
   );
   const count = sets.reduce((sum, { rdatas }) => sum + rdatas.length, 0);
-  if (count > NEW_RECORDS_MAX) return refuse(`has more than ${NEW_RECORDS_MAX} records`);
+  if (count > NEW_RECORDS_MAX)
+    return refuse(`has more than ${NEW_RECORDS_MAX} records`, "too-many-records");
   const signing = sets.find(({ type }) => SIGNING_TYPES.has(type));
   if (signing !== undefined) {
     return refuse(
       `has ${typeText(signing.type)}: a zone that is signed elsewhere must come from a zone file in the configuration, or from primaries. To leave out its signatures, set dropSignatures (--drop-signatures of \`zone add\` and \`zone import\`)`,
+      "has-signatures",
     );
   }
   const notes = dropped.map((set) => noteOn("Signatures and keys are left out", set));
@@ -90,20 +94,33 @@ export function refusalOf(
   strict: boolean,
 ): ZoneFailure | null {
   const wrong = faults.filter((one) => refusesZone(one, strict));
-  const errors = textsOf(wrong, request).map((detail) => ({ field: fieldOf(request), detail }));
+  const errors = textsOf(wrong, request).map((detail, i): FieldError => {
+    const { key, place } = wrong[i]!;
+    return {
+      field: fieldOf(request),
+      detail,
+      ...(key === "ZONE_TOO_LARGE" && { code: "too-many-records" }),
+      ...(isLineOfFile(place.line, request) && { line: place.line }),
+    };
+  });
   return errors.length === 0 ? null : refused(INVALID, errors);
 }
 
 export const warningsOf = (faults: readonly Fault[], request: Given): readonly string[] =>
   limitWarnings([...new Set(textsOf(faults, request))]);
 
+/** False for a finding without a line, and for a line that the conversion has made. */
+const isLineOfFile = (line: number, { converted }: Given): boolean =>
+  line > 0 && line <= (converted?.ownLines ?? Infinity);
+
 /** A line that the conversion has made is quoted, since nobody knows its number. */
-function textsOf(faults: readonly Fault[], { converted }: Given): string[] {
+function textsOf(faults: readonly Fault[], request: Given): string[] {
+  const { converted } = request;
   const lines = faults.length > 0 && converted ? converted.text.split("\n") : [];
   return faults.map(({ place: { line }, detail }) => {
     if (line === 0) return detail;
-    const isMade = line > (converted?.ownLines ?? Infinity);
-    return `${isMade ? lines[line - 1]!.slice(0, 200) : `line ${line}`}: ${detail}`;
+    const where = isLineOfFile(line, request) ? `line ${line}` : lines[line - 1]!.slice(0, 200);
+    return `${where}: ${detail}`;
   });
 }
 

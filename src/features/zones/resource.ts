@@ -6,6 +6,7 @@
 import { hash } from "node:crypto";
 import type { Converted } from "../../formats/convert.ts";
 import type { RecordNote } from "../../formats/records.ts";
+import type { FieldError } from "../../http/problem.ts";
 import type { Holder } from "../../http/rights.ts";
 import { shownSettings } from "../../merge/settings/field-changes.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
@@ -64,11 +65,6 @@ export interface NewZone {
   readonly steered?: SteeredNames;
 }
 
-export interface FieldProblem {
-  readonly field: string;
-  readonly detail: string;
-}
-
 export type ZoneFailure =
   /** `conflict`: the zone does not have the ETag or the serial that the request requires. */
   | {
@@ -78,7 +74,7 @@ export type ZoneFailure =
   | {
       readonly outcome: "refused";
       readonly reason: string;
-      readonly errors: readonly FieldProblem[];
+      readonly errors: readonly FieldError[];
     };
 
 export type ZoneOutcome =
@@ -117,7 +113,7 @@ export interface ZoneOptions {
   readonly serial?: number | undefined;
 }
 
-export function refused(reason: string, errors: readonly FieldProblem[] = []): ZoneFailure {
+export function refused(reason: string, errors: readonly FieldError[] = []): ZoneFailure {
   return { outcome: "refused", reason, errors };
 }
 

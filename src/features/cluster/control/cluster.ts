@@ -83,7 +83,8 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
   let figures: SharedArrayBuffer | null = null;
 
   const ask: ClusterService["ask"] = async (question) => {
-    if (cluster === null) return { kind: "unreachable", detail: "this server has no cluster" };
+    if (cluster === null)
+      return { kind: "unreachable", detail: "this server has no cluster", hasNoCluster: true };
 
     const { askCluster } = await import("../../../cluster/client.ts");
     // The API writes its own audit entry, with the token. The cluster thread must not write a second one.

@@ -107,7 +107,8 @@ export async function preview(
   changes: TreeChanges,
   staged?: number,
 ): Promise<ClusterReply> {
-  if (!host.data.node.cluster) return { kind: "unreachable", detail: "this server has no cluster" };
+  if (!host.data.node.cluster)
+    return { kind: "unreachable", detail: "this server has no cluster", hasNoCluster: true };
 
   try {
     host.store.poll();

@@ -1,17 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  courseOf,
-  keysForParent,
-  withoutTime,
-} from "../../../../src/console/zones/dnssec-steps.ts";
+import { courseOf, keysForParent } from "../../../../src/console/zones/dnssec-steps.ts";
 import { ZONE_PHASES } from "../../../../src/features/dnssec/standing.ts";
 
 test("each phase of the server is a step", () => {
   for (const phase of ZONE_PHASES) assert.ok(courseOf(phase).at >= 0, phase);
   assert.equal(courseOf("secure").at, courseOf("secure").steps.length);
-  assert.equal(withoutTime("it ends at 2026-01-01T00:00:00Z"), "it ends");
 });
 
 test("no DS is offered while it would break the zone", () => {
