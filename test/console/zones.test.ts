@@ -315,6 +315,7 @@ async function signing({ page, main, dialog, server, open, click, send, create, 
   await create("slow.test", { settings: { dnssec: "on" } });
   await open("/slow.test/dnssec");
   await sees(main, /Next step, by Azimuth in \d.*The DS is shown after that/s);
+  assert.doesNotMatch(String(await main.allInnerTexts()), /Next step.* at \d{4}-/, "two times");
   assert.doesNotMatch(String(await main.allInnerTexts()), /IN DS/);
   assert.equal((await server.api("/api/v1/zones/slow.test/dnssec")).body.phase, "signing");
 }

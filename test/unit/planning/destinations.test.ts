@@ -84,12 +84,12 @@ test("the POP or pool that a reason names is also given as a cause", (t) => {
   force(core, "drain", "fra");
   assert.deepEqual(listCauses(core), [{ kind: "pop", id: "fra", state: "passed-over" }]);
 
-  const twoPools = CONFIG.replace("order: nearest", "order: weight")
-    .replace("pool: web,", "pools: [first, web],")
-    .replace("maps:", "  first: { endpoints: { a: { pop: fra, v4: 192.0.2.9 } } }\nmaps:");
-  const byWeight = created(t, twoPools);
-  force(byWeight, "drain", "pool:first");
-  assert.deepEqual(listCauses(byWeight), [{ kind: "pool", id: "first", state: "passed-over" }]);
+  const twoPools = CONFIG.replace("    probes: [web]\n", "    minUpRatio: 0.9\n")
+    .replace("pool: web,", "pools: [web, far],")
+    .replace("maps:", "  far: { endpoints: { a: { pop: fra, v4: 192.0.2.9 } } }\nmaps:");
+  const thin = created(t, twoPools);
+  force(thin, "down", "iad");
+  assert.deepEqual(listCauses(thin)[0], { kind: "pool", id: "web", state: "passed-over" });
 });
 
 test("a destination is marked if shares decide", (t) => {
