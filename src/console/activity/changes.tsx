@@ -72,7 +72,7 @@ export function Changes() {
             rows={rows}
             lineOf={lineOf}
             log={log}
-            empty={filter === "" ? "Nothing has changed its state yet." : "No change matches."}
+            empty={filter === "" ? "There are no changes of state yet." : "No change matches."}
             end="This server keeps no older changes."
           />
         )}

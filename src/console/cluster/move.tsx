@@ -106,6 +106,6 @@ async function explainConflict(error: unknown, seen: RolloutDocument): Promise<n
     revision === seen.revision
       ? `Revision ${revision} was ${moved} by ${movedBy || "the servers"} meanwhile${why && `: ${why}`}`
       : `The rollout of revision ${seen.revision} is over, and ${author || "somebody"} has begun that of revision ${revision}${reason && `: ${reason}`}`;
-  const advice = isRunning(now) ? " Close this, and look at the rollout again." : "";
+  const advice = isRunning(now) ? " Close this dialog, and look at the rollout again." : "";
   throw new Refusal({ status: 422, detail: `${what}. Your request has changed nothing.${advice}` });
 }

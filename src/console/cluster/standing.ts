@@ -120,7 +120,7 @@ function stateOf(
 ): Note {
   if (progress === "unreachable") return { tone: "bad", text: "unreachable" };
   if (progress === "refuses") return { tone: "bad", text: `refuses revision ${latest}` };
-  if (isCutOff) return { tone: "bad", text: "gets nothing new" };
+  if (isCutOff) return { tone: "bad", text: "receives no updates" };
   if (differs?.length) return { tone: "bad", text: "differs" };
   if (isLate) return { tone: "warn", text: "behind" };
   if (progress === "pending") return { tone: "", text: "catching up" };

@@ -156,7 +156,7 @@ function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
   if (data.following) {
     const { server } = data.following;
     const isCutOff = server === null || data.trouble !== "";
-    const note = isCutOff ? "gets nothing new" : `follows ${server}`;
+    const note = isCutOff ? "receives no updates" : `follows ${server}`;
     return { ...figure, title: "Cluster", value: "Follower", note, tone: isCutOff ? "bad" : "" };
   }
   const { members, leader, subscribers = [], absentSubscribers = [] } = data;

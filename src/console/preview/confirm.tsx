@@ -58,7 +58,7 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
     const { states, tag, atMs } = shown!;
     setNews("");
     if (Date.now() - atMs > PREVIEW_AGE_MS_MAX) {
-      if (await ask()) setNews("The preview was some minutes old.");
+      if (await ask()) setNews("The preview was out of date.");
       return;
     }
     try {

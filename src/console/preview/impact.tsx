@@ -91,7 +91,7 @@ function Receivers({ kind, rows, more }: { kind: string; rows: readonly Row[]; m
       ),
     },
     hasLoad && {
-      title: "Load of capacity",
+      title: "Capacity used",
       cell: (row) => <Change row={row} of="fullRatio" whole={Math.max(1, most("fullRatio"))} />,
     },
   ];

@@ -55,7 +55,7 @@ export const ACTION_HINTS: Readonly<Record<Action, string>> = {
   down: "It gets no clients at all, even if its probes pass.",
   up: "It gets clients, even if its probes fail.",
   auto: "The probes decide again.",
-  resume: "Endpoints that wait after a failure get their clients again.",
+  resume: "Endpoints that are held back after a failure get their clients again.",
 };
 
 /** The order that brings back a state, with its end, its reason and its pace. */

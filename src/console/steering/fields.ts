@@ -157,7 +157,7 @@ export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
     { key: "pop", label: "POP", refers: "pops", isRequired: true },
     { key: "v4", label: "IPv4 address" },
     { key: "v6", label: "IPv6 address" },
-    { key: "host", label: "Host name", hint: "Its addresses are answered instead." },
+    { key: "host", label: "Host name", hint: "Clients get the addresses of this name." },
     { key: "target", label: "CNAME target" },
     number("weight", "Weight", "100", "0 makes it a standby."),
     number("capacity", "Capacity", "", "In the unit of its load."),

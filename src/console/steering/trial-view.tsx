@@ -103,7 +103,7 @@ function DuringRollout({ what }: { what: string }) {
     <Notice tone="warn">
       <p>
         <strong>Revision {rollout.subject.id} is being rolled out.</strong> This change goes to all
-        clients at once. It replaces what that revision says about the {what}, also after the
+        clients at once. It overrides that revision's settings of the {what}, also after the
         rollout.
       </p>
     </Notice>

@@ -55,8 +55,9 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
       <Problem error={error} />
       <p>
         The records of {countText(owners, "name")} are deleted
-        {steeredCount > 0 && `, with ${countText(steeredCount, "steered name")}`}. Activity can undo
-        this for a while, unless the zone is very large. Export it first if you may need it again.
+        {steeredCount > 0 && `, with ${countText(steeredCount, "steered name")}`}. You can undo this
+        under Activity for a while, unless the zone is very large. Export it first if you may need
+        it again.
       </p>
       {tried?.warnings?.map((line) => (
         <Notice key={line} tone="warn">

@@ -188,7 +188,7 @@ function NameForm({ zone, row, before: seen, close }: NameFormProps) {
         isRequired
       />
       <Field label="Types" name="types" initial={row?.types.join(", ") ?? "A, AAAA"} isRequired />
-      <Check name="replace" label="Delete the records of this name that are in the way" />
+      <Check name="replace" label="Delete the records of this name that conflict with steering" />
     </ChangeForm>
   );
 }

@@ -76,11 +76,11 @@ const RESULTS: Readonly<Record<Sent["result"], readonly [string, Tone]>> = {
   axfr: ["whole zone", "good"],
   ixfr: ["changes", "good"],
   current: ["up to date", "good"],
-  aborted: ["broken off", "warn"],
+  aborted: ["aborted", "warn"],
   "not-allowed": ["refused: not allowed", "warn"],
   steered: ["refused: steered names", "warn"],
   "no-data": ["refused: no data", "warn"],
-  busy: ["refused: too many", "warn"],
+  busy: ["refused: too many transfers", "warn"],
 };
 
 const SENT_COLUMNS: readonly Column<Sent>[] = [
@@ -184,7 +184,7 @@ function Catalog({ zone: { member, catalog }, transfers: { catalogGroups } }: Pr
         <Table
           label="Zones that belong to another source"
           columns={[
-            { title: "Listed, but taken", kind: "name", cell: ({ zone }) => link(zone) },
+            { title: "Listed, but already defined", kind: "name", cell: ({ zone }) => link(zone) },
             { title: "By", cell: ({ owner }) => owner },
           ]}
           rows={catalog.clashes}

@@ -81,8 +81,8 @@ const PHASES: Readonly<Record<string, string>> = {
 const CONDITIONS: Readonly<Record<string, readonly [string, Tone]>> = {
   unsigned: ["not signed yet", "warn"],
   failing: ["signing fails", "warn"],
-  expiring: ["signatures run out", "warn"],
-  critical: ["signatures run out", "bad"],
+  expiring: ["signatures expire soon", "warn"],
+  critical: ["signatures expire soon", "bad"],
   bogus: ["wrong DS", "bad"],
   expired: ["signatures expired", "bad"],
 };

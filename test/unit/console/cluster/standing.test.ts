@@ -83,10 +83,10 @@ test("messages become sentences, and name files as the revision does", () => {
   assert.equal(withSharedPaths("ns1: /var/x/cluster/config/z/a.zone:5 bad"), "ns1: z/a.zone:5 bad");
 });
 
-test("a follower that gets nothing new is not up to date", () => {
+test("a follower that receives no updates is not up to date", () => {
   const stateWith = (trouble: string) => {
     const cluster = { name: "e1", revision: 4, members: [], following: { server: "ns1" }, trouble };
     return judge([selfOf(cluster)], cluster, new Map(), 0).rows[0].state.text;
   };
-  assert.deepEqual([stateWith(""), stateWith("silence")], ["up to date", "gets nothing new"]);
+  assert.deepEqual([stateWith(""), stateWith("silence")], ["up to date", "receives no updates"]);
 });
