@@ -93,7 +93,11 @@ export function loadPem(
 export function checkMemberIdentity(name: string, certificate: PeerCertificate): Error | undefined {
   // Node escapes commas inside a name, so one name cannot pose as two.
   const altNames = certificate.subjectaltname?.toLowerCase().split(", ") ?? [];
-  const isListed = /^[\w.-]+$/.test(name) && altNames.includes(`dns:${name.toLowerCase()}`);
+  const dnsNames = altNames.filter((altName) => altName.startsWith("dns:"));
+  const commonName = `dns:${certificate.subject?.CN ?? ""}`.toLowerCase();
+  const names = dnsNames.length > 0 ? dnsNames : [commonName];
+
+  const isListed = /^[\w.-]+$/.test(name) && names.includes(`dns:${name.toLowerCase()}`);
   return isListed ? undefined : tls().checkServerIdentity(name, certificate);
 }
 

@@ -54,8 +54,9 @@ test("a certificate is for a name if TLS connections accept it", { skip }, () =>
 
 test("a name that ends in a number matches its certificate, and no other", { skip }, () => {
   const names = ["180139049849", "7", "fra.1", "0x1f"];
-  for (const name of names) {
-    const own = new X509Certificate(newCertificate(name, undefined, `DNS:${name}`).certificate);
+  for (const [index, name] of names.entries()) {
+    const altNames = index % 2 === 0 ? `DNS:${name}` : "";
+    const own = new X509Certificate(newCertificate(name, undefined, altNames).certificate);
     assert.deepEqual(
       names.filter((other) => isCertificateFor(own, other)),
       [name],
