@@ -4,7 +4,8 @@
  *
  * Invariant
  *   own-failure   A change is reported as failed only if its own rows fail, or if no steering can be published.
- *                 A later change does not hide the failure from those who still wait.
+ *                 A later change does not hide the failure from those who still wait. This holds for up to
+ *                 OWN_FAILURES_MAX failures at a time.
  *
  * Example: version 3 adds a policy that this server suspends, and version 4 adds a POP. Until the POP is published there
  * are two lags: the failure of version 3 alone, and one without a reason since version 4.
@@ -22,7 +23,9 @@ export const NOT_COMBINED = "the server has no usable configuration or store, se
 const KEYS_MAX = 20_000;
 const OWNER = /^(names \S+ ).*/;
 /** Each report goes to all servers, and has room for 50 lags of all kinds. */
-const EARLIER_FAILURES_MAX = 20;
+const OWN_FAILURES_MAX = 20;
+/** Of one key. If the key fails, these are too many for lags of their own, so one lag covers the dropped ones too. */
+const VERSIONS_MAX = OWN_FAILURES_MAX + 1;
 
 /** Null if the overrides cannot be combined with the files at all. */
 type MergedRows = Pick<Merged, "suspended" | "early"> | null;
@@ -39,7 +42,7 @@ export class SteeringLags {
 
   /** By key: the versions that have changed the row, and are not known to be served. */
   readonly #followed = new Map<string, number[]>();
-  /** The latest changes, which have all failed for one reason in the last report. They are still followed. */
+  /** The failed changes that shared one lag in the last report. They are still followed. */
   #lastFailures: readonly FailedChange[] = [];
   /** Failed changes that others have overtaken. They delay no later change. */
   #earlierFailures: (FailedChange & { readonly untilMs: number })[] = [];
@@ -58,6 +61,8 @@ export class SteeringLags {
       const followedKey = this.#followed.size < KEYS_MAX ? key : key.replace(OWNER, "$1");
       const versions = this.#followed.get(followedKey) ?? [];
       if (versions.at(-1) !== version) versions.push(version);
+      if (versions.length > VERSIONS_MAX)
+        versions.splice(0, 2, Math.min(versions[0]!, versions[1]!));
       this.#followed.set(followedKey, versions);
     }
   }
@@ -68,10 +73,13 @@ export class SteeringLags {
     const merged = readMerged();
     this.#reviewEarlierFailures(merged);
     const latest = this.#listFollowed(merged);
-    const earlier = this.#earlierFailures.map(({ version, reason }) =>
-      failureOfOneChange(STEERING_SCOPE, version, reason),
-    );
-    return [...earlier, ...latest];
+
+    const sharedReason = this.#lastFailures[0]?.reason;
+    const differing = this.#lastFailures.filter(({ reason }) => reason !== sharedReason);
+    const own = [...differing, ...this.#earlierFailures]
+      .slice(-OWN_FAILURES_MAX)
+      .map(({ version, reason }) => failureOfOneChange(STEERING_SCOPE, version, reason));
+    return [...own, ...latest];
   }
 
   #listFollowed(merged: MergedRows): Lag[] {
@@ -89,13 +97,11 @@ export class SteeringLags {
     }
 
     // The latest failures share one lag without an end. That fits any number of them, and 0.4.0 knows no other kind.
+    // With too many failures, that lag begins with the first: a false failure is better than a false success.
     const ordered = [...failed.values()].sort((a, b) => a.version - b.version);
-    const reason = ordered.at(-1)?.reason;
-    const overtaken = ordered.findLastIndex(
-      (change) => change.version < lastSound || change.reason !== reason,
-    );
-    this.#lastFailures = ordered.splice(overtaken + 1);
-    this.#setAside(ordered);
+    const overtakenCount = ordered.findLastIndex(({ version }) => version < lastSound) + 1;
+    if (ordered.length <= OWN_FAILURES_MAX) this.#setAside(ordered.splice(0, overtakenCount));
+    this.#lastFailures = ordered;
 
     const [first] = this.#lastFailures;
     const lags: Lag[] = [];
@@ -104,10 +110,11 @@ export class SteeringLags {
     const isLate =
       sound.size > 0 &&
       (failed.size === 0 ? verdict : judgeRows(merged, sound, this.#serving)).isLate;
-    // The lowest version comes last: `narrowed` of src/cluster/publish/follower-progress.ts goes by the last lag.
     if (isLate) lags.push({ scope: STEERING_SCOPE, since: firstSound });
     else this.#stopFollowing((version) => !failed.has(version));
-    return lags;
+
+    // The lowest version comes last: `narrowed` of src/cluster/publish/follower-progress.ts goes by the last lag.
+    return lags.sort((a, b) => b.since - a.since);
   }
 
   #setAside(changes: readonly FailedChange[]): void {
@@ -117,9 +124,9 @@ export class SteeringLags {
     this.#stopFollowing((version) => versions.has(version));
 
     const untilMs = this.#now() + STEERING_WAIT_MS;
-    const added = changes.slice(-EARLIER_FAILURES_MAX).map((change) => ({ ...change, untilMs }));
+    const added = changes.slice(-OWN_FAILURES_MAX).map((change) => ({ ...change, untilMs }));
     const kept = this.#earlierFailures.filter(({ version }) => !versions.has(version));
-    this.#earlierFailures = [...kept, ...added].slice(-EARLIER_FAILURES_MAX);
+    this.#earlierFailures = [...kept, ...added].slice(-OWN_FAILURES_MAX);
   }
 
   #stopFollowing(isEnded: (version: number) => boolean): void {

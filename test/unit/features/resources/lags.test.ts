@@ -177,3 +177,20 @@ test("a name whose signer is still at work is late, and fails only if none can b
   assert.deepEqual(lacks("zone example.org.: its signatures have not arrived yet", true), lag(3));
   assert.deepEqual(lacks("no signer can be reached"), lag(3, "no signer can be reached"));
 });
+
+test("no failure becomes a success when there are too many for lags of their own", () => {
+  const versions = Array.from({ length: 40 }, (_, index) => index + 1);
+  for (const nameRow of [(version: number) => `policies  p${version}`, () => "policies  p"]) {
+    const [, lags] = open();
+    const suspended = new Map(
+      versions.map((version) => [nameRow(version), { reason: `${version}` }]),
+    );
+    lags.note(versions.map((version) => ({ key: nameRow(version), version })));
+    lags.note([{ key: "pops  fra", version: 41 }]);
+
+    const progress = { version: 41, lagging: lags.list(() => ({ suspended, early: [] })) };
+    assert.ok(progress.lagging.length < 25);
+    for (const version of versions)
+      assert.equal(typeof servingOf(progress, { version, scopes: ["steering"] }), "string");
+  }
+});
