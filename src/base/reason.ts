@@ -56,10 +56,14 @@ export function explainListenFailure(error: unknown, port: number): string {
 
 /** From a transient failure to the next attempt. */
 export const TRANSIENT_RETRY_MS = 2000;
+const TRANSIENT_CODES: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE", "ENOMEM", "EIO"]);
 /** Libraries report the code, and this program the words. */
 const TRANSIENT = ["EMFILE", "ENFILE", "ENOMEM", REASONS["EMFILE"]!, REASONS["EIO"]!];
 
-/** Whether a reason names a failure that can pass without any change of the file. */
+/** Whether a failure with this code of the system can pass without any change of the file. */
+export const isTransientCode = (code: unknown): boolean => TRANSIENT_CODES.has(code);
+
+/** The same for the detail of a finding, which keeps the words of `reasonOf`, but not the code. */
 export function isTransient(reason: string): boolean {
   return TRANSIENT.some((words) => reason.includes(words));
 }

@@ -22,3 +22,13 @@ export const isClockWarning = (warning: string): boolean => warning.startsWith(I
 
 /** Release 0.3.0 refuses an upgrade with "FILE has errors; `azimuth check` lists them", and names no error. */
 export const isUnexplainedRefusal = (reason: string): boolean => reason.endsWith("lists them");
+
+/**
+ * For the reason of a failed write to the store. In a cluster it may quote the `diskTrouble` of a server, which is
+ * exchanged as text alone. The first words are those of SQLite, the second those of `reasonOf`.
+ */
+export const isDiskFull = (reason: string): boolean => /disk is full|no space left/.test(reason);
+
+/** A server sends each finding of a review as one line. Returns its key and detail; undefined for another line. */
+export const readKeyAndDetail = (line: string): string | undefined =>
+  /\b(?:warning|error) ([A-Z].*)/s.exec(line)?.[1];

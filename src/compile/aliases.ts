@@ -21,7 +21,7 @@ export function withAliases(
   given: AliasedZone,
   { job, text, read }: Texts,
 ): ReturnType<typeof steerAliases> {
-  if (job.isSecondary) return { ...given, faults: [] };
+  if (job.isSecondary) return { ...given, faults: [], opaqueOwners: new Set() };
   const { zone } = given;
   const lines = new Map<string, readonly string[]>();
   const lineOf = (record: number): string => {

@@ -194,9 +194,7 @@ function scanWithChanges(
 }
 
 /** Reads and checks a zone with its run-time changes, and builds nothing. `zone` is null if it has errors. */
-export function readChangedZone(
-  job: Omit<ZoneJob, "known" | "strict">,
-): Omit<ReturnType<typeof readZone>, "digest"> & Pick<ZoneResult, "basis" | "overridden"> {
+export function readChangedZone(job: Omit<ZoneJob, "known" | "strict">): ChangedZone {
   const changes = findChanges(job, () => {});
   if ("key" in changes) return { zone: null, faults: [changes] };
   const reading = openReading({ ...job, known: null }, [], null, true);
@@ -205,16 +203,27 @@ export function readChangedZone(
   if ("key" in scanned) return { zone: null, faults: [scanned] };
 
   const { zone, index, faults: fitFaults } = fitZone(scanned.zone, scanned.index, scanned.steered);
-  const checkFaults = checkAsServed({ zone, index, steered: scanned.steered }, reading);
-  const faults = [...scanned.faults, ...fitFaults, ...checkFaults];
-  return { zone: hasError(faults) ? null : { value: zone, index }, faults, ...scanned.standing };
+  const checked = checkAsServed({ zone, index, steered: scanned.steered }, reading);
+  const faults = [...scanned.faults, ...fitFaults, ...checked.faults];
+  return {
+    zone: hasError(faults) ? null : { value: zone, index },
+    faults,
+    opaqueOwners: checked.opaqueOwners,
+    ...scanned.standing,
+  };
 }
 
 /** Checks a zone as if its ALIAS records were policies, for a caller that keeps them as records. */
-function checkAsServed(written: Omit<Indexed, "known">, reading: Reading): readonly Fault[] {
-  const { zone, index, steered, faults } = withAliases(written, reading);
-  return [...faults, ...checkFittedZone(zone, index, steered)];
+function checkAsServed(written: Omit<Indexed, "known">, reading: Reading): AliasFindings {
+  const { zone, index, steered, faults, opaqueOwners } = withAliases(written, reading);
+  return { faults: [...faults, ...checkFittedZone(zone, index, steered)], opaqueOwners };
 }
+
+type AliasFindings = Pick<ReturnType<typeof withAliases>, "faults" | "opaqueOwners">;
+
+type ChangedZone = Omit<ReturnType<typeof readZone>, "digest"> &
+  Pick<ZoneResult, "basis" | "overridden"> &
+  Partial<Pick<AliasFindings, "opaqueOwners">>;
 
 function addRunTimeChanges(
   scanned: Scanned,
@@ -268,7 +277,7 @@ export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   const scanned = scanText(reading, null);
   const steered = steeredIndex(job.steered);
   const { zone, index, faults: fitFaults } = fitZone(scanned.zone, scanned.index, steered);
-  const checkFaults = checkAsServed({ zone, index, steered }, reading);
+  const { faults: checkFaults } = checkAsServed({ zone, index, steered }, reading);
   const faults = [...scanned.faults, ...fitFaults, ...checkFaults];
 
   const digest = digestOfFiles(reading.digests);

@@ -88,7 +88,6 @@ interface Found {
 const NEWLINE = 0x0a;
 const SPACE = 0x20;
 const HASH = 0x23;
-const OPEN_BRACKET = /must be sufficiently indented and end with/;
 const ZONE_LINE = /^ +(?:([\w./-]+)|"([^"\\]+)"|'([^']+)'):(?: +#.*| *)$/;
 
 function* findBlocks(text: Buffer, uncut: Uncut[]): Generator<Found> {
@@ -171,7 +170,7 @@ function parseCut(file: string, text: Buffer, found: readonly Found[]): ParsedCo
   }
   keep(from, text.length);
   const rest = Buffer.concat(pieces);
-  const parsed = parseYaml(file, rest);
+  const { openBrackets, ...parsed } = parseYaml(file, rest);
   const isMeant = ({ zone }: Found, i: number): boolean =>
     parsed.placeOf(["zones", zone, "steer"], "key").line === keyLines[i];
   if (parsed.value !== null && !found.every(isMeant)) return null;
@@ -179,7 +178,7 @@ function parseCut(file: string, text: Buffer, found: readonly Found[]): ParsedCo
   const move = createMover(gaps);
   // An open bracket is noticed at the next entry, which is the first one of a gap.
   const movedFault = (one: Fault): Fault => {
-    const isAtGap = one.key === "CONFIG_YAML" && OPEN_BRACKET.test(one.detail);
+    const isAtGap = openBrackets?.has(one) === true;
     const line = isAtGap ? move({ ...one.place, line: one.place.line - 1 }).line + 1 : null;
     return { ...one, place: line === null ? move(one.place) : { ...one.place, line } };
   };

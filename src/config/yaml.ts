@@ -52,6 +52,10 @@ export interface Parsed {
   readonly faults: readonly Fault[];
   /** Counted for NODES_MAX; not given without a value. */
   readonly nodes?: number;
+  /** An alias names an anchor that the text lacks, so the value has null in its place. */
+  readonly lacksAnchor?: true;
+  /** Those of `faults` that report a bracket which is not closed. They stand at the next entry. */
+  readonly openBrackets?: ReadonlySet<Fault>;
 }
 
 /** Reads one document. Broken syntax or excess leaves no value; other faults stand beside one. */
@@ -104,10 +108,10 @@ export function readTree(file: string, text: string): Parsed {
       faults: [fault("CONFIG_TOO_LARGE", whole, detail)],
     };
   }
-  const faults = documentFaults(document, text, placeAt);
+  const { faults, openBrackets } = documentFaults(document, text, placeAt);
   if (document.errors.length > 0) {
     // What follows a slip of syntax is read otherwise than it was meant: to check it would mislead.
-    return { value: null, placeOf: () => whole, faults };
+    return { value: null, placeOf: () => whole, faults, openBrackets };
   }
   const walk: Walk = {
     placeAt,
@@ -116,6 +120,7 @@ export function readTree(file: string, text: string): Parsed {
     targets: new Map(),
     nodes: 0,
     isLost: false,
+    lacksAnchor: false,
   };
   const value = document.contents === null ? null : plain(document.contents, 0, false, walk);
   if (walk.isLost || faults.some((f) => f.key === "CONFIG_TOO_LARGE")) {
@@ -126,19 +131,23 @@ export function readTree(file: string, text: string): Parsed {
     placeOf: placesOf(document, walk.targets, placeAt, whole),
     faults,
     nodes: walk.nodes,
+    ...(walk.lacksAnchor && { lacksAnchor: true }),
   };
 }
 
 /** Of a line with an error so much is searched for its cause. Characters. */
 const LINE_SIZE_MAX = 1000;
+/** The library gives this error the code of any wrong indentation, so only its text identifies it. */
+const OPEN_BRACKET = /must be sufficiently indented and end with/;
 
 /** What the library found. Of its echoes of one slip (every further token is unexpected) the first. */
 function documentFaults(
   document: Document.Parsed,
   text: string,
   placeAt: (offset: number) => Place,
-): Fault[] {
+): { faults: Fault[]; openBrackets: ReadonlySet<Fault> } {
   const found: Fault[] = [];
+  const openBrackets = new Set<Fault>();
   const slips = new Set<number>();
   const reported = new Set<string>();
   let isLost = false;
@@ -167,9 +176,11 @@ function documentFaults(
     const words = isSecond
       ? "a second document begins here, but a configuration may have only one"
       : e.message;
-    found.push(fault(key, placeAt(e.pos[0]), isDeep ? "too deeply nested" : words));
+    const finding = fault(key, placeAt(e.pos[0]), isDeep ? "too deeply nested" : words);
+    found.push(finding);
+    if (OPEN_BRACKET.test(e.message)) openBrackets.add(finding);
   }
-  return found;
+  return { faults: found, openBrackets };
 }
 
 /** Offset of the first replacement character that the octets did not hold; −1 if there is none. */
@@ -205,6 +216,7 @@ interface Walk {
   nodes: number;
   /** A slip of typing has made other keys of the text than were meant. */
   isLost: boolean;
+  lacksAnchor: boolean;
 }
 
 function report(walk: Walk, key: FaultKey, node: Node | null, detail: string): void {
@@ -227,6 +239,7 @@ function plain(node: Node, depth: number, isCopy: boolean, walk: Walk): unknown 
     const target = walk.targets.get(node) ?? walk.anchors.get(node.source);
     if (target === undefined) {
       report(walk, "CONFIG_YAML", node, `*${node.source} has no anchor`);
+      walk.lacksAnchor = true;
       return null;
     }
     walk.targets.set(node, target);

@@ -9,49 +9,65 @@
  * Invariant
  *   standby-gets-nothing   A set that gets no traffic while all are healthy is not served.
  */
-import {
-  type PlainRecord,
-  type PlainRecords,
-  type RecordNote,
-  ROUTED,
-  recordText,
-  UNCHOSEN,
-} from "./records.ts";
+import { type PlainRecord, type PlainRecords, ROUTED, recordText, UNCHOSEN } from "./records.ts";
 import type { Route53Set } from "./route53.ts";
 
 /** Aliases of aliases. More than these are taken for a circle. */
 const HOPS_MAX = 16;
 const FAMILIES = ["A", "AAAA"];
 
-const CONVERTIBLE = `${ROUTED}. \`azimuth import route53\` converts the policies`;
-const TRAFFIC_POLICY =
-  "Left out, because they are answered by a traffic policy that is not in the export";
-const ALIASED = "Aliases become ALIAS records, which answer both A and AAAA";
-export const DANGLING = "These aliases give no address, because the zone lacks their target";
-const CIRCLE = "Left out, because these aliases form a loop";
-const COPIED = "Aliases within the zone become copies of their targets";
-const UNFIT =
-  "Left out, because an ALIAS can replace only A and AAAA records, and only all those of a name";
+/** What becomes of a record, and why. `dangling`: it becomes an ALIAS that gives no address. */
+interface Fate {
+  readonly kind: "changed" | "dangling" | "left-out";
+  readonly reason: string;
+}
+
+const changed = (reason: string): Fate => ({ kind: "changed", reason });
+const leftOut = (reason: string): Fate => ({ kind: "left-out", reason });
+
+const CONVERTIBLE = changed(`${ROUTED}. \`azimuth import route53\` converts the policies`);
+const STANDBY = leftOut(UNCHOSEN);
+const TRAFFIC_POLICY = leftOut(
+  "Left out, because they are answered by a traffic policy that is not in the export",
+);
+const ALIASED = changed("Aliases become ALIAS records, which answer both A and AAAA");
+const DANGLING: Fate = {
+  kind: "dangling",
+  reason: "These aliases give no address, because the zone lacks their target",
+};
+const CIRCLE = leftOut("Left out, because these aliases form a loop");
+const COPIED = changed("Aliases within the zone become copies of their targets");
+const UNFIT = leftOut(
+  "Left out, because an ALIAS can replace only A and AAAA records, and only all those of a name",
+);
+
+interface Route53Note extends Fate {
+  readonly record: string;
+}
+
+interface Route53Records extends PlainRecords {
+  readonly notes: readonly Route53Note[];
+}
 
 type Sets = readonly Route53Set[];
 type Find = (name: string, type: string) => Sets | undefined;
 
 /** The target of an alias that is not among `sets` is taken to be elsewhere. */
-export function plainRecords(sets: Sets): PlainRecords {
+export function plainRecords(sets: Sets): Route53Records {
   const records: PlainRecord[] = [];
-  const notes: RecordNote[] = [];
-  const note = (reason: string, some: Sets): void => {
-    for (const set of some) for (const record of textsOf(set)) notes.push({ reason, record });
+  const notes: Route53Note[] = [];
+  const note = (fate: Fate, some: Sets): void => {
+    for (const set of some) for (const record of textsOf(set)) notes.push({ ...fate, record });
   };
   const served = new Map<string, Sets>();
   for (const [key, all] of Map.groupBy(sets, ({ name, type }) => `${name} ${type}`)) {
     if (all.some(({ alias, values }) => !alias && values.length === 0)) {
-      notes.push({ reason: TRAFFIC_POLICY, record: key });
+      notes.push({ ...TRAFFIC_POLICY, record: key });
       continue;
     }
     const chosen = new Set(all[0]!.routing ? choose(all) : all);
     served.set(key, [...chosen]);
-    for (const set of all) if (set.routing) note(chosen.has(set) ? CONVERTIBLE : UNCHOSEN, [set]);
+    for (const set of all) if (set.routing) note(chosen.has(set) ? CONVERTIBLE : STANDBY, [set]);
   }
   const find: Find = (name, type) => served.get(`${name} ${type}`);
   for (const own of served.values()) {

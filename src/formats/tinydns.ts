@@ -28,9 +28,11 @@ const TTL_FIELD: Readonly<Record<string, number>> = { ".": 3, "&": 3, "@": 4, ":
 
 const DISABLED = "Left out, because they are disabled";
 const LOCATED = "Left out, because only clients in one location got them";
-const UNTIMELY =
-  "Left out, because their timestamp says that they are not yet valid, or have expired";
-const ENDLESS = "Imported without the expiry time in their timestamp";
+const TIMING_NOTES = {
+  valid: null,
+  untimely: "Left out, because their timestamp says that they are not yet valid, or have expired",
+  expiring: "Imported without the expiry time in their timestamp",
+} as const;
 const NO_ADDRESS = "Left out, as tinydns does, because they have no valid address";
 const SRV_ORDER =
   "The numbers of these SRV records are read as port, weight, priority. Check them: some builds of tinydns swap the last two";
@@ -63,19 +65,21 @@ export function* tinydnsRecords(
       );
     const [ttl = "", stamp = "", location = ""] = fields.slice(TTL_FIELD[kind] ?? 2);
     const isLocal = location !== "" && location !== everywhere;
-    const reason = kind === "-" ? DISABLED : isLocal ? LOCATED : timeReason(ttl, stamp);
+    const timing = readTiming(ttl, stamp);
+    const isKept = kind !== "-" && !isLocal && timing !== "untimely";
+    const reason = kind === "-" ? DISABLED : isLocal ? LOCATED : TIMING_NOTES[timing];
     if (made.length === 0 && isIn(nameOf(fields[0]), apex))
       notes.push({ reason: NO_ADDRESS, record: line });
     for (const one of made) {
       if (!isIn(one.name, apex)) others += 1;
       else if (reason !== null) notes.push({ reason, record: recordText(one) });
-      if (!isIn(one.name, apex) || (reason !== null && reason !== ENDLESS)) continue;
+      if (!isIn(one.name, apex) || !isKept) continue;
       if (one.type === "SOA" && soas.has(one.name)) continue;
       if (one.type === "SOA") soas.add(one.name);
       if (kind === "S" && (fields[4] || "0") !== (fields[5] || "0") && one.type === "SRV")
         notes.push({ reason: SRV_ORDER, record: recordText(one) });
       const usual = ".&".includes(kind) ? TTL_NS : kind === "Z" ? TTL_NEGATIVE : TTL_POSITIVE;
-      const own = reason === ENDLESS ? 3600 : Number(/^\d+/.exec(ttl)?.[0] ?? usual);
+      const own = timing === "expiring" ? 3600 : Number(/^\d+/.exec(ttl)?.[0] ?? usual);
       records.push({ ttl: own, ...one });
     }
   }
@@ -159,11 +163,11 @@ const isIn = (name: string, apex: string | null): boolean =>
   apex === null || apex === "." || name === apex || name.endsWith(`.${apex}`);
 
 /** With a TTL of 0 the timestamp is the end of a record, and otherwise its start. */
-function timeReason(ttl: string, stamp: string): string | null {
-  if (!/^[\da-f]{16}$/.test(stamp) || /^0+$/.test(stamp)) return null;
+function readTiming(ttl: string, stamp: string): keyof typeof TIMING_NOTES {
+  if (!/^[\da-f]{16}$/.test(stamp) || /^0+$/.test(stamp)) return "valid";
   const isPast = BigInt(`0x${stamp}`) - TAI_EPOCH < Date.now() / 1000;
-  if (ttl === "0") return isPast ? UNTIMELY : ENDLESS;
-  return isPast ? null : UNTIMELY;
+  if (ttl === "0") return isPast ? "untimely" : "expiring";
+  return isPast ? "valid" : "untimely";
 }
 
 /** Of a zone below the apex only its delegation stays. */

@@ -11,7 +11,12 @@ const MS_MAX = 10_000;
 /** Larger numbers are dates or UNIX times, and cannot be mistaken for a latency. */
 const DATE_MIN = 19_700_101;
 
-export const NO_ADDRESS = "it has no client address or network";
+/** Why a line cannot be used. */
+export interface LineError {
+  readonly error: string;
+  /** A title lacks it too. */
+  readonly lacksAddress?: true;
+}
 
 export interface Header {
   readonly separator: string;
@@ -109,17 +114,27 @@ function splitFields(line: string, separator: string): string[] {
   return fields.map((field) => field.trim());
 }
 
-/** A string is an error. */
 export function readLine(
   line: string,
   pops: ReadonlySet<string>,
   header: Header | null,
-): Measurement | string {
+): Measurement | LineError {
   const found = (header && readByHeader(line, pops, header)) ?? readByForm(line, pops);
-  if (typeof found === "string") return found;
+  if (typeof found === "string") return { error: found };
 
-  const { address, pop, times } = found;
-  if (address === null) return NO_ADDRESS;
+  const { address } = found;
+  if (address === null) return { error: "it has no client address or network", lacksAddress: true };
+  const ms = readLatency(line, found, pops, header);
+  return typeof ms === "string" ? { error: ms } : { address, pop: found.pop, ms };
+}
+
+/** Milliseconds. A string is an error. */
+function readLatency(
+  line: string,
+  { pop, times }: Fields,
+  pops: ReadonlySet<string>,
+  header: Header | null,
+): number | string {
   if (!pops.has(pop)) return "it names no known POP";
   if (times.length > 1)
     return `it has several numbers (${shorten(times.join(", "))}): add a header line, and name the latency column "ms"`;
@@ -130,7 +145,7 @@ export function readLine(
 
   const ms = parseNumber(time) * (header?.msPerUnit ?? 1);
   if (!(ms > 0 && ms <= MS_MAX)) return `it has no latency above 0 and at most ${MS_MAX} ms`;
-  return { address, pop, ms };
+  return ms;
 }
 
 interface Fields {

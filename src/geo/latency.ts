@@ -7,7 +7,7 @@
  * is taken for each network, and their median counts: the far end of a large region then does not decide for all. A
  * pair with fewer than SAMPLES_MIN measurements has no figure, and distance is used instead.
  */
-import { type Header, NO_ADDRESS, readHeader, readLine } from "./latency-lines.ts";
+import { type Header, readHeader, readLine } from "./latency-lines.ts";
 import { keyHigh } from "./prefix.ts";
 import type { FoldedMap } from "./types.ts";
 
@@ -44,7 +44,7 @@ export function readMeasurements(
   let header: Header | null = null;
   for (const [i, line] of text.split(/\r\n|\r|\n/).entries()) {
     const found = readLine(line, pops, header);
-    if (typeof found !== "string") {
+    if (!("error" in found)) {
       take(found.address, found.pop, found.ms);
       continue;
     }
@@ -52,11 +52,11 @@ export function readMeasurements(
     // Files that were joined have several headers.
     const next = readHeader(line);
     header = next ?? header;
-    const isTitle = next !== null || (i === 0 && found === NO_ADDRESS);
+    const isTitle = next !== null || (i === 0 && found.lacksAddress);
     if (isTitle || /^[\s,;"]*$/.test(line)) continue;
 
     if (seen.skipped === 0) seen.firstSkipped = i + 1;
-    seen.why ??= found;
+    seen.why ??= found.error;
     seen.skipped += 1;
   }
   return seen;

@@ -200,7 +200,7 @@ function expireOwn(track: LoadTrack, now: number, intervalMs: number): LoadTrack
   const endOf = (at: number): number => at + LEASE_INTERVALS * intervalMs;
   const isOver = ({ value, seenAt }: Gauge): boolean => value !== null && endOf(seenAt!) < now;
   // While nothing has come at all it is the prober that is late, as at a start.
-  const wasAsked = track.load.refusal?.reason !== FIRST.reason;
+  const wasAsked = track.load.refusal !== FIRST;
   const isLate = track.status === "waiting" && wasAsked && endOf(track.since) < now;
   if (!isOver(track.load) && !isOver(track.capacity) && !isLate) return track;
   const load = isOver(track.load) ? forget(track.load) : track.load;

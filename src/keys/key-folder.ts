@@ -18,7 +18,7 @@ import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
 import { syncFolderAsync, writeSynced } from "../state-files/write-file.ts";
-import { readRegular } from "../system/file.ts";
+import { readRegular, tryReadRegular } from "../system/file.ts";
 import { makeFolder } from "../system/folder.ts";
 import { keyFileText, keyPairIn, privateKeyIn } from "./key-file.ts";
 import type { KeyPair } from "./key-pair.ts";
@@ -32,7 +32,6 @@ const KEY_FILE = /^([0-9a-f]{16})\.pem$/;
 const FILE_SIZE_MAX = 1024 * 1024;
 /** File systems take names of 255 octets. */
 const NAME_SIZE_MAX = 200;
-const MISSING = reasonOf({ code: "ENOENT" });
 
 /** What the folder of a zone has, without retired keys. */
 export interface FoundKeys {
@@ -86,10 +85,10 @@ function readKeyFile<T>(
 ): T | Fault {
   const files = [join(folder, `${id}.pem`), join(folder, RETIRED, `${id}.pem`)];
   for (const file of files) {
-    const octets = readRegular(file, FILE_SIZE_MAX);
-    if (octets === MISSING) continue;
-    if (typeof octets === "string") {
-      const detail = `a key of ${apex} cannot be read: ${octets}. Let the server's user read ${file}`;
+    const octets = tryReadRegular(file, FILE_SIZE_MAX);
+    if ("reason" in octets) {
+      if (octets.code === "ENOENT") continue;
+      const detail = `a key of ${apex} cannot be read: ${octets.reason}. Let the server's user read ${file}`;
       return keyFault("DNSSEC_KEY_UNREADABLE", file, detail);
     }
     const found = parse(textOf(octets), id);
@@ -116,7 +115,8 @@ export async function placeKey(stateFolder: string, apex: string, pair: KeyPair)
   const found = readKey(stateFolder, apex, pair.key.id);
   if ("key" in found && found.key !== "DNSSEC_KEY_MISSING") throw new KeyError(found);
   try {
-    if (readRegular(file, FILE_SIZE_MAX) === MISSING) {
+    const existing = tryReadRegular(file, FILE_SIZE_MAX);
+    if ("reason" in existing && existing.code === "ENOENT") {
       for (const one of [dirname(folder), folder]) makeFolder(one, 0o700);
       await writeSynced(file, keyFileText(apex, pair));
     }
@@ -181,7 +181,7 @@ export function findKeys(stateFolder: string, apex: string): FoundKeys {
     names = readdirSync(folder).sort();
   } catch (error) {
     const detail = `the keys of ${apex} cannot be listed: ${reasonOf(error)}. Let the server's user read ${folder}`;
-    const isEmpty = reasonOf(error) === MISSING;
+    const isEmpty = (error as NodeJS.ErrnoException).code === "ENOENT";
     const faults = isEmpty ? [] : [keyFault("DNSSEC_KEY_UNREADABLE", folder, detail)];
     return { keys: [], faults, state: null };
   }

@@ -41,16 +41,25 @@ export interface Deadlines {
 /** True after the last message, false if more are to come; "unwanted" if more may come in vain. */
 export type OnMessage = (octets: Uint8Array) => boolean | "unwanted";
 
-/**
- * A kept connection has ended in the middle of an answer. A new one may last longer, but only the caller
- * can drop the messages that it has got.
- */
-export const CUT_SHORT = "the server closed a reused connection";
+export interface ExchangeFailure {
+  /**
+   * `cut-short`: a kept connection has ended in the middle of an answer. A new one may last longer, but only
+   * the caller can drop the messages that it has got.
+   */
+  readonly kind: "cut-short" | "closed" | "silent" | "other";
+  readonly reason: string;
+}
 
-const CLOSED = "the server closed the connection";
-const SILENT = "the answer timed out";
-const STRAY = "the answer is for another query";
-const CANCELLED = "the request was cancelled";
+const failed = (reason: string): ExchangeFailure => ({ kind: "other", reason });
+
+const CUT_SHORT: ExchangeFailure = {
+  kind: "cut-short",
+  reason: "the server closed a reused connection",
+};
+const CLOSED: ExchangeFailure = { kind: "closed", reason: "the server closed the connection" };
+const SILENT: ExchangeFailure = { kind: "silent", reason: "the answer timed out" };
+const STRAY = failed("the answer is for another query");
+const CANCELLED = failed("the request was cancelled");
 
 interface Request {
   readonly server: ZoneServer;
@@ -61,32 +70,32 @@ interface Request {
 
 interface Outcome {
   /** Null after the last message. */
-  readonly reason: string | null;
+  readonly failure: ExchangeFailure | null;
   /** From the query to the first message of its answer; null without one. */
   readonly waitedMs: number | null;
 }
 
 /**
  * Sends a query and hands the messages of the answer to `onMessage` until that ends it. Null if it has;
- * else why not, in words.
+ * else why not.
  */
 export async function exchange(
   server: ZoneServer,
   query: Uint8Array,
   deadlines: Deadlines,
   onMessage: OnMessage,
-): Promise<string | null> {
+): Promise<ExchangeFailure | null> {
   const { remote, signal } = server;
   const request = { server, query, deadlines, onMessage };
   const reasons: string[] = [];
   for (const address of remote.addresses) {
     if (signal?.aborted) return CANCELLED;
     const route = routeTo(remote, address);
-    if (typeof route === "string") return `${address.host}: ${route}`;
+    if (typeof route === "string") return failed(`${address.host}: ${route}`);
     const kept = server.needsNewConnection ? null : takeKept(route, get16(query, 0));
     const first = kept && (await talk(kept, request, true));
     if (first !== null && first.waitedMs !== null) {
-      return first.reason === CLOSED ? CUT_SHORT : first.reason;
+      return first.failure?.kind === "closed" ? CUT_SHORT : first.failure;
     }
     if (signal?.aborted) return CANCELLED;
     const opened = await open(route, deadlines.connectMs, signal);
@@ -94,12 +103,12 @@ export async function exchange(
       reasons.push(`${address.host}: ${opened}`);
       continue;
     }
-    const { reason, waitedMs } = await talk(opened, request, false);
+    const { failure, waitedMs } = await talk(opened, request, false);
     const isPrompt = waitedMs !== null && waitedMs < deadlines.connectMs;
-    if (first?.reason === SILENT && isPrompt) useOnce(route);
-    return reason;
+    if (first?.failure?.kind === "silent" && isPrompt) useOnce(route);
+    return failure;
   }
-  return reasons.join("; ");
+  return failed(reasons.join("; "));
 }
 
 /** Afterwards the connection is kept or reset. */
@@ -115,20 +124,22 @@ function talk(connection: Connection, request: Request, isKept: boolean): Promis
   const sentAt = performance.now();
   return new Promise((resolve, reject) => {
     let waitedMs: number | null = null;
-    const end = (reason: string | null, isClean = false): void => {
+    const end = (failure: ExchangeFailure | null, isClean = false): void => {
       clearTimeout(timer);
       clearTimeout(last);
       stream.off("data", onData).off("close", onClose);
       signal?.removeEventListener("abort", onAbort);
       if (isClean) keep(connection, id);
       else reset(connection);
-      resolve({ reason, waitedMs });
+      resolve({ failure, waitedMs });
     };
     /** Null while more messages are to come. */
-    const take = (message: Uint8Array): { reason: string | null; isClean: boolean } | null => {
+    const take = (
+      message: Uint8Array,
+    ): { failure: ExchangeFailure | null; isClean: boolean } | null => {
       const isOurs = get16(message, 0) === id;
       if (waitedMs === null) {
-        if (isKept && !isOurs) return { reason: STRAY, isClean: false };
+        if (isKept && !isOurs) return { failure: STRAY, isClean: false };
         waitedMs = performance.now() - sentAt;
         clearTimeout(timer);
         timer = setTimeout(end, idleMs, SILENT);
@@ -136,11 +147,12 @@ function talk(connection: Connection, request: Request, isKept: boolean): Promis
       // An error code ends every answer (RFC 5936 §2.2), and may well lack a signature.
       const isError = isOurs && (message[3]! & 0x0f) !== 0;
       const check = verifier?.check(message, nowSecs());
-      if (check?.good === false) return { reason: check.reason, isClean: isError };
+      if (check?.good === false) return { failure: failed(check.reason), isClean: isError };
       const verdict = onMessage(message);
       if (verdict === false) return null;
-      const reason = verifier?.mayEnd() === false ? "the last message is not signed" : null;
-      return { reason, isClean: isError || (isOurs && verdict === true) };
+      const failure =
+        verifier?.mayEnd() === false ? failed("the last message is not signed") : null;
+      return { failure, isClean: isError || (isOurs && verdict === true) };
     };
     const onData = (chunk: Uint8Array): void => {
       let result = null as ReturnType<typeof take>;
@@ -150,8 +162,8 @@ function talk(connection: Connection, request: Request, isKept: boolean): Promis
           result = take(all.slice(at, at + size));
           return result === null;
         });
-        if (taken < 0) end("the message is shorter than a header");
-        else if (result !== null) end(result.reason, result.isClean && taken === chunk.length);
+        if (taken < 0) end(failed("the message is shorter than a header"));
+        else if (result !== null) end(result.failure, result.isClean && taken === chunk.length);
       } catch (error) {
         // Thrown in a listener, it would end the thread.
         reject(error);
@@ -161,7 +173,7 @@ function talk(connection: Connection, request: Request, isKept: boolean): Promis
     const onClose = (): void => end(CLOSED);
     const onAbort = (): void => end(CANCELLED);
     let timer = setTimeout(end, isKept ? Math.min(connectMs, idleMs) : idleMs, SILENT);
-    const last = setTimeout(end, wholeMs, `the transfer did not end within ${wholeMs} ms`);
+    const last = setTimeout(end, wholeMs, failed(`the transfer did not end within ${wholeMs} ms`));
     signal?.addEventListener("abort", onAbort);
     stream.on("data", onData).on("close", onClose);
     const octets = signed?.octets ?? query;

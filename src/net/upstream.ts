@@ -192,7 +192,7 @@ async function askOnce(
   const remote = { id: "", addresses: [server], key: null, source: null, tls: null };
   const limits = { connectMs: TIMEOUT_MS, idleMs: TIMEOUT_MS, wholeMs: TIMEOUT_MS };
   const failure = await exchange({ remote, key: null }, octets, limits, accepts);
-  return answer ?? failure ?? reason;
+  return answer ?? failure?.reason ?? reason;
 }
 
 /** The client subnet of an answer, with its scope; null if it has none. */

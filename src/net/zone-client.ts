@@ -88,11 +88,11 @@ async function askSoaOnce(
     ...(edns === null ? {} : { edns }),
   });
   let answer: SoaAnswer = { kind: "failed", reason: "no answer" };
-  const reason = await exchange(server, query, limits, (octets) => {
+  const failure = await exchange(server, query, limits, (octets) => {
     answer = soaOf(octets, id, apex);
     return true;
   });
-  return reason === null ? answer : { kind: "failed", reason };
+  return failure === null ? answer : { kind: "failed", reason: failure.reason };
 }
 
 function soaOf(octets: Uint8Array, id: number, apex: Uint8Array): SoaAnswer {
@@ -154,7 +154,7 @@ async function fetchOnce(
   const { recordsMax, octetsMax } = limits;
   const receiver = createReceiver({ apex, type, id, serial, recordsMax, octetsMax, onRecord });
   let receipt: Receipt = { kind: "more" };
-  const reason = await exchange(
+  const failure = await exchange(
     server,
     transferQuery(apex, type, id, have, edns),
     limits,
@@ -165,7 +165,15 @@ async function fetchOnce(
   );
   // The assignment in the callback is not seen by the compiler's flow analysis.
   const last = receipt as Receipt;
-  if (reason !== null) return { kind: "failed", reason, rcode: Rcode.NOERROR };
+  if (failure !== null) {
+    const { kind, reason } = failure;
+    return {
+      kind: "failed",
+      reason,
+      rcode: Rcode.NOERROR,
+      ...(kind === "cut-short" && { isCutShort: true }),
+    };
+  }
   if (last.kind === "more")
     return { kind: "failed", reason: "the transfer ended early", rcode: Rcode.NOERROR };
   return last.kind === "failed" ? last : { ...last, left: receiver.left };

@@ -32,18 +32,23 @@ export interface IssueContext {
 const COMPILE_AFTER = 1000;
 let checked = 0;
 
-/** Checks `raw`; the value with defaults filled in, or null and at least one fault. */
+/**
+ * Checks `raw`; the value with defaults filled in, or null and at least one fault. `explain` may give a better
+ * fault for an issue than the general one.
+ */
 export function check<S extends z.ZodType>(
   schema: S,
   raw: unknown,
   base: Path,
   placeOf: PlaceOf,
+  explain?: (issue: Issue) => Fault | null,
 ): { value: z.output<S> | null; faults: Fault[]; issues: readonly Issue[] } {
   const { result, read } = parse(schema, raw);
   if (result.success) return { value: result.data, faults: [], issues: [] };
   const context = { raw: read, schema, base, placeOf };
   const { issues } = result.error;
-  return { value: null, faults: issues.flatMap((i) => faultsOfIssue(i, context)), issues };
+  const faults = issues.flatMap((issue) => explain?.(issue) ?? faultsOfIssue(issue, context));
+  return { value: null, faults, issues };
 }
 
 /**

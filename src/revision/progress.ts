@@ -12,7 +12,8 @@ export type Progress = "serves" | "refuses" | "pending" | "unreachable";
 
 /**
  * Release 0.2.0 reports a revision as in force even if it refuses a part, and lists the errors. A secondary
- * zone that waits for its first transfer is among them, as an unreadable file.
+ * zone that waits for its first transfer is among them, as an unreadable file. The lines are exchanged values:
+ * that release sends nothing else.
  */
 const EARLIER_REFUSAL = / error (?!FILE_UNREADABLE )[A-Z_]+/;
 

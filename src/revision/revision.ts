@@ -71,6 +71,7 @@ export function loadedNumbers(text: string): { revision: number; restores?: numb
   return { revision: Number.parseInt(text, 10), ...(found && { restores: Number(found[1]) }) };
 }
 
+/** A stored and exchanged value, which must not be reworded: nothing else marks a return to revision 0. */
 const ROLLBACK_REASON = "return to revision ";
 
 /** `given`: by the operator. Revision 0 is in no list, so only the reason shows a return to it. */

@@ -45,8 +45,8 @@ export function faultText({ place, detail }: Fault): string {
 
 /** Whether a change of rows may repair it. */
 export function mayBeOfRows(fault: Fault): boolean {
-  const { key, place, detail } = fault;
-  const isRelated = place.file === STORE_FILE || detail.includes(STORE_FILE);
+  const { key, place } = fault;
+  const isRelated = place.file === STORE_FILE || key === "ZONE_STORE_UNREADABLE";
   return severityOf(fault) === "error" && (isRelated || key.startsWith("ZONE_STEERED"));
 }
 

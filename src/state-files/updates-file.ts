@@ -2,7 +2,7 @@
 /** Finds the journals of updates that releases 0.1.0 and 0.2.0 have left (format: src/transfer/updates.ts). */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { isTransient, reasonOf } from "../base/reason.ts";
+import { isTransientCode } from "../base/reason.ts";
 import { hasOwnFile } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import { journalPath } from "./journal-file.ts";
@@ -23,7 +23,7 @@ function updatesFound(stateFolder: string): ReadonlySet<string> | "unknown" {
     return new Set(readdirSync(folder).map((name) => join(folder, name)));
   } catch (error) {
     // Without a free descriptor a zone must not lose its updates.
-    return isTransient(reasonOf(error)) ? "unknown" : new Set();
+    return isTransientCode((error as NodeJS.ErrnoException).code) ? "unknown" : new Set();
   }
 }
 

@@ -26,17 +26,36 @@ export const FILE_SIZE_MAX = 0x7fff_ffff;
 /** One read call, octets. */
 const CHUNK_SIZE = 64 * 1024 * 1024;
 
+/** Why a file was not read. */
+export interface ReadFailure {
+  /** In words for people. */
+  readonly reason: string;
+  /** That of the system, such as ENOENT, if it was the system that refused. */
+  readonly code?: string | undefined;
+}
+
+const describeFailure = (error: unknown): ReadFailure => ({
+  reason: reasonOf(error),
+  code: (error as NodeJS.ErrnoException).code,
+});
+
+/** As `tryReadRegular`, for a caller that only reports a failure. */
+export function readRegular(...request: Parameters<typeof tryReadRegular>): Uint8Array | string {
+  const read = tryReadRegular(...request);
+  return "reason" in read ? read.reason : read;
+}
+
 /**
- * The octets of a regular file, or why there are none, in words for people. `refuse` sees each part
+ * The octets of a regular file, or why there are none. `refuse` sees each part
  * of a large file, and where it stands, before the rest is read, and may say why that is not worth
  * it. `onOpen` gets what the file was before it was read.
  */
-export function readRegular(
+export function tryReadRegular(
   file: string,
   sizeMax: number = FILE_SIZE_MAX,
   refuse: (part: Uint8Array, at: number) => string | null = () => null,
   onOpen: (found: BigIntStats) => void = () => {},
-): Uint8Array | string {
+): Uint8Array | ReadFailure {
   let fd: number;
   let size = 0;
   try {
@@ -45,10 +64,10 @@ export function readRegular(
       onOpen(found);
     });
   } catch (error) {
-    return reasonOf(error);
+    return describeFailure(error);
   }
   try {
-    if (size > sizeMax) return `it has ${size} bytes, but the maximum is ${sizeMax}`;
+    if (size > sizeMax) return { reason: `it has ${size} bytes, but the maximum is ${sizeMax}` };
     // One octet more than it had shows whether it has grown meanwhile.
     let octets = new Uint8Array(size + 1);
     let at = 0;
@@ -57,9 +76,9 @@ export function readRegular(
       const got = readSync(fd, octets, at, room, null);
       if (got === 0) return octets.subarray(0, at);
       const refusal = got < size ? refuse(octets.subarray(at, at + got), at) : null;
-      if (refusal !== null) return refusal;
+      if (refusal !== null) return { reason: refusal };
       at += got;
-      if (at > sizeMax) return `it has more than ${sizeMax} bytes`;
+      if (at > sizeMax) return { reason: `it has more than ${sizeMax} bytes` };
       // A file with a size gives less than was asked for only at its end.
       if (at === size && got < room) return octets.subarray(0, at);
       if (at < octets.length) continue;
@@ -68,7 +87,7 @@ export function readRegular(
       octets = larger;
     }
   } catch (error) {
-    return reasonOf(error);
+    return describeFailure(error);
   } finally {
     closeSync(fd);
   }

@@ -74,7 +74,13 @@ export interface ReceiverOptions {
 
 export type Receipt =
   | { readonly kind: "more" }
-  | { readonly kind: "failed"; readonly reason: string; readonly rcode: number }
+  | {
+      readonly kind: "failed";
+      readonly reason: string;
+      readonly rcode: number;
+      /** A reused connection has ended in the middle of the answer. */
+      readonly isCutShort?: true;
+    }
   /** All records of a zone were handed to onRecord. */
   | { readonly kind: "whole"; readonly serial: number; readonly left?: number | null }
   | {

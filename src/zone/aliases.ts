@@ -32,6 +32,12 @@ export interface AliasedZone {
   readonly steered: SteeredIndex;
 }
 
+export interface SteeredAliases extends AliasedZone {
+  readonly faults: readonly Fault[];
+  /** The owners whose ALIAS is not followed, but served as data. */
+  readonly opaqueOwners: ReadonlySet<string>;
+}
+
 export interface AliasSpelling {
   /** Whether a record is written with a mnemonic, which earlier releases did not read. */
   readonly isNamed: (record: number) => boolean;
@@ -59,33 +65,36 @@ export function readSpelling(readLine: (record: number) => string): AliasSpellin
 export function steerAliases(
   given: AliasedZone,
   { regions = {}, isNamed, isNumbered, isLenient = false, make }: AliasOptions,
-): AliasedZone & { readonly faults: readonly Fault[] } {
+): SteeredAliases {
   const c = checkOf(given.zone, given.index, given.steered);
   const { zone } = c;
   const unused = new Set(Object.keys(regions));
   const rows: SteeredOwner[] = [];
   const followed = new Set<number>();
+  const opaqueOwners = new Set<string>();
   const all = [...aliasesIn(c)];
   const fit = all.flatMap(({ record, obstacle }) => (obstacle === null ? record : []));
   const { count, excess } = beyondLimit(zone, fit, isNamed);
   const named = excess.values().find(isNamed);
   if (named !== undefined) {
     report(c, "ZONE_ALIAS_LIMIT", named, tooManyAliases(count));
-    return { ...given, faults: c.faults };
+    return { ...given, faults: c.faults, opaqueOwners };
   }
-  for (const { record, obstacle, isAmbiguous } of all) {
+  for (const { record, obstacle, isAmbiguous, isToRoot } of all) {
     const owner = recordOwner(zone, record);
     const name = nameToText(owner);
     unused.delete(name);
     if (obstacle !== null) {
       // Release 0.3.0 accepted `ALIAS .`.
-      const isError = isNamed(record) && (isLenient ? isAmbiguous : obstacle !== NO_TARGET);
+      const isError = isNamed(record) && (isLenient ? isAmbiguous : !isToRoot);
       const key = isError ? "ZONE_ALIAS_UNFIT" : "ZONE_ALIAS_OPAQUE";
       report(c, key, record, `${describe(c, record)} ${obstacle}`);
+      if (!isError) opaqueOwners.add(name);
       continue;
     }
     if (excess.has(record)) {
       report(c, "ZONE_ALIAS_OPAQUE", record, `${describe(c, record)}: ${tooManyAliases(count)}`);
+      opaqueOwners.add(name);
       continue;
     }
     followed.add(record);
@@ -100,13 +109,13 @@ export function steerAliases(
     }
   }
   for (const name of unused) reportZone(c, "ZONE_ALIAS_MISSING", `${name} has no ALIAS record`);
-  if (followed.size === 0) return { ...given, faults: c.faults };
+  if (followed.size === 0) return { ...given, faults: c.faults, opaqueOwners };
   // Copies of a record are not in the index, and go with it.
   const owners = new Set(rows.map(({ owner }) => nameToText(owner)));
   const isKept = (record: number): boolean =>
     recordType(zone, record) !== Type.ALIAS || !owners.has(nameToText(recordOwner(zone, record)));
   const steered = withSteered(given.steered, rows, make);
-  return { ...withRecords(zone, isKept, make), steered, faults: c.faults };
+  return { ...withRecords(zone, isKept, make), steered, faults: c.faults, opaqueOwners };
 }
 
 /** Equal for records that count once. */
@@ -137,7 +146,7 @@ function beyondLimit(
 /** Why one of the ALIAS records of a zone cannot be followed; null if all can. */
 export function aliasError(zone: ZoneValue, index: ZoneIndex, steered: Steered): string | null {
   const c = checkOf(zone, index, steered);
-  const found = aliasesIn(c).find(({ obstacle }) => obstacle !== null && obstacle !== NO_TARGET);
+  const found = aliasesIn(c).find(({ obstacle, isToRoot }) => obstacle !== null && !isToRoot);
   return found === undefined ? null : `${describe(c, found.record)} ${found.obstacle}`;
 }
 
@@ -151,6 +160,8 @@ interface FoundAlias {
   readonly obstacle: string | null;
   /** It has several targets, and would be followed if it had one. */
   readonly isAmbiguous: boolean;
+  /** Its only target is the root. */
+  readonly isToRoot: boolean;
 }
 
 /** The first ALIAS record of each owner. */
@@ -164,13 +175,14 @@ function* aliasesIn(c: Check): Generator<FoundAlias> {
     if (index.order[first] !== record) continue;
     const isAlone = rrsetEnd(zone, index, owner, first) === first + 1;
     const obstacle = obstacleOf(c, record, owner);
-    if (isAlone) yield { record, obstacle, isAmbiguous: false };
-    else yield { record, obstacle: "has several targets", isAmbiguous: obstacle === null };
+    const isToRoot = isAlone && isRoot(recordRdata(zone, record));
+    const isAmbiguous = !isAlone && obstacle === null;
+    yield { record, obstacle: isAlone ? obstacle : "has several targets", isAmbiguous, isToRoot };
   }
 }
 
 /** A single zero octet is likelier to be private data than the root, which has no addresses. */
-const NO_TARGET = "has the root as its target";
+const isRoot = (rdata: Uint8Array): boolean => rdata.length === 1 && isAliasTarget(rdata);
 
 const IN_THE_WAY = [Type.A, Type.AAAA, Type.CNAME];
 
@@ -178,7 +190,7 @@ function obstacleOf(c: Check, record: number, owner: number): string | null {
   const { zone, index } = c;
   const [name, rdata] = [recordOwner(zone, record), recordRdata(zone, record)];
   if (!isAliasTarget(rdata)) return "has a target that is not a domain name";
-  if (rdata.length === 1) return NO_TARGET;
+  if (isRoot(rdata)) return "has the root as its target";
   for (const type of IN_THE_WAY) {
     if (findRRset(zone, index, owner, type) >= 0) return `conflicts with ${typeText(type)}`;
     if (c.steered.typesOf(name).includes(type)) return `conflicts with a steered ${typeText(type)}`;

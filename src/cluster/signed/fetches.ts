@@ -76,6 +76,8 @@ interface Job {
   next: Job | null;
   /** F3: why it waits. */
   obstacle: string;
+  /** The source does not send the pieces of this offer, so only another offer helps. */
+  isGone: boolean;
 }
 
 interface State extends FetchesOptions {
@@ -177,7 +179,7 @@ function takePage(s: State, { offers, next, revision, settled }: OfferPage): Pro
     const old = s.jobs.get(offer.apex);
     const isBegun = old?.download != null && old.obstacle === "";
     const since = (isBegun ? old.next : old)?.since ?? s.stamp;
-    const job = { offer, life, since, download: null, next: null, obstacle: "" };
+    const job = { offer, life, since, download: null, next: null, obstacle: "", isGone: false };
     if (isBegun) old.next = job;
     else s.jobs.set(offer.apex, job);
   }
@@ -190,7 +192,7 @@ function takePage(s: State, { offers, next, revision, settled }: OfferPage): Pro
 }
 
 function resume(s: State, apexes: Iterable<string>): Promise<void> {
-  for (const apex of apexes) if (s.jobs.get(apex)?.obstacle !== GONE) s.ready.add(apex);
+  for (const apex of apexes) if (!s.jobs.get(apex)?.isGone) s.ready.add(apex);
   s.running ??= run(s);
   return s.running;
 }
@@ -264,7 +266,7 @@ function attempt(s: State, job: Job): boolean {
       list.delete(apex);
     return true;
   }
-  if (job.obstacle !== GONE) job.obstacle = obstacleOf(s, job, status);
+  if (!job.isGone) job.obstacle = obstacleOf(s, job, status);
   if (job.obstacle !== "") return false;
   const built = outline && complete(s, job, outline);
   if (outline !== null && built === null) return false;
@@ -348,8 +350,10 @@ async function download(s: State, batch: readonly Job[]): Promise<void> {
     if (parts.length === 0 || s.isClosed) return;
     from += parts.length;
     const { apex } = job.offer;
-    if (!fill(job.download!, asked[i]!, parts)) job.obstacle = GONE;
-    else if (job.download!.trouble !== "") drop(s, job);
+    if (!fill(job.download!, asked[i]!, parts)) {
+      job.obstacle = GONE;
+      job.isGone = true;
+    } else if (job.download!.trouble !== "") drop(s, job);
     else if (job.download!.lacking.size > 0) s.busyAt = s.now();
     // F2
     s.ready.delete(apex);

@@ -102,6 +102,8 @@ interface Awaited extends Goal {
   reachedAt?: number;
   /** The reason of the fault that the zone has got; "" for none. */
   reason: string;
+  /** That reason names a cause, and does not only say that the zone is late. */
+  hasCause: boolean;
 }
 
 const reaches = (stamp: Stamp, goal: Stamp): boolean =>
@@ -140,7 +142,7 @@ export function createIntake(options: IntakeOptions): Intake {
   void readOffers(s);
   return {
     want(apex, isAwaited) {
-      s.awaited.set(apex, { ...createGoal(), isSaved: !isAwaited, reason: "" });
+      s.awaited.set(apex, { ...createGoal(), isSaved: !isAwaited, reason: "", hasCause: false });
       if (!fetches.want(apex)) s.cursor = FIRST_CURSOR;
     },
     lagOf(apex, version) {
@@ -324,13 +326,14 @@ function settleAwaited(s: State): void {
       loop.received.markUnsigned(apex);
 
     // T2. The first specific reason stays. Only the general one, NOT_ARRIVED, may be replaced.
-    if (goal.reason !== "" && goal.reason !== NOT_ARRIVED) continue;
+    if (goal.hasCause) continue;
     const reason = findFaultReason(goal, trouble, s.now());
     if (reason === "" || reason === goal.reason) continue;
 
     goal.reason = reason;
+    goal.hasCause = goal.isSaved || trouble !== "";
     const missing = fault("DNSSEC_NOT_RECEIVED", NOWHERE, `zone ${apex}: ${reason}`);
-    loop.received.settle(apex, [reason === NOT_ARRIVED ? { ...missing, isLate: true } : missing]);
+    loop.received.settle(apex, [goal.hasCause ? missing : { ...missing, isLate: true }]);
   }
 }
 

@@ -65,8 +65,8 @@ function meant(mapping: Options, key: string, fields: object): unknown {
 
 /** Null also for an alias whose anchor is outside the text. */
 function soundMapping(file: string, text: string): Options | null {
-  const { value, faults } = parseConfig(file, new TextEncoder().encode(text));
-  return faults.some(({ detail }) => detail.endsWith("has no anchor")) ? null : mappingOf(value);
+  const { value, lacksAnchor } = parseConfig(file, new TextEncoder().encode(text));
+  return lacksAnchor ? null : mappingOf(value);
 }
 
 /** The section where its key does not begin a line or is quoted, as in JSON; "" if there is none. */

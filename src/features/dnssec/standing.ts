@@ -26,8 +26,12 @@ export type ZoneCondition = (typeof CONDITIONS)[number];
 const EXPIRING_RATIO = 0.9;
 const CRITICAL_RATIO = 0.5;
 
-/** The obstacle of a zone that only has to wait, as when many get their keys at once. */
-export const KEYS_LATE = "its first keys are not made yet";
+/** Why a zone has no first keys. */
+export interface KeysObstacle {
+  /** `late`: it only has to wait, as when many zones get their keys at once. */
+  readonly kind: "late" | "failed";
+  readonly text: string;
+}
 
 /** All that is known of a zone. */
 export interface ZoneFacts {
@@ -38,7 +42,7 @@ export interface ZoneFacts {
   /** Why it is not signed as it is wanted. */
   readonly fault: Fault | null;
   /** Why it has no first keys; null while they are on their way. */
-  readonly obstacle: string | null;
+  readonly obstacle: KeysObstacle | null;
   /** It is served with the signatures of another signer, which the DS may fit. */
   readonly isSignedElsewhere?: boolean;
 }
@@ -71,7 +75,7 @@ export function standingOf(known: ZoneFacts, nowSecs: number): Standing {
     (ratio) => expiresAt - ratio * (validitySecs - renewSecs),
   );
   const passed = limits.filter((limit) => nowSecs > limit).length;
-  const cause = fault?.detail ?? obstacle ?? "";
+  const cause = fault?.detail ?? obstacle?.text ?? "";
   const lesser = fault !== null ? "failing" : obstacle !== null ? "unsigned" : "ok";
   const own = ([lesser, "expiring", "critical", "expired"] as const)[passed]!;
   const mismatch = own === "expired" ? "" : mismatchOf(known);
@@ -96,7 +100,7 @@ export function standingOf(known: ZoneFacts, nowSecs: number): Standing {
 /** Why no DS at the parent fits the zone as it is served; "" if that is not known. */
 function mismatchOf({ state, obstacle, isSignedElsewhere }: ZoneFacts): string {
   if (isSignedElsewhere) return "";
-  if (!isKeyState(state)) return mismatchIn(obstacle ?? "");
+  if (!isKeyState(state)) return mismatchIn(obstacle?.text ?? "");
   return mismatchIn(state.phase === "off" ? state.obstacles.keys : state.obstacles.parent);
 }
 

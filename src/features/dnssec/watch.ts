@@ -6,7 +6,7 @@
 import { isKeyState } from "../../sign/key-state.ts";
 import { describe } from "../../sign/key-status.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
-import { KEYS_LATE, type Standing, standingOf, type ZoneFacts } from "./standing.ts";
+import { type Standing, standingOf, type ZoneFacts } from "./standing.ts";
 
 export interface Watch {
   /** Zones that are signed, or are to be. */
@@ -50,7 +50,8 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
     const standing = standingOf(known, now);
     zones.set(apex, standing);
     if (standing.condition !== "ok" || standing.lacksOption) troubled.set(apex, standing);
-    if (!["", KEYS_LATE, before?.cause].includes(standing.cause)) failures += 1;
+    const isFailing = known.fault !== null || known.obstacle?.kind === "failed";
+    if (isFailing && standing.cause !== before?.cause) failures += 1;
     worseAt = Math.min(worseAt, standing.worseAt);
     const [from, to] = [before === undefined ? "unknown" : wordOf(before), wordOf(standing)];
     if (from === to || (before === undefined && !isNews(known, standing))) return;

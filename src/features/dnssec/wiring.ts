@@ -33,7 +33,7 @@ import {
   zoneSymptoms,
   zoneWarnings,
 } from "./reports.ts";
-import { KEYS_LATE, standingOf, troubleOf, type ZoneFacts } from "./standing.ts";
+import { type KeysObstacle, standingOf, troubleOf, type ZoneFacts } from "./standing.ts";
 import { createStepper, type Stepper } from "./stepper.ts";
 import { createWatch, type Watch } from "./watch.ts";
 
@@ -227,12 +227,14 @@ function gatherFacts(sources: FactSources, apex: string): ZoneFacts | null {
 }
 
 /** Null while the zone is still within its wait for the keys. */
-function whyNoFirstKeys({ host, stepper, orders }: FactSources, apex: string): string | null {
+function whyNoFirstKeys({ host, stepper, orders }: FactSources, apex: string): KeysObstacle | null {
   const obstacle = stepper.obstacleOf(apex);
-  if (obstacle !== null) return obstacle.detail;
-  if (host.loop.received.isUnsigned(apex))
-    return "the signing server has made no keys for this zone: see `azimuth fleet`";
-  return orders.isLate(apex) ? KEYS_LATE : null;
+  if (obstacle !== null) return { kind: "failed", text: obstacle.detail };
+  if (host.loop.received.isUnsigned(apex)) {
+    const text = "the signing server has made no keys for this zone: see `azimuth fleet`";
+    return { kind: "failed", text };
+  }
+  return orders.isLate(apex) ? { kind: "late", text: "its first keys are not made yet" } : null;
 }
 
 function hasSignatures({ memory: { table, control } }: Host, apex: string): boolean {

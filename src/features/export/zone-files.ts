@@ -96,6 +96,7 @@ export function zoneFiles(
       zone: read,
       faults,
       basis,
+      opaqueOwners = new Set<string>(),
     } = readChangedZone({
       ...zone,
       updates: updatesOf(zone),
@@ -115,7 +116,7 @@ export function zoneFiles(
     const rrsets = all.filter(({ rdatas }) => rdatas.length > 0);
     const pieces = masterFile(
       soa,
-      rrsets.map((one) => withOpaque(one, faults)),
+      rrsets.map((one) => withOpaque(one, opaqueOwners)),
     );
     const texts = [firstLine(sources, zone, digest, lasting), ...pieces];
     files.set(own, Buffer.concat(texts.map((piece) => Buffer.from(piece))));
@@ -143,12 +144,8 @@ function firstLine(
 }
 
 /** Written as ALIAS, a record that is only served as data would be an error. */
-function withOpaque(rrset: RRset, faults: readonly Fault[]): RRset {
-  if (rrset.type !== Type.ALIAS) return rrset;
-  const start = `${nameToText(rrset.owner)} `;
-  const isOpaque = faults.some(
-    (one) => one.key === "ZONE_ALIAS_OPAQUE" && one.detail.startsWith(start),
-  );
+function withOpaque(rrset: RRset, opaqueOwners: ReadonlySet<string>): RRset {
+  const isOpaque = rrset.type === Type.ALIAS && opaqueOwners.has(nameToText(rrset.owner));
   return isOpaque ? { ...rrset, isOpaque } : rrset;
 }
 

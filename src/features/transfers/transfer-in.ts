@@ -23,7 +23,7 @@ import { Type } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { get32 } from "../../dns/sink.ts";
 import { ZONE_FLAG_NSEC3 } from "../../layout/gen/enums.ts";
-import { CUT_SHORT, type ZoneServer } from "../../net/exchange.ts";
+import type { ZoneServer } from "../../net/exchange.ts";
 import { CLIENT_LIMITS, fetchZone } from "../../net/zone-client.ts";
 import { sha256 } from "../../system/digest.ts";
 import type { Children } from "../../table/edit/edit-tree.ts";
@@ -86,7 +86,7 @@ export async function transferIn(
   let again: IncomingTransfer;
   try {
     const end = await receive(context, job, draft, whole);
-    if (end.kind !== "failed" || end.reason !== CUT_SHORT) return end;
+    if (end.kind !== "cut-short") return end;
     // T5
     again = { ...job, server: { ...job.server, needsNewConnection: true } };
   } catch (error) {
@@ -109,7 +109,7 @@ async function receive(
   job: IncomingTransfer,
   draft: ZoneDraft,
   whole: WholeZone,
-): Promise<TransferEnd> {
+): Promise<TransferEnd | { readonly kind: "cut-short" }> {
   const { server, zone, have } = job;
   const apex = nameFromText(zone.apex)!;
   let soa: Uint8Array | null = null;
@@ -125,7 +125,8 @@ async function receive(
   const octetsMax = Math.min(CLIENT_LIMITS.octetsMax, 2 * context.memory.table.u8.length);
   const receipt = await fetchZone(server, apex, have, take, { ...CLIENT_LIMITS, octetsMax });
   server.signal?.throwIfAborted();
-  if (receipt.kind === "failed") return failed(receipt.reason);
+  if (receipt.kind === "failed")
+    return receipt.isCutShort ? { kind: "cut-short" } : failed(receipt.reason);
   if (receipt.kind === "more") return failed("the transfer ended early");
   const left = receipt.left ?? null;
   if (receipt.kind === "current") return { kind: "current", left };

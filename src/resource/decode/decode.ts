@@ -18,7 +18,7 @@ import { type Fault, fault } from "../../base/faults.ts";
 import { type CountryHint, countryRefusal, replacementOf } from "../country.ts";
 import { check, describe, salvage } from "../issues.ts";
 import { markLearningMaps } from "../learning-maps.ts";
-import { type PlaceOf, pathText } from "../place.ts";
+import { type PlaceOf } from "../place.ts";
 import { decodeRecords } from "../records.ts";
 import {
   type MapFields,
@@ -238,9 +238,10 @@ function readSection<T>(
     }
     const path = [name, id];
     const keyFaults = name === "zones" || name === "catalogs" ? [] : idFaults(id, path, placeOf);
-    const result = check(sections[name], row, path, placeOf);
-    const found = name === "pops" ? withCountryFaults(result.faults, id, row) : result.faults;
-    append(faults, [...keyFaults, ...found]);
+    const result = check(sections[name], row, path, placeOf, (issue) =>
+      name === "pops" && issue.path[0] === "country" ? explainCountry(id, row, placeOf) : null,
+    );
+    append(faults, [...keyFaults, ...result.faults]);
     if (result.value === null || keyFaults.length > 0) broken.add(id);
     const value = result.value ?? salvage(sections[name], row, result.issues);
     if (value !== null && keyFaults.length === 0) rows.set(id, value as T);
@@ -271,16 +272,12 @@ function idFaults(id: string, path: readonly string[], placeOf: PlaceOf): Fault[
 }
 
 /** A POP whose country is no code at all deserves a finding of its own. */
-function withCountryFaults(found: readonly Fault[], id: string, row: unknown): readonly Fault[] {
+function explainCountry(id: string, row: unknown, placeOf: PlaceOf): Fault | null {
   // Coordinates that are no numbers only lead to no suggestion.
   const { country, ...hint } = Object(row) as CountryHint & { readonly country?: unknown };
-  if (typeof country !== "string") return found;
-  const at = `${pathText(["pops", id, "country"])} is `;
-  return found.map((one) =>
-    one.detail.startsWith(at)
-      ? fault("CONFIG_COUNTRY", one.place, countryRefusal(id, country, hint))
-      : one,
-  );
+  if (typeof country !== "string") return null;
+  const place = placeOf(["pops", id, "country"]);
+  return fault("CONFIG_COUNTRY", place, countryRefusal(id, country, hint));
 }
 
 /** The id of the only map, which policies then need not name; "" if there are none or several. */

@@ -9,7 +9,7 @@ import { composeMessage, composeQuery } from "../../../src/dns/compose.ts";
 import { Rcode, Type } from "../../../src/dns/iana.ts";
 import type { Message } from "../../../src/dns/message.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
-import { CUT_SHORT, exchange, type ZoneServer } from "../../../src/net/exchange.ts";
+import { exchange, type ZoneServer } from "../../../src/net/exchange.ts";
 import { askSoa, CLIENT_LIMITS, fetchZone } from "../../../src/net/zone-client.ts";
 import type { Remote } from "../../../src/resource/types.ts";
 import { newCertificate, P256, type Pem, skipTls } from "../../support/certificates.ts";
@@ -126,7 +126,7 @@ test("a transfer that ends with a kept connection says so, and is not continued"
   // Two, in case the next id is that of one of them.
   await Promise.all([serialAt(at()), serialAt(at())]);
   assert.equal(await transferFrom({ ...at(), needsNewConnection: true }), "whole");
-  assert.equal(await transferFrom(at()), CUT_SHORT);
+  assert.equal(await transferFrom(at()), "the server closed a reused connection");
 });
 
 test("refusals cost no connection, also where a signature was expected", async (t) => {

@@ -14,13 +14,13 @@
 import { type FSWatcher, readdirSync, realpathSync, statSync, watch } from "node:fs";
 import { basename, dirname, join, matchesGlob } from "node:path";
 import { severityOf } from "../../../base/faults.ts";
-import { isTransient, reasonOf } from "../../../base/reason.ts";
+import { isTransientCode, reasonOf } from "../../../base/reason.ts";
 import { textOf } from "../../../base/text.ts";
 import { parseYaml } from "../../../config/yaml.ts";
 import type { Sink, Source, Target } from "../../../discovery/types.ts";
 import { ENDPOINTS_MAX } from "../../../layout/limits.ts";
 import type { FileLookup } from "../../../resource/listings.ts";
-import { readRegular } from "../../../system/file.ts";
+import { tryReadRegular } from "../../../system/file.ts";
 import { DOCUMENT_SIZE_MAX, parseJson, ShapeError } from "./shapes.ts";
 import { targetsOfGroups } from "./target-groups.ts";
 
@@ -37,6 +37,8 @@ interface Reading {
   readonly stamp: string;
   readonly targets?: readonly Target[];
   readonly error?: string;
+  /** The error may pass while the file stays as it is. */
+  readonly isTransient?: boolean;
   /** F2. */
   readonly isComplete?: boolean;
 }
@@ -147,7 +149,7 @@ function update(
   const { reading, atMs } = file.waiting;
   if (!reading.isComplete && nowMs - atMs < SETTLE_MS) return false;
   // Without a stamp it is read again at the next look: the cause may pass while the file stays as it is.
-  file.accepted = isTransient(reading.error ?? "") ? { ...reading, stamp: "" } : reading;
+  file.accepted = reading.isTransient ? { ...reading, stamp: "" } : reading;
   file.targets = reading.targets ?? file.targets;
   file.waiting = null;
   return true;
@@ -163,8 +165,9 @@ function stampOf(name: string): string {
 }
 
 function readTargets(name: string, labels: readonly string[]): Omit<Reading, "stamp"> {
-  const octets = readRegular(name, DOCUMENT_SIZE_MAX);
-  if (typeof octets === "string") return { error: `${name}: ${octets}` };
+  const octets = tryReadRegular(name, DOCUMENT_SIZE_MAX);
+  if ("reason" in octets)
+    return { error: `${name}: ${octets.reason}`, isTransient: isTransientCode(octets.code) };
   const text = textOf(octets);
   if (text.trim() === "") return { error: `${name}: the file is empty; write [] for no targets` };
   let value: unknown;

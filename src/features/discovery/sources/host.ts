@@ -15,7 +15,6 @@ import type { Answered, Resolve } from "../../../net/resolver.ts";
 import {
   believe,
   type DnsWorld,
-  DOUBTED,
   type Records,
   type Round,
   realWorld,
@@ -32,6 +31,8 @@ interface Family {
   addresses: readonly string[];
   /** Null: the last question was answered. */
   failure: string | null;
+  /** The failure is an NXDOMAIN that is not believed yet. */
+  isDoubted: boolean;
   scope: number;
 }
 
@@ -40,7 +41,14 @@ export function createHostSource(world: DnsWorld): Source<HostLookup> {
     const { last } = context;
     const families = (["v4", "v6"] as const).map((key): Family => {
       const addresses = [...(last?.targets.values() ?? [])].flatMap((one) => one[key] ?? []).sort();
-      return { key, records: recordsFrom(last), addresses, failure: null, scope: 0 };
+      return {
+        key,
+        records: recordsFrom(last),
+        addresses,
+        failure: null,
+        isDoubted: false,
+        scope: 0,
+      };
     });
     const subnet = subnetOf(lookup.subnet);
     let facts: LookupFacts = last ?? {};
@@ -62,6 +70,7 @@ export const watchHost = createHostSource(realWorld);
 function take(family: Family, received: Answered | string, now: number): void {
   const answer = believe(family.records, received, now);
   family.failure = typeof answer === "string" ? answer : null;
+  family.isDoubted = family.failure !== null && typeof received !== "string";
   if (typeof answer === "string") return;
   family.addresses = [...new Set(answer.rdatas.map(addressText))].sort().slice(0, ADDRESSES_MAX);
   family.scope = answer.scope;
@@ -72,8 +81,8 @@ function roundOf(families: readonly Family[], hasSubnet: boolean, before: Lookup
   const useful = answered.filter(({ addresses }) => addresses.length > 0);
   // Some servers return NXDOMAIN for the family that a name lacks (RFC 4074 §4.2).
   const failed = families.filter(
-    ({ failure, addresses }) =>
-      failure !== null && !(failure === DOUBTED && useful.length > 0 && addresses.length === 0),
+    ({ failure, isDoubted, addresses }) =>
+      failure !== null && !(isDoubted && useful.length > 0 && addresses.length === 0),
   );
   const targets = families.flatMap(({ key, addresses }) =>
     addresses.map((address): Target => ({ id: address, [key]: address })),

@@ -66,12 +66,12 @@ export async function recordsOfServer(
     const id = randomInt(0x1_0000);
     const query = composeQuery({ name: apex, type, id, edns: { dnssecOk: true } });
     let reply = null as Message | null;
-    const reason = await exchange({ remote, key: null }, query, LIMITS, (octets) => {
+    const failure = await exchange({ remote, key: null }, query, LIMITS, (octets) => {
       const message = readMessage(octets);
       if (isMessage(message) && message.id === id) reply = message;
       return true;
     });
-    if (reply === null) return reason ?? "its answer is malformed";
+    if (reply === null) return failure?.reason ?? "its answer is malformed";
     if (reply.rcode !== Rcode.NOERROR) return `it returns ${rcodeText(reply.rcode)} for the zone`;
     if (!reply.aa) return "it is not authoritative for the zone";
     records.push(...reply.answers.filter((one) => isWanted(one, apex)));

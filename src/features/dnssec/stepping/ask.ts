@@ -82,8 +82,8 @@ async function ask(address: ServerAddress, name: Uint8Array, type: number) {
   await askUdp(address, query, WAIT_MS, { accepts, againMs: WAIT_MS / 3 });
   if (reply?.tc) {
     const remote = { id: "", addresses: [address], key: null, source: null, tls: null };
-    const reason = await exchange({ remote, key: null }, query, LIMITS, accepts);
-    if (reason !== null) return reason;
+    const failure = await exchange({ remote, key: null }, query, LIMITS, accepts);
+    if (failure !== null) return failure.reason;
   }
   return reply === null ? SILENT : foundIn(reply, name, type);
 }

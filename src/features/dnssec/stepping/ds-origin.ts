@@ -52,6 +52,10 @@ export async function wasAddedByAzimuth(
   return requests !== null && !requests.some(mayHaveAdded);
 }
 
+/**
+ * The lines that may have added a DS, in lower case. They are stored values, written by earlier releases too:
+ * `importRecords` is the id of a route, and types and names stand in the path or the body of a request.
+ */
 async function readAuditedDs(stateFolder: string): Promise<string[]> {
   const lines: string[] = [];
   for await (const name of glob("audit*.jsonl", { cwd: stateFolder })) {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Fault } from "../../../base/faults.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { sameValue } from "../../../base/same-value.ts";
+import { isDiskFull } from "../../../cluster/fixed-texts.ts";
 import { unsaved } from "../../../keys/key-folder.ts";
 import type { Zone } from "../../../resource/types.ts";
 import { awaitsParent, phaseEnd, phaseRow } from "../../../sign/key-phases.ts";
@@ -80,7 +81,7 @@ export async function advanceKeyState(t: Tools, apex: string): Promise<number> {
   // If the transaction fails, what the parent has answered is lost with it.
   if (askedAt !== undefined) t.askedAt.set(apex, 0);
   const isDone = await submit(host, base, [keyRowWrite(apex, next)]).catch((error) => {
-    if (state === null && DISK_FULL.test(reasonOf(error))) setObstacle(t, apex, unstored(t, apex));
+    if (state === null && isDiskFull(reasonOf(error))) setObstacle(t, apex, unstored(t, apex));
     throw error;
   });
   if (!isDone) return 1;
@@ -88,9 +89,6 @@ export async function advanceKeyState(t: Tools, apex: string): Promise<number> {
   if (next.step !== state?.step) dropSpare(t, apex, next);
   return 1;
 }
-
-/** As SQLite and as the system say it. */
-const DISK_FULL = /disk is full|no space left/;
 
 /** The files of the first keys were written, and their row did not fit any more. */
 const unstored = ({ s: { host } }: Tools, apex: string): Fault =>

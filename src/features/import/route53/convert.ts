@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { nameFromText } from "../../../dns/names.ts";
 import { lineOf } from "../../../formats/records.ts";
 import type { Route53Set } from "../../../formats/route53.ts";
-import { DANGLING, familiesAt, plainRecords } from "../../../formats/route53-plain.ts";
+import { familiesAt, plainRecords } from "../../../formats/route53-plain.ts";
 import { zoneFileName } from "../../../keys/key-folder.ts";
 import {
   type Draft,
@@ -93,11 +93,11 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
   const names = ordered.flatMap((sets) => steeredName(zone, sets) ?? []);
   const steer = writeSteering(draft, apex, names);
   const { records, notes } = plainRecords(groups.filter((sets) => !steered.has(sets)).flat());
-  for (const { reason, record = "" } of notes) {
+  for (const { kind, reason, record } of notes) {
     const name = wireName(record.split(" ")[0]!);
-    if (reason === DANGLING)
+    if (kind === "dangling")
       note(draft, at, `${record} gives no address: the zone lacks its target`);
-    if (!reason.startsWith("Left out")) continue;
+    if (kind !== "left-out") continue;
     note(draft, at, `${record} is l${reason.slice(1)}`, { kind: "lost", zone: apex, name });
   }
   for (const { name, type, data } of records) {

@@ -3,17 +3,22 @@
  * The warnings of `azimuth check` that a change of records brings about. The check gets an excerpt of the zone: the
  * changed names, the apex, the cuts above them and the targets of their records, or what stands in for a target.
  */
-import { severityOf } from "../../../base/faults.ts";
+import { type Fault, type FaultKey, severityOf } from "../../../base/faults.ts";
 import { Type } from "../../../dns/iana.ts";
-import { isSubdomain, lowerName, nameToText, parentName } from "../../../dns/names.ts";
+import { equalName, isSubdomain, lowerName, nameToText, parentName } from "../../../dns/names.ts";
 import { rdataNames } from "../../../dns/rdata.ts";
 import { wildcardBelow } from "../../../review/pointers.ts";
 import type { UpdateView } from "../../../transfer/update.ts";
 import { TARGET_AT } from "../../../zone/check-names.ts";
 import { checkRecords } from "../../../zone/check-records.ts";
 import { indexZone } from "../../../zone/owner-index.ts";
-import { type RRset, zoneOfRRsets } from "../../../zone/records.ts";
-import type { SteeredOwner } from "../../../zone/value.ts";
+import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../../../zone/records.ts";
+import {
+  RECORD_LINE,
+  RECORD_WORDS,
+  type SteeredOwner,
+  type ZoneValue,
+} from "../../../zone/value.ts";
 
 const WARNINGS_MAX = 20;
 
@@ -23,24 +28,45 @@ export function limitWarnings(warnings: readonly string[]): readonly string[] {
   return more > 0 ? [...warnings.slice(0, WARNINGS_MAX), `and ${more} more`] : warnings;
 }
 
+/** These are placed at a record, but are about its target or its whole name. */
+const NOT_OF_RRSET: ReadonlySet<FaultKey> = new Set(["ZONE_GLUE_MISSING", "ZONE_TYPES_CUT"]);
+/** The records of an excerpt have no lines. Those of the ignored RRset get this one, which marks their findings. */
+const IGNORED_LINE = 1;
+
+/** Leaves out the findings about the RRset `ignored`. */
 export function newFindings(
   [before, after]: readonly [UpdateView, UpdateView],
   changed: readonly Uint8Array[],
   steeredAt: (owners: readonly Uint8Array[]) => readonly SteeredOwner[],
+  ignored?: Pick<RRset, "owner" | "type">,
 ): readonly string[] {
   const owners = excerpt(after, changed);
-  const findingsIn = (view: UpdateView): string[] => {
+  const findingsIn = (view: UpdateView): Fault[] => {
     const sets = owners.flatMap((owner) =>
       view.types(owner).map((type) => view.rrset(owner, type)!),
     );
     const value = zoneOfRRsets(view.apex, sets);
+    if (ignored !== undefined) markRecords(value, ignored);
     const options = { steered: steeredAt(owners), isExcerpt: true };
     const faults = checkRecords(value, indexZone(value), options);
-    return faults.filter((one) => severityOf(one) === "warning").map(({ detail }) => detail);
+    return faults.filter((one) => severityOf(one) === "warning");
   };
   const found = findingsIn(after);
-  const known = new Set(found.length > 0 ? findingsIn(before) : []);
-  return limitWarnings(found.filter((one) => !known.has(one)));
+  const known = new Set(found.length > 0 ? findingsIn(before).map(({ detail }) => detail) : []);
+  const fresh = found.filter(({ detail }) => !known.has(detail));
+  const leftOut = new Set(fresh.filter(isOfIgnored).map(({ detail }) => detail));
+  return limitWarnings(fresh.map(({ detail }) => detail)).filter((line) => !leftOut.has(line));
+}
+
+const isOfIgnored = ({ key, place }: Fault): boolean =>
+  place.line === IGNORED_LINE && !NOT_OF_RRSET.has(key);
+
+function markRecords(zone: ZoneValue, { owner, type }: Pick<RRset, "owner" | "type">): void {
+  const name = lowerName(owner);
+  for (let record = 0; record < zone.recordCount; record += 1) {
+    if (recordType(zone, record) === type && equalName(recordOwner(zone, record), name))
+      zone.records[record * RECORD_WORDS + RECORD_LINE] = IGNORED_LINE;
+  }
 }
 
 function excerpt(view: UpdateView, changed: readonly Uint8Array[]): Uint8Array[] {

@@ -7,7 +7,6 @@
 import { Type } from "../../../dns/iana.ts";
 import { isSubdomain } from "../../../dns/names.ts";
 import type { ChangeResult } from "../../../documents/documents.ts";
-import { rrsetText } from "../../../merge/records/judge.ts";
 import { changedNames } from "../../../resource/steered-names.ts";
 import { type RecordsAt, withZone } from "../../../review/pointers.ts";
 import {
@@ -96,12 +95,9 @@ export function listNewFindings(
   if (onlyReplacesValues(withoutSerial(diff))) return [];
 
   const steeredAt = (owners: readonly Uint8Array[]) => listSteeredNear(after, owners);
-  const findings = newFindings([before.view, after.view], listChangedOwners(diff), steeredAt);
-  if (hidden === null) return findings;
-
-  // A finding on an RRset begins with its name and type. `hidden` already says that this RRset is not served.
-  const subject = `${rrsetText(hidden.about!.set!)} `;
-  return findings.filter((finding) => !finding.startsWith(subject));
+  // `hidden` already says that its RRset is not served.
+  const ignored = hidden?.about?.set;
+  return newFindings([before.view, after.view], listChangedOwners(diff), steeredAt, ignored);
 }
 
 /** Most changes only replace the addresses or texts of existing RRsets. They need no review. */
