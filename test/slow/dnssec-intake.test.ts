@@ -324,3 +324,39 @@ test("a zone whose file stays takes changes while others of a revision are signe
   );
   assert.equal(edge.loop.received.lagOf(APEX, 0), null);
 });
+
+test("the fault of a late zone takes the first cause, and keeps it", async (t) => {
+  const loops = createLoops(t);
+  const edge = loops.receiver(loops.signer(signOrder(KEY)).answer);
+  const detail = () => edge.record().faults[0]?.detail ?? "";
+  await edge.configure();
+  await loops.until(() => edge.record().held, 1000);
+  assert.match(detail(), /have not arrived yet/);
+
+  edge.connect(unreachable);
+  await loops.tick();
+  await loops.until(() => edge.intake!.trouble() !== "", 1000);
+  await loops.tick();
+  assert.match(detail(), /it cannot be reached/);
+
+  edge.connect(() => Promise.reject(new Error("another cause")));
+  await loops.until(() => edge.intake!.trouble() === "another cause");
+  await loops.tick();
+  assert.match(detail(), /it cannot be reached/);
+});
+
+test("pieces that the source does not have are not requested again", async (t) => {
+  const { signer, edge, tick, until } = await createPair(t);
+  let requests = 0;
+  edge.connect(async (question) => {
+    const answer = await signer.answer(question);
+    if (!Array.isArray(answer)) return answer;
+    requests += 1;
+    await tick();
+    return answer.map(() => null);
+  });
+  await signer.edit(zoneText(2, "b A 192.0.2.11"));
+  await until(() => requests > 0);
+  for (let i = 0; i < 10; i += 1) await tick(1000);
+  assert.equal(requests, 1);
+});

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { reasonOf } from "../../../src/base/reason.ts";
+import { isTransient, isTransientCode, reasonOf } from "../../../src/base/reason.ts";
 import { createFolder } from "../../support/control.ts";
 
 function reasonFor(act: () => unknown): string {
@@ -45,4 +45,13 @@ test("what is not known keeps its own words, and nothing throws", () => {
   assert.equal(reasonOf(new Error("odd")), "odd");
   assert.equal(reasonOf("text"), "text");
   assert.equal(reasonOf(null), "null");
+});
+
+test("the words for a transient failure are recognised as its code is", () => {
+  const transient = ["EMFILE", "ENFILE", "ENOMEM", "EIO"];
+  for (const code of [...transient, "ENOENT", "EACCES"]) {
+    const detail = `a.zone: ${reasonOf({ code, message: `${code}: open` })}`;
+    const expected = transient.includes(code);
+    assert.deepEqual([isTransientCode(code), isTransient(detail)], [expected, expected], code);
+  }
 });

@@ -2,7 +2,7 @@
 /** ALIAS records from the text of a zone to the answer, without a server. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { compileZone } from "../../../src/compile/zone.ts";
+import { compileZone, readChangedZone } from "../../../src/compile/zone.ts";
 import { adviceOn } from "../../../src/job-loop/advice.ts";
 import { compileAll } from "../../../src/offline/compiled.ts";
 import { placeNowhere } from "../../../src/resource/place.ts";
@@ -117,4 +117,10 @@ test("a record that does not fit is an error, unless an earlier release could re
   assert.equal(check("@ TYPE65401 \\# 2 c00c"), "1 ZONE_ALIAS_OPAQUE");
   const aliases = { "a.test.": { map: "world", regions: [] } };
   assert.equal(check("", { aliases }), "1 ZONE_ALIAS_MISSING");
+});
+
+test("a zone that is read for an export names the owners whose ALIAS is served as data", (t) => {
+  const file = createFolder(t).write("a.zone", `${HEAD}followed ALIAS x.\nData ALIAS .\n`);
+  const { opaqueOwners } = readChangedZone({ apex: "a.test.", file, steered: [] });
+  assert.deepEqual(opaqueOwners, new Set(["data.a.test."]));
 });

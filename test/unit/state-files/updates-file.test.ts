@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import fs, { mkdirSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
 import { findJournals, updatesFinder, updatesPath } from "../../../src/state-files/updates-file.ts";
@@ -28,4 +29,23 @@ test("a journal is found by its zone, and the zone by its journal", (t) => {
     paths.map((path) => found.get(path)),
     [...apexes.slice(0, 3), null],
   );
+});
+
+test("a zone keeps its journal while the server lacks descriptors", (t) => {
+  const { folder } = createFolder(t);
+  mkdirSync(join(folder, "updates"));
+  const findAfter = (code: string) => {
+    const failing = t.mock.method(fs, "readdirSync", () => {
+      throw Object.assign(new Error("it failed"), { code });
+    });
+    syncBuiltinESMExports();
+    try {
+      return updatesFinder(folder)(wantedZone("example.org."));
+    } finally {
+      failing.mock.restore();
+      syncBuiltinESMExports();
+    }
+  };
+  assert.equal(findAfter("EMFILE"), updatesPath(folder, "example.org."));
+  assert.equal(findAfter("ENOTDIR"), null);
 });

@@ -96,3 +96,12 @@ test("a zone that needs its DS before the first look is announced, unless that w
   };
   assert.deepEqual([turnsWith(NOW), turnsWith(NOW - 1)], [["awaiting-ds"], []]);
 });
+
+test("late keys are no failure, and a failure counts once", () => {
+  const { watch, change } = createWorld();
+  const counts = (["late", "failed", "failed"] as const).map((kind) => {
+    change({ state: null, facts: null, obstacle: { kind, text: kind } });
+    return watch.failures();
+  });
+  assert.deepEqual(counts, [0, 1, 1]);
+});

@@ -350,3 +350,8 @@ test("aliases and policies at a delegation, and unreadable data, cost only thems
     /odd.example.org. 60 IN SSHFP 1 1 xyz is left out.*0 approximated, 1 lost/s,
   );
 });
+
+test("an alias to a name that the zone lacks is reported", async (t) => {
+  const { err } = await convert(t, [alias("www.", "missing.example.org.", false)]);
+  assert.match(err, /www.example.org. A alias missing.example.org. gives no address/);
+});

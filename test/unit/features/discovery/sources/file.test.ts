@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { appendFileSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import fs, { appendFileSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { describe, type TestContext, test } from "node:test";
 import { watchFiles } from "../../../../../src/features/discovery/sources/file.ts";
 import { newFolder, record } from "../../../../support/sources.ts";
@@ -85,4 +86,20 @@ describe("files with targets", { concurrency: true }, () => {
     await seen.fails(/d: no such file or folder/);
     assert.deepEqual([...seen.targets.keys()], ["a"]);
   });
+});
+
+test("a file that met a lack of descriptors is read again, although it has not changed", async (t) => {
+  const path = newFolder(t)("a.json", json("a"));
+  const failing = t.mock.method(fs, "openSync", () => {
+    throw Object.assign(new Error("it failed"), { code: "EMFILE" });
+  });
+  syncBuiltinESMExports();
+  const seen = watch(t, path, 50);
+  try {
+    await seen.fails(/too many files are open/);
+  } finally {
+    failing.mock.restore();
+    syncBuiltinESMExports();
+  }
+  await seen.has("a");
 });
