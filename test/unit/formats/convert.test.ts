@@ -258,3 +258,11 @@ test("tinydns: lines of the patch for SRV", async () => {
     "x.srv._t._tcp 86400 A 192.0.2.1",
   ]);
 });
+
+test("tinydns: a record that expires later is imported, and one that has expired is not", async () => {
+  const { records, notes } = await imported(
+    ".a.test::ns.b.test\n+later.a.test:192.0.2.1:0:4000000f00000000\n+past.a.test:192.0.2.2:0:4000000000000001\n",
+  );
+  assert.deepEqual(records, ["later 3600 A 192.0.2.1"]);
+  assert.match(notes.join("\n"), /without the expiry time.*later.*\nLeft out.*past/);
+});
