@@ -6,6 +6,7 @@
  * only with `--keep-addresses` or `--staged`. Anything in the list `broken` stops it unless `--force` is given.
  */
 
+import { readKeyAndDetail } from "../../cluster/fixed-texts.ts";
 import type { Fault } from "../../base/faults.ts";
 import { sameValue } from "../../base/same-value.ts";
 import type { PreviewDocument } from "../../revision/documents.ts";
@@ -130,7 +131,7 @@ function dropPrintedFindings(
 ): readonly string[] {
   const printedTexts = new Set(printed.map(({ key, detail }) => `${key} ${detail}`.trim()));
   return findings.filter((line) => {
-    const keyAndDetail = /\b(?:warning|error) ([A-Z].*)/s.exec(line)?.[1];
+    const keyAndDetail = readKeyAndDetail(line);
     // A line without a key counts the findings that the server left out. The check has printed those in full.
     if (keyAndDetail === undefined) return printedTexts.size === 0;
     return !printedTexts.has(keyAndDetail);
