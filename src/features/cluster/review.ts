@@ -6,9 +6,9 @@
  * only with `--keep-addresses` or `--staged`. Anything in the list `broken` stops it unless `--force` is given.
  */
 
-import { readKeyAndDetail } from "../../cluster/fixed-texts.ts";
 import type { Fault } from "../../base/faults.ts";
 import { sameValue } from "../../base/same-value.ts";
+import { readKeyAndDetail } from "../../cluster/fixed-texts.ts";
 import type { PreviewDocument } from "../../revision/documents.ts";
 import { SHARED_CONFIG_NAME, treeChanges } from "../../revision/revision.ts";
 import { request } from "../../terminal/request.ts";

@@ -12,7 +12,9 @@ test("a full disk is recognised in the trouble that a server reports", () => {
 });
 
 test("the line of a finding gives its key and detail, without its place", () => {
-  const line = faultLine(fault("ZONE_NO_SOA", { file: "a.zone", line: 1, column: 1 }, "a. has none"));
+  const line = faultLine(
+    fault("ZONE_NO_SOA", { file: "a.zone", line: 1, column: 1 }, "a. has none"),
+  );
   assert.equal(readKeyAndDetail(line), "ZONE_NO_SOA a. has none");
   assert.equal(readKeyAndDetail("and 3 more"), undefined);
 });

@@ -9,7 +9,12 @@ const HEAD = [soaLine(1), "@ 300 NS ns.example.", "sub 300 NS ns.example."];
 function findingsAfter(added: readonly string[], ignored?: string): readonly string[] {
   const views = [viewOf(zoneOfLines(HEAD)), viewOf(zoneOfLines([...HEAD, ...added]))] as const;
   const owners = added.map((line) => recordOf(line).owner);
-  return newFindings(views, owners, () => [], ignored === undefined ? undefined : recordOf(ignored));
+  return newFindings(
+    views,
+    owners,
+    () => [],
+    ignored === undefined ? undefined : recordOf(ignored),
+  );
 }
 
 test("the findings about an ignored RRset are left out, and those about others stay", () => {
