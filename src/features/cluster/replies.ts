@@ -77,7 +77,7 @@ export function resultReply(
   warnings: readonly string[] = [],
 ): Reply {
   if (result.kind === "conflict") {
-    const detail = `Revision ${result.current} was made meanwhile, and the change is for revision ${base}.`;
+    const detail = `Nothing was changed: the request is based on revision ${base}, but revision ${result.current} was made meanwhile.`;
     return problemReply(412, detail);
   }
   if (result.kind === "busy") {
@@ -90,7 +90,7 @@ export function resultReply(
 }
 
 const BREAKS =
-  'The files would break changes by API, or do harm. Change these resources first, or use --force (API: "force": true).';
+  'The files are refused: they would break changes made by API, or harm clients, secondaries or validators. Resolve the listed problems, or use --force (API: "force": true).';
 
 export function breaksReply(broken: readonly string[]): Reply {
   const errors = broken.map((detail) => ({ field: "force", detail }));

@@ -296,7 +296,7 @@ function createClockTracker({ host, clock, watch, changed }: Parts): () => void 
     const hasSameError = Math.abs(errorSecs - last.errorSecs) < CLOCK_CHANGE_SECS_MIN;
     if (hasSameStatus && hasSameError) return void clock.save();
 
-    const reason = doubt === null ? "signing follows the clock again" : doubtText(doubt);
+    const reason = doubt === null ? "the clock is trusted for signing again" : doubtText(doubt);
     const change = { from: last.status, to: status, reason };
     host.transitions.record({ atMs: Date.now(), kind: "dnssec", subject: "clock", ...change });
     last = { status, isTrusted, errorSecs };

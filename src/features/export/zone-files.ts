@@ -105,7 +105,10 @@ export function zoneFiles(
     if (read === null)
       return { error: `the zone ${apex} has errors`, faults: faults.filter(isError) };
     for (const { key, detail } of faults) {
-      if (key === "ZONE_STEERED_LEFT_OUT") warnings.push(`${detail}; remove one of the two`);
+      if (key === "ZONE_STEERED_LEFT_OUT")
+        warnings.push(
+          `${detail}; remove either the steered name or the records that conflict with it`,
+        );
     }
     if (copies !== null) continue;
     const stored = readZoneHead(reader, zoneScope(apex)).file;

@@ -465,7 +465,10 @@ function findLostRows(
 
   return changed
     .filter(losesRows)
-    .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
+    .map(
+      ({ apex }) =>
+        `all changed records of ${apex} are dropped, because the zone has no file any more`,
+    );
 }
 
 const limitLines = (lines: readonly string[]): string[] => firstLines(lines, LINES_MAX);
