@@ -4,7 +4,6 @@ import {
   chownSync,
   existsSync,
   lstatSync,
-  mkdirSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -21,6 +20,7 @@ import { isUsedStateFolder } from "../../config/checkout.ts";
 import { type Loaded, loadConfig } from "../../config/load.ts";
 import { stateFolderOf, writtenNode } from "../../config/node/written.ts";
 import { isInside } from "../../revision/revision.ts";
+import { makeFolder } from "../../system/folder.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 
 export interface ExportContent {
@@ -119,7 +119,7 @@ export function linkFiles(from: string, to: string, loaded: Loaded): readonly st
     const [file, link] = [join(from, path), join(to, path)];
     if (!existsSync(file) || lstatSync(link, { throwIfNoEntry: false }) !== undefined) return [];
 
-    mkdirSync(dirname(link), { recursive: true });
+    makeFolder(dirname(link));
     symlinkSync(file, link);
     return [link];
   });
@@ -136,7 +136,7 @@ function listNamedFiles(folder: string, { files, folders, node }: Loaded): strin
 function write(path: string, octets: Uint8Array, mode: number): void {
   const exists = existsSync(path);
   if (exists && readFileSync(path).equals(octets)) return;
-  mkdirSync(dirname(path), { recursive: true });
+  makeFolder(dirname(path));
   const target = exists ? realpathSync(path) : path;
   const aside = join(dirname(target), `.${basename(target)}.tmp`);
   const old = exists ? statSync(target) : null;

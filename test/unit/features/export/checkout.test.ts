@@ -7,6 +7,7 @@ import { sharedFiles } from "../../../../src/cluster/client.ts";
 import { withCheckoutLine } from "../../../../src/config/checkout.ts";
 import { saveDownload } from "../../../../src/features/export/download.ts";
 import { exportFiles } from "../../../../src/features/export/export.ts";
+import { writeExport } from "../../../../src/features/export/folder.ts";
 import { loadedText, treeText } from "../../../../src/revision/revision.ts";
 import { chooseServerConfig } from "../../../../src/terminal/config-path.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -198,4 +199,10 @@ test("a checkout does not replace the file from which it is made", (t) => {
 
   assert.match(exportFiles(config, folder, true, CHECKOUT).error, /configuration of this server/);
   assert.equal(readFileSync(config, "utf8"), text);
+});
+
+test("a folder that cannot be made ends the export with the reason", () => {
+  const content = { text: "", files: new Map(), removed: [] };
+  const write = () => writeExport("/proc/nobody/azimuth.yaml", content, 0o644);
+  assert.throws(write, /cannot create the folder \/proc\/nobody/);
 });
