@@ -18,6 +18,10 @@ export function reportFailure(error: unknown, { err }: Pick<Terminal, "err">): n
     err(`azimuth: ${printable(where === undefined ? reason : `${where}: ${reason}`)}\n`);
     return exitCodes.NEGATIVE;
   }
+  if (error instanceof Error && (error.cause as NodeJS.ErrnoException)?.syscall !== undefined) {
+    err(`azimuth: ${printable(error.message)}\n`);
+    return exitCodes.NEGATIVE;
+  }
   err(`azimuth: internal error; please report this\n${stack ?? String(error)}\n`);
   return exitCodes.BREACH;
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Breach } from "../../../src/base/assert.ts";
+import { makeFolder } from "../../../src/system/folder.ts";
 import { reportFailure } from "../../../src/terminal/failure.ts";
 
 function report(error: unknown): readonly [number, string] {
@@ -31,4 +32,15 @@ test("a mistake of the program is printed with its stack", () => {
       /^azimuth: internal error; please report this\n.*(no row|not a function)\n +at /,
     );
   }
+});
+
+test("an error that explains one of the system is one line too", () => {
+  const line = "azimuth: cannot create the folder /proc/nobody: no such file or folder\n";
+  assert.throws(
+    () => makeFolder("/proc/nobody"),
+    (error) => {
+      assert.deepEqual(report(error), [1, line]);
+      return true;
+    },
+  );
 });
