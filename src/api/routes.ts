@@ -13,7 +13,6 @@ import { routes as featureRoutes } from "../features/gen/routes.ts";
 import { jsonReply, problemReply, type Reply } from "../http/problem.ts";
 import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
 import { shapes } from "../http/schemas.ts";
-import { STILL_COMPILING } from "../runtime-config/unserved-text.ts";
 
 /** The default number of entries: two screens. */
 const TRANSITIONS_DEFAULT = 100;
@@ -141,7 +140,7 @@ export const routes: readonly RouteRow[] = [
     handle: async (view) => {
       const done = await view.reload();
       if (done.ok) return jsonReply(done);
-      if (done.reasons.includes(STILL_COMPILING))
+      if (done.isPending)
         return problemReply(
           422,
           "The reload has not ended yet. It continues in the background.",

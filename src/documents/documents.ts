@@ -53,6 +53,8 @@ export const noUpgrade: UpgradeStatus = { state: "none", id: "", from: "", to: "
 export interface ReloadResult extends Condition {
   /** The configuration is in force, even if `reasons` names some of its zones. */
   readonly inForce?: boolean;
+  /** The wait has ended before the reload. */
+  readonly isPending?: true;
 }
 
 /** What an operator may ask of one zone. */

@@ -109,7 +109,13 @@ export async function reloadAll({
     ...describeRevision(loaded.revision, faults),
   ];
   const inForce = isConfigurationInForce(core, loop.serving);
-  return { ok: reasons.length === 0, inForce, reasons, warnings };
+  return {
+    ok: reasons.length === 0,
+    inForce,
+    reasons,
+    warnings,
+    ...(!isDone && { isPending: true }),
+  };
 }
 
 /** Leaves out what no edit of the files can repair: zones of the API, and secondaries that wait for a transfer. */

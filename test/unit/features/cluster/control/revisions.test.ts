@@ -175,8 +175,8 @@ test("a reload fails while its zones are still compiled", async (t) => {
   setZone({ compiling: true });
   const reloaded = reloadAll(parts as never);
   pass(60_000);
-  const { ok, reasons } = await reloaded;
-  assert.equal(ok, false);
+  const { ok, reasons, isPending } = await reloaded;
+  assert.deepEqual([ok, isPending], [false, true]);
   assert.match(reasons.join(), /still running/);
 });
 
