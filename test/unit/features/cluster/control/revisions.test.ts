@@ -198,7 +198,7 @@ test("a reload in a cluster names `apply`, and the files whose edits it ignores"
   assert.equal((await actions.order("example.org.", "reload"))?.ok, true);
   utimesSync(own, 0, Date.now() / 1000 + 5);
   const refused = await actions.order("example.org.", "reload");
-  assert.match(`${refused?.ok} ${refused?.reasons}`, /^false .*zone differs.*azimuth apply/);
+  assert.match(`${refused?.ok} ${refused?.reasons}`, /^false .*zone has edits.*azimuth apply/);
 });
 
 test("a flush in a cluster leaves the file of the revision alone", async (t) => {
