@@ -300,7 +300,7 @@ function condensed(octets: Uint8Array): Uint8Array | string {
   const hasStates = value.records.some(({ country, subdivision }) =>
     stateCode(country, subdivision),
   );
-  return hasStates ? condense(value, value) : "it knows no states";
+  return hasStates ? condense(value, value) : "the database has no states or provinces";
 }
 
 interface Comparison {
@@ -323,7 +323,7 @@ async function compare(
   if ("error" in found) return { ...found, isReadable: false };
   const inUse = isBuiltin ? builtinFile({ listFolder: dirname(file) }) : file;
   if (isBuiltin && buildTime(candidate)! <= buildTime(packagedFile())!)
-    return { report: null, moves: "the built-in one is just as recent" };
+    return { report: null, moves: "the built-in database is at least as recent, and stays in use" };
   if (!existsSync(inUse)) return { report: null, moves: "it is the first version" };
   const same = { before: config, after: config, queries: null, load: null, down: [], atMs: null };
   const report = await whatIf({ ...same, databases: new Map([[file, candidate]]) });

@@ -66,7 +66,7 @@ export async function secretWarnings(
   const faults = keys.flatMap((key) => {
     const reasons = hasFile(key)
       ? fileFaults(key, survey?.notes ?? new Map([[`${key.id} ${fingerprintOf(key)}`, here]]))
-      : ["the API has no such key"];
+      : ["the API has no such key: add a TSIG key of that name, or remove it from the zone"];
     const what = `${apex}: transfers, updates and NOTIFY with the key ${key.id} can fail`;
     return reasons.map((why) => `${what}, because ${why}`);
   });
