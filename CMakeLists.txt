@@ -81,7 +81,7 @@ if(EXISTS "${NODE_API_HEADERS}/node_api.h" AND EXISTS "${NODE_ADDON_API}/napi.h"
   # Known to be wrong in one comparison: test/parity must find it. Built by that test alone.
   add_library(azimuth_planted MODULE EXCLUDE_FROM_ALL ${addon_sources})
   target_compile_definitions(azimuth_planted PRIVATE AZIMUTH_PLANTED_DIFFERENCE)
-  # For parity under the sanitizers, which test/slow/sanitized.test.ts loads into Node. All but the
+  # For parity under the sanitizers, which test/slow/kernel/sanitized.test.ts loads into Node. All but the
   # surface of Node-API is the library that the native tests have.
   add_library(azimuth_sanitized MODULE EXCLUDE_FROM_ALL ${handle_sources})
   target_link_libraries(azimuth_sanitized PRIVATE azimuth_checked)

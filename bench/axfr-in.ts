@@ -12,15 +12,15 @@
 import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { stopDaemon } from "../test/support/peers.ts";
-import { freePort } from "../test/support/ports.ts";
+import { stopDaemon } from "../test/support/peers/peers.ts";
 import {
   missing,
   PRIMARY_KINDS,
   type PrimaryKind,
   startPrimary,
-} from "../test/support/primaries.ts";
-import { startSecondary } from "../test/support/secondaries.ts";
+} from "../test/support/peers/primaries.ts";
+import { startSecondary } from "../test/support/peers/secondaries.ts";
+import { freePort } from "../test/support/ports.ts";
 import { inFolder, interleave, logLine, median, round, storeResults, tableText } from "./kit.ts";
 import { compileProgram, openAsker } from "./server.ts";
 

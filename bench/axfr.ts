@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createFramer, pushChunk } from "../src/answer/stream.ts";
 import { composeQuery } from "../src/dns/compose.ts";
-import { findDaemon, stopDaemon } from "../test/support/peers.ts";
+import { findDaemon, stopDaemon } from "../test/support/peers/peers.ts";
 import { freePort } from "../test/support/ports.ts";
 import { median, storeResults } from "./kit.ts";
 import { compileProgram } from "./server.ts";

@@ -5,7 +5,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type LoadWorld, runLoadWorld } from "../test/support/load-world.ts";
+import { type LoadWorld, runLoadWorld } from "../test/support/steering/load-world.ts";
 import { ROOT } from "./kit.ts";
 import { barChart } from "./svg.ts";
 

@@ -10,7 +10,7 @@ import { openStoreWriter } from "../src/store/writer.ts";
 import { writesOfNewZone } from "../src/store/zone-rows.ts";
 import { indexZone, rrsetsOf } from "../src/zone/owner-index.ts";
 import { scanZone } from "../src/zone/scan.ts";
-import { replace, SERVER } from "../test/support/powerdns-client.ts";
+import { replace, SERVER } from "../test/support/migration/powerdns-client.ts";
 import {
   costOf,
   type Figures,

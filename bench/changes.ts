@@ -13,9 +13,9 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { changeFiles, createCluster, isWhole } from "../test/support/cluster.ts";
 import { until } from "../test/support/daemon.ts";
+import { skipPowerDns, startPowerDns } from "../test/support/migration/powerdns.ts";
+import { KEY, replace, SERVER } from "../test/support/migration/powerdns-client.ts";
 import { freePort } from "../test/support/ports.ts";
-import { skipPowerDns, startPowerDns } from "../test/support/powerdns.ts";
-import { KEY, replace, SERVER } from "../test/support/powerdns-client.ts";
 import { startWithFile } from "./changes-cost.ts";
 import { measureLarge, measureZones } from "./changes-sizes.ts";
 import {

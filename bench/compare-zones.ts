@@ -13,7 +13,7 @@ import { stringify } from "yaml";
 import { continentOf } from "../src/base/countries.ts";
 import { packagedFile } from "../src/compile/builtin-map.ts";
 import type { CompareReport } from "../src/features/compare/compare.ts";
-import { findDaemon } from "../test/support/peers.ts";
+import { findDaemon } from "../test/support/peers/peers.ts";
 import { freePort } from "../test/support/ports.ts";
 import { inFolder, round, storeResults } from "./kit.ts";
 import { compileProgram, type Server, startAzimuth, startProcess } from "./server.ts";

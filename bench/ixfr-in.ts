@@ -15,6 +15,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import { fetchZone } from "../src/net/zone-client.ts";
 import type { TransferStep } from "../src/transfer/receive.ts";
 import { soaSerial, soaWithSerial } from "../src/zone/serial.ts";
+import { until } from "../test/support/daemon.ts";
+import { askUdp } from "../test/support/daemon-client.ts";
+import { missing } from "../test/support/peers/primaries.ts";
+import { startSecondary } from "../test/support/peers/secondaries.ts";
+import { freePort } from "../test/support/ports.ts";
 import {
   hostsOf,
   recordsOfLines,
@@ -22,13 +27,8 @@ import {
   type Signing,
   stepOfLines,
   versionLines,
-} from "../test/support/changing-zone.ts";
-import { until } from "../test/support/daemon.ts";
-import { askUdp } from "../test/support/daemon-client.ts";
-import { freePort } from "../test/support/ports.ts";
-import { missing } from "../test/support/primaries.ts";
-import { startSecondary } from "../test/support/secondaries.ts";
-import { type StepPrimary, startStepPrimary } from "../test/support/step-primary.ts";
+} from "../test/support/zones/changing-zone.ts";
+import { type StepPrimary, startStepPrimary } from "../test/support/zones/step-primary.ts";
 import { cpuMsByThread, inFolder, logLine, median, round, storeResults } from "./kit.ts";
 import { printRows } from "./peers/figures.ts";
 import { compileProgram, type Server, startAzimuth } from "./server.ts";

@@ -21,8 +21,8 @@ import type { QueryOptions } from "../src/dns/compose.ts";
 import { BATCH_MAX } from "../src/layout/limits.ts";
 import { readMmdb } from "../src/mmdb/mmdb.ts";
 import { defaultCountryFile } from "../src/system/default-country.ts";
-import { serverCookie } from "../test/support/server-cookie.ts";
-import { createSlab, createTraffic, fillSlab, subnetOf } from "../test/support/traffic.ts";
+import { serverCookie } from "../test/support/kernel/server-cookie.ts";
+import { createSlab, createTraffic, fillSlab, subnetOf } from "../test/support/kernel/traffic.ts";
 import { createWorld, type World } from "../test/support/world.ts";
 import { logLine, round, storeResults, tableText } from "./kit.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The name server of the loop (test/support/load-loop.ts) as a real process, in real time. Its POPs are
+ * The name server of the loop (test/support/steering/load-loop.ts) as a real process, in real time. Its POPs are
  * HTTP servers on loopback, and the resolvers ask over UDP with their client subnets.
  */
 import { createSocket } from "node:dgram";
@@ -11,9 +11,10 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { withoutNode } from "../src/config/shared.ts";
 import { composeQuery } from "../src/dns/compose.ts";
+import { makeSubscriber } from "../test/support/cluster/follow.ts";
 import { changeFiles, createCluster, isWhole } from "../test/support/cluster.ts";
 import { parse } from "../test/support/daemon-client.ts";
-import { makeSubscriber } from "../test/support/follow.ts";
+import { freePort } from "../test/support/ports.ts";
 import {
   addressOf,
   type LoopCase,
@@ -22,8 +23,7 @@ import {
   type Machines,
   popsOf,
   type Resolver,
-} from "../test/support/load-loop.ts";
-import { freePort } from "../test/support/ports.ts";
+} from "../test/support/steering/load-loop.ts";
 import { type Server, startProcess } from "./server.ts";
 
 /** How much later than the first reports the first probes are answered, if they are to be late. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `node bench/load-loop.ts`: load sharing as a closed loop (test/support/load-loop.ts), when a POP is lost,
+ * `node bench/load-loop.ts`: load sharing as a closed loop (test/support/steering/load-loop.ts), when a POP is lost,
  * a crowd comes, and the name server is restarted.
  *
  *   --real          real servers side by side, with shorter phases: six minutes. Otherwise, and for the
@@ -20,8 +20,8 @@ import {
   type LoopCourse,
   type Phase,
   runLoop,
-} from "../test/support/load-loop.ts";
-import { type LoopProgram, openLoopCore } from "../test/support/load-loop-core.ts";
+} from "../test/support/steering/load-loop.ts";
+import { type LoopProgram, openLoopCore } from "../test/support/steering/load-loop-core.ts";
 import { inFolder, ROOT, storeResults, tableText } from "./kit.ts";
 import { openLoopCluster, openLoopServer } from "./load-loop-server.ts";
 

@@ -3,7 +3,7 @@
  * A zone of a million A records at a million owners: each step of its way into the table by itself,
  * and the whole as an operator meets it, from the start of the process to the first answer.
  *
- * The steps run in a fresh process per round (bench/million-steps.ts), so that memory is counted
+ * The steps run in a fresh process per round (bench/million/steps.ts), so that memory is counted
  * from nothing and no round profits from the garbage or the compiled code of the one before.
  */
 import { execFile } from "node:child_process";
@@ -21,14 +21,14 @@ import {
   round,
   type Table,
 } from "./kit.ts";
-import { peers, treeMiBOf } from "./million-peers.ts";
+import { peers, treeMiBOf } from "./million/peers.ts";
 import { compileProgram, type Server, startAzimuth } from "./server.ts";
 import { APEX, hostName, writeZone } from "./zones.ts";
 
 const RECORDS = 1_000_000;
 const RESOURCES = `zones:\n  ${APEX.slice(0, -1)}: { file: bench.zone }\n`;
 
-/** What million-steps.ts prints. Milliseconds, octets. */
+/** What million/steps.ts prints. Milliseconds, octets. */
 export interface Steps {
   readonly scanMs: number;
   readonly indexMs: number;
@@ -75,7 +75,7 @@ async function measure(folder: string, options: BenchOptions): Promise<Report> {
   const steps: Steps[] = [];
   const cold: Start[] = [];
   const saved: Start[] = [];
-  const script = join(import.meta.dirname, "million-steps.ts");
+  const script = join(import.meta.dirname, "million/steps.ts");
   for (let i = 0; i < Math.min(options.rounds, 5); i += 1) {
     logLine(`million: round ${i + 1}`);
     const { stdout } = await execute(process.execPath, [script, file]);

@@ -13,8 +13,8 @@ import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parse, stringify } from "yaml";
+import { askSigned, keysOf, validate } from "../test/support/dnssec/validate.ts";
 import { freePort } from "../test/support/ports.ts";
-import { askSigned, keysOf, validate } from "../test/support/validate.ts";
 import { untilIdle } from "./idle.ts";
 import { inFolder, interleave, logLine, storeResults } from "./kit.ts";
 import { buildLoad, runLoad } from "./load/load.ts";

@@ -8,9 +8,9 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { dynamicZone, KNOT_UPDATE_ACL, UPDATE_SECRET } from "../test/support/dynamic-zone.ts";
-import { findDaemon } from "../test/support/peers.ts";
+import { findDaemon } from "../test/support/peers/peers.ts";
 import { freePort } from "../test/support/ports.ts";
+import { dynamicZone, KNOT_UPDATE_ACL, UPDATE_SECRET } from "../test/support/zones/dynamic-zone.ts";
 import { inFolder, interleave, logLine, median, round, storeResults, tableText } from "./kit.ts";
 import { compileProgram, type Server, startAzimuth, startProcess } from "./server.ts";
 

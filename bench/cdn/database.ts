@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Reader } from "maxmind";
 import { countries } from "../../src/base/countries.ts";
-import { double, encode, type MmdbValue, uint16 } from "../../test/support/mmdb-writer.ts";
+import { double, encode, type MmdbValue, uint16 } from "../../test/support/steering/mmdb-writer.ts";
 import { ROOT } from "../kit.ts";
 
 const MARKER = [0xab, 0xcd, 0xef, ...Buffer.from("MaxMind.com")];

@@ -4,7 +4,7 @@
  *
  *     node bench/cdn/instructions.ts [--write]
  *
- * test/slow/instructions.test.ts fails when they rise above those in instructions.json. After a change that
+ * test/slow/kernel/instructions.test.ts fails when they rise above those in instructions.json. After a change that
  * is worth its cost, write them anew and give the reason in the commit.
  */
 import { execFile } from "node:child_process";
@@ -18,7 +18,7 @@ import { COUNTER_BLOCK_WORDS } from "../../src/layout/gen/counters.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { PLAN_ROW_WORDS } from "../../src/table/plans.ts";
 import { currentRoot } from "../../src/table/publish.ts";
-import { cdnWorld, kindOfRank, SMALL_CDN_NAMES } from "../../test/support/cdn-world.ts";
+import { cdnWorld, kindOfRank, SMALL_CDN_NAMES } from "../../test/support/steering/cdn-world.ts";
 import { inFolder, ROOT, tableText } from "../kit.ts";
 import { type QuestionSpec, queryOf } from "../load/questions.ts";
 import { cdnOwner, cdnQuestions } from "./workload.ts";

@@ -20,7 +20,7 @@ const KINDS = ["static hit", "NXDOMAIN", "CNAME chain", "rendezvous, ECS", "wrr,
 interface Modules {
   readonly kernel: typeof import("../../src/answer/kernel.ts");
   readonly bench: typeof import("../kernel.ts");
-  readonly traffic: typeof import("../../test/support/traffic.ts");
+  readonly traffic: typeof import("../../test/support/kernel/traffic.ts");
   readonly limits: typeof import("../../src/layout/limits.ts");
   readonly slab: typeof import("../../src/layout/gen/slab.ts");
 }
@@ -32,7 +32,7 @@ async function load(tree: string): Promise<Modules> {
   const paths = {
     kernel: "src/answer/kernel.ts",
     bench: "bench/kernel.ts",
-    traffic: "test/support/traffic.ts",
+    traffic: "test/support/kernel/traffic.ts",
     limits: "src/layout/limits.ts",
     slab: "src/layout/gen/slab.ts",
   };

@@ -3,8 +3,8 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { makeSubscriber } from "../../test/support/cluster/follow.ts";
 import { changeFiles, createCluster } from "../../test/support/cluster.ts";
-import { makeSubscriber } from "../../test/support/follow.ts";
 import { freePort } from "../../test/support/ports.ts";
 import { cpuMsOf, rssMiBOf } from "../kit.ts";
 import { openAsker, type Server, startAzimuth, startProcess } from "../server.ts";

@@ -6,7 +6,7 @@ import { createName, type NameScratch } from "../../src/answer/scratch.ts";
 import { mixHash, NAME_HASH_ROOT, nameHash } from "../../src/base/hash.ts";
 import { composeQuery, type QueryOptions } from "../../src/dns/compose.ts";
 import { nameFromText } from "../../src/dns/names.ts";
-import { subnetOf } from "../../test/support/traffic.ts";
+import { subnetOf } from "../../test/support/kernel/traffic.ts";
 import type { World } from "../../test/support/world.ts";
 import { INPUTS, type Part } from "./part.ts";
 

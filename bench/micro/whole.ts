@@ -11,7 +11,12 @@ import { COUNTER_BLOCK_WORDS } from "../../src/layout/gen/counters.ts";
 import { PACKET_SLOT_SIZE, PACKET_SLOT_SIZE_OUT } from "../../src/layout/gen/slab.ts";
 import { BATCH_MAX } from "../../src/layout/limits.ts";
 import { PLAN_ROW_WORDS } from "../../src/table/plans.ts";
-import { createSlab, createTraffic, fillSlab, subnetOf } from "../../test/support/traffic.ts";
+import {
+  createSlab,
+  createTraffic,
+  fillSlab,
+  subnetOf,
+} from "../../test/support/kernel/traffic.ts";
 import { putRequest, type World } from "../../test/support/world.ts";
 import { INPUTS, type Part } from "./part.ts";
 

@@ -9,7 +9,7 @@
 import { Rcode } from "../../src/dns/iana.ts";
 import { isMessage, readMessage } from "../../src/dns/message.ts";
 import { recordToText } from "../../src/dns/text.ts";
-import { signUnsoundly } from "../../test/support/unsound-sign.ts";
+import { signUnsoundly } from "../../test/support/dnssec/unsound-sign.ts";
 import type { QuestionSpec } from "../load/questions.ts";
 import { createChance } from "../zones.ts";
 import type { ZoneFolder } from "./kinds.ts";

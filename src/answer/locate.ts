@@ -13,7 +13,7 @@
  *       prefix covers all bits before it. `scopeBase` converts the scope back.
  *
  * RFC 7871 §7.2; RFC 4291 §2.5.5.2, RFC 6052 §2.1, RFC 3056 §2, RFC 4380 §4, RFC 7915.
- * Twin: native/src/kernel/locate.cc. Reference for C2: test/support/embedded.ts.
+ * Twin: native/src/kernel/locate.cc. Reference for C2: test/support/kernel/embedded.ts.
  */
 import {
   MAP_V4_BUCKETS,

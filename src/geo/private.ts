@@ -6,7 +6,7 @@
  * block (RFC 7871 §11.1). They are leaves of the layer PRIVATE, which only an operator's own network
  * overrides: 10.1.0.0/16 may well be an office.
  *
- * The transition prefixes are included too; test/support/embedded.ts explains why. The
+ * The transition prefixes are included too; test/support/kernel/embedded.ts explains why. The
  * documentation prefixes (RFC 5737, RFC 3849, RFC 9637) are not: examples and tests must be able to
  * steer them.
  *

@@ -7,8 +7,8 @@ import { test } from "node:test";
 import type { LatencyDocument } from "../../src/documents/documents.ts";
 import { openBrowser, skipBrowser } from "../support/browser.ts";
 import { until } from "../support/daemon.ts";
-import { skipWithout, startNginx } from "../support/load-sources.ts";
 import { blockOf, readPage } from "../support/page.ts";
+import { skipWithout, startNginx } from "../support/steering/load-sources.ts";
 import { startCdn } from "./cdn.ts";
 
 const skip = skipBrowser || skipWithout("nginx");

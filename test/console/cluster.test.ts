@@ -11,9 +11,9 @@ import {
   sees,
   skipBrowser,
 } from "../support/browser.ts";
+import { skipEtcd, startEtcd } from "../support/cluster/etcd.ts";
 import { createSite, httpRequest, startTestDaemon, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { skipUnlessLong } from "../support/long.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";

@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { type TestContext } from "node:test";
 import type { StagesRequest } from "../../src/revision/documents.ts";
 import { NASTY } from "../support/browser.ts";
+import { makeSubscriber } from "../support/cluster/follow.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { countryMmdb, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { makeSubscriber } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
 
 export const TOKEN = "an-admin-token-of-this-test";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assertSoundEverywhere, openConsole, skipBrowser } from "../support/browser.ts";
-import { range } from "../support/many-policies.ts";
+import { range } from "../support/steering/many-policies.ts";
 import { clientIn, startCdn } from "./cdn.ts";
 
 const LATENCIES = {

@@ -2,7 +2,7 @@
 /** Configurations with many POPs and regions. */
 import { countries } from "../../src/base/countries.ts";
 import type { Sections } from "../support/daemon.ts";
-import { writeMmdb } from "../support/mmdb-writer.ts";
+import { writeMmdb } from "../support/steering/mmdb-writer.ts";
 
 /** Countries in which a large CDN has POPs; a third of them are in Europe. */
 export const SIXTY = [

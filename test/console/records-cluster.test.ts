@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openConsole, sees, skipBrowser } from "../support/browser.ts";
+import { makeSubscriber } from "../support/cluster/follow.ts";
+import { createRecordCluster } from "../support/cluster/record-cluster.ts";
 import { until } from "../support/daemon.ts";
-import { makeSubscriber } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
-import { createRecordCluster } from "../support/record-cluster.ts";
 
 test("a follower only reads, and a change names a dead server", {
   skip: skipBrowser,

@@ -17,7 +17,7 @@ import {
 } from "../support/browser.ts";
 import { newCertificate, skipTls } from "../support/certificates.ts";
 import { createSite, httpRequest, startProcess, until, zoneText } from "../support/daemon.ts";
-import { CLIENT_ID, CLIENT_SECRET, createProvider, newSigningKey } from "../support/oidc.ts";
+import { CLIENT_ID, CLIENT_SECRET, createProvider, newSigningKey } from "../support/peers/oidc.ts";
 import { freePort } from "../support/ports.ts";
 import { bearer, statusAt } from "../support/tokens.ts";
 import { runVerb } from "../support/verbs.ts";

@@ -16,8 +16,14 @@ import {
 } from "../support/browser.ts";
 import { createSite, startTestDaemon, until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { AMERICAN, FRANKFURT, GERMAN, startTwoPlaces, WASHINGTON } from "../support/two-places.ts";
-import { askSigned, keysOf, validate } from "../support/validate.ts";
+import { askSigned, keysOf, validate } from "../support/dnssec/validate.ts";
+import {
+  AMERICAN,
+  FRANKFURT,
+  GERMAN,
+  startTwoPlaces,
+  WASHINGTON,
+} from "../support/steering/two-places.ts";
 
 const NAME = "www.example.org";
 

@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import type { Page } from "playwright-core";
-import { startAliasResolver } from "../support/alias-resolver.ts";
 import {
   assertSoundEverywhere,
   NASTY,
@@ -14,7 +13,8 @@ import {
 } from "../support/browser.ts";
 import { until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { addresses, targetsText } from "../support/discovery.ts";
+import { addresses, targetsText } from "../support/steering/discovery.ts";
+import { startAliasResolver } from "../support/zones/alias-resolver.ts";
 import { type Cdn, cdnSections, clientIn, startCdn } from "./cdn.ts";
 
 async function startWorld(t: TestContext): Promise<Cdn> {

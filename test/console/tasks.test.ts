@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { assertSound, openConsole, sees, skipBrowser } from "../support/browser.ts";
 import { countryMmdb, createSite, startTestDaemon, until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { startWeb } from "../support/daemon-web.ts";
-import { FRANKFURT, GERMAN, WASHINGTON } from "../support/two-places.ts";
+import { startWeb } from "../support/steering/daemon-web.ts";
+import { FRANKFURT, GERMAN, WASHINGTON } from "../support/steering/two-places.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const [SINGAPORE, SUCCESSOR] = ["127.0.0.13", "127.0.0.14"];

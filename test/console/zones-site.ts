@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A server with zones of every kind, some of them in trouble, and the primary of its secondaries. */
 import type { TestContext } from "node:test";
-import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { quickZone } from "../support/dnssec/signing-server.ts";
 import { tokensOf } from "../support/limited.ts";
-import { quickZone } from "../support/signing-server.ts";
+import { startAliasResolver } from "../support/zones/alias-resolver.ts";
 import { cdnFiles, cdnSections } from "./cdn.ts";
 
 const CUSTOMERS = Array.from({ length: 60 }, (_, i) => `customer${100 + i}.test`);

@@ -15,9 +15,9 @@ import {
 } from "../support/browser.ts";
 import { until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { EXPORTS } from "../support/exports.ts";
+import { quickZone } from "../support/dnssec/signing-server.ts";
+import { EXPORTS } from "../support/migration/exports.ts";
 import { noDig } from "../support/page.ts";
-import { quickZone } from "../support/signing-server.ts";
 import { startZones } from "./zones-site.ts";
 
 function createHands(page: Page, server: Awaited<ReturnType<typeof startZones>>) {

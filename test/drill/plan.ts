@@ -7,32 +7,32 @@
  * always come first, and rare pairs would never meet.
  */
 
-import { catalogActions } from "./actions-catalog.ts";
-import { configActions, TTLS } from "./actions-config.ts";
-import { databaseActions } from "./actions-databases.ts";
-import { forwardActions } from "./actions-forward.ts";
-import { madeZoneActions } from "./actions-made-zones.ts";
-import { outsideActions } from "./actions-outside.ts";
-import { overloadActions } from "./actions-overload.ts";
-import { powerDnsActions } from "./actions-powerdns.ts";
-import { recordActions } from "./actions-records.ts";
-import { secondaryActions } from "./actions-secondaries.ts";
-import { steeringActions } from "./actions-steering.ts";
-import { streamActions } from "./actions-streams.ts";
-import { tokenActions } from "./actions-tokens.ts";
-import { DEMANDS, trafficActions } from "./actions-traffic.ts";
-import { zoneActions } from "./actions-zones.ts";
+import { catalogActions } from "./actions/catalog.ts";
+import { configActions, TTLS } from "./actions/config.ts";
+import { databaseActions } from "./actions/databases.ts";
+import { forwardActions } from "./actions/forward.ts";
+import { madeZoneActions } from "./actions/made-zones.ts";
+import { outsideActions } from "./actions/outside.ts";
+import { overloadActions } from "./actions/overload.ts";
+import { powerDnsActions } from "./actions/powerdns.ts";
+import { recordActions } from "./actions/records.ts";
+import { secondaryActions } from "./actions/secondaries.ts";
+import { steeringActions } from "./actions/steering.ts";
+import { streamActions } from "./actions/streams.ts";
+import { tokenActions } from "./actions/tokens.ts";
+import { DEMANDS, trafficActions } from "./actions/traffic.ts";
+import { zoneActions } from "./actions/zones.ts";
 import { createDice, type Dice } from "./dice.ts";
 import { identityActions } from "./identities.ts";
 import type { Row } from "./row.ts";
 import { keyActions } from "./signatures.ts";
-import { addressTroubles } from "./troubles-addresses.ts";
-import { machineTroubles } from "./troubles-machine.ts";
-import { otherTroubles } from "./troubles-others.ts";
-import { outsideTroubles } from "./troubles-outside.ts";
-import { processTroubles } from "./troubles-process.ts";
-import { storeTroubles } from "./troubles-store.ts";
-import { threadTroubles } from "./troubles-threads.ts";
+import { addressTroubles } from "./troubles/addresses.ts";
+import { machineTroubles } from "./troubles/machine.ts";
+import { otherTroubles } from "./troubles/others.ts";
+import { outsideTroubles } from "./troubles/outside.ts";
+import { processTroubles } from "./troubles/process.ts";
+import { storeTroubles } from "./troubles/store.ts";
+import { threadTroubles } from "./troubles/threads.ts";
 import { WEEK_STEPS } from "./week-steps.ts";
 
 export const ACTIONS: readonly Row[] = [

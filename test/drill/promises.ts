@@ -3,12 +3,12 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { catalogListsTheZones } from "./actions-catalog.ts";
-import { MADE_ZONES } from "./actions-made-zones.ts";
-import { POWERDNS_ZONE, patchesAreWhole } from "./actions-powerdns.ts";
-import { secondariesAreServed } from "./actions-secondaries.ts";
-import { steeringIsServed } from "./actions-steering.ts";
-import { revokedTokensStayRevoked } from "./actions-tokens.ts";
+import { catalogListsTheZones } from "./actions/catalog.ts";
+import { MADE_ZONES } from "./actions/made-zones.ts";
+import { POWERDNS_ZONE, patchesAreWhole } from "./actions/powerdns.ts";
+import { secondariesAreServed } from "./actions/secondaries.ts";
+import { steeringIsServed } from "./actions/steering.ts";
+import { revokedTokensStayRevoked } from "./actions/tokens.ts";
 import { apply, edit, nextConfig, reload } from "./change.ts";
 import { servesCustomers } from "./customers.ts";
 import { deadInAnswers } from "./decisions.ts";

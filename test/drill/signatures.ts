@@ -2,7 +2,7 @@
 /** The promise that every answer of a signed zone validates, and the actions on keys. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { askSigned, keysOf, keyTag, validate } from "../support/validate.ts";
+import { askSigned, keysOf, keyTag, validate } from "../support/dnssec/validate.ts";
 import { CLIENTS } from "./model.ts";
 import { Broken, eventually, forAll } from "./patience.ts";
 import type { Shape } from "./plan.ts";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { skipEtcd } from "../support/etcd.ts";
+import { skipEtcd } from "../support/cluster/etcd.ts";
 import { COMPILED } from "../support/program.ts";
 import { createDice } from "./dice.ts";
 import { drillReason, installPrograms, playIsolated } from "./isolate.ts";

@@ -7,10 +7,10 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { isMessage, readMessage } from "../../src/dns/message.ts";
-import { withServers } from "../support/differential-servers.ts";
+import { withServers } from "../support/differential/servers.ts";
 import { nativeForTests } from "../support/native.ts";
-import { PEER_KINDS } from "../support/peer-configs.ts";
-import { findDaemon } from "../support/peers.ts";
+import { PEER_KINDS } from "../support/peers/peer-configs.ts";
+import { findDaemon } from "../support/peers/peers.ts";
 
 const missing = PEER_KINDS.filter((kind) => findDaemon(kind.daemon) === null);
 const skip =

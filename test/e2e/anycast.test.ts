@@ -5,9 +5,16 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { LAST_GOOD_NAME } from "../../src/reload/last-good.ts";
-import { ANYCAST, bgpReason, PREFIX, runVerb, startBird, startRouter } from "../support/bgp.ts";
 import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { createNet } from "../support/netns.ts";
+import {
+  ANYCAST,
+  bgpReason,
+  PREFIX,
+  runVerb,
+  startBird,
+  startRouter,
+} from "../support/peers/bgp.ts";
 
 test("the route goes with a drain, a reload of BIRD and a killed server, and returns", {
   skip: bgpReason(),

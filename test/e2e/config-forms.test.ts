@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { parse, stringify } from "yaml";
 import { createSite, startProcess, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { keysOf } from "../support/validate.ts";
+import { keysOf } from "../support/dnssec/validate.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const FORMS = {

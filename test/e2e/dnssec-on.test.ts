@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `dnssec: on` from a zone file to valid answers. test/slow/dnssec-operation.test.ts has all else. */
+/** `dnssec: on` from a zone file to valid answers. test/slow/dnssec/operation.test.ts has all else. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
-import { askSigned, keysOf, validate } from "../support/validate.ts";
+import { askSigned, keysOf, validate } from "../support/dnssec/validate.ts";
 import { runVerb } from "../support/verbs.ts";
 
 test("dnssec: on is all that a zone needs", async (t) => {

@@ -23,11 +23,11 @@ import { currentRoot } from "../../src/table/publish.ts";
 import { readZoneHeader } from "../../src/table/table-image.ts";
 import { zoneNode, zoneRRsets } from "../../src/table/zone-records.ts";
 import { masterFile } from "../../src/zone/master.ts";
+import { type Denial, noSigner, signZone } from "../support/dnssec/sign.ts";
 import { isLong } from "../support/long.ts";
-import type { PeerKind } from "../support/peer-configs.ts";
-import { findDaemon, startPeer } from "../support/peers.ts";
+import type { PeerKind } from "../support/peers/peer-configs.ts";
+import { findDaemon, startPeer } from "../support/peers/peers.ts";
 import { freePort } from "../support/ports.ts";
-import { type Denial, noSigner, signZone } from "../support/sign.ts";
 import { askOctets, createWorld, type World } from "../support/world.ts";
 
 const APEX = "signed.test.";

@@ -11,14 +11,14 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import test from "node:test";
-import { runDifferential } from "../support/differential.ts";
-import { differentialOptions } from "../support/differential-options.ts";
-import { everyDifference, figures, tell } from "../support/differential-text.ts";
+import { runDifferential } from "../support/differential/differential.ts";
+import { differentialOptions } from "../support/differential/options.ts";
+import { everyDifference, figures, tell } from "../support/differential/text.ts";
+import { noSigner } from "../support/dnssec/sign.ts";
 import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
-import { PEER_KINDS } from "../support/peer-configs.ts";
-import { findDaemon } from "../support/peers.ts";
-import { noSigner } from "../support/sign.ts";
+import { PEER_KINDS } from "../support/peers/peer-configs.ts";
+import { findDaemon } from "../support/peers/peers.ts";
 
 const { report, ...options } = differentialOptions({
   zones: rounds(24, 48),

@@ -13,9 +13,9 @@ import type { BoundAddress } from "../../src/system/address.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { askUdp, frame, openStream } from "../support/daemon-client.ts";
 import { nativeForTests } from "../support/native.ts";
-import { findDaemon, stopDaemon } from "../support/peers.ts";
+import { findDaemon, stopDaemon } from "../support/peers/peers.ts";
+import { missing } from "../support/peers/primaries.ts";
 import { freePort } from "../support/ports.ts";
-import { missing } from "../support/primaries.ts";
 
 const SECRET = "00112233445566778899aabbccddeeff";
 const OTHER = "ffeeddccbbaa99887766554433221100";

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
+import { skipEtcd, startEtcd } from "../support/cluster/etcd.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { runVerb } from "../support/verbs.ts";
 
 test("servers agree by an etcd, and answer without it", { skip: skipEtcd }, async (t) => {

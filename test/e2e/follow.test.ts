@@ -9,10 +9,10 @@ import { createServer, type Server } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { makeSubscriber, stateFolder, untilFollowing } from "../support/cluster/follow.ts";
 import { type Cluster, createCluster } from "../support/cluster.ts";
 import { createSite, type Site, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { makeSubscriber, stateFolder, untilFollowing } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
 

@@ -5,8 +5,8 @@ import { type TestContext, test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
 import { freeze } from "../support/freeze.ts";
+import { noResolvers, type ResolverKind, startResolver } from "../support/peers/resolvers.ts";
 import { freePort } from "../support/ports.ts";
-import { noResolvers, type ResolverKind, startResolver } from "../support/resolvers.ts";
 
 const BIG = Array.from({ length: 60 }, (_, i) => `big.corp.example. 60 A 10.0.0.${i + 1}`);
 

@@ -26,9 +26,9 @@ import type { BoundAddress } from "../../src/system/address.ts";
 import { minObserved, OFFLINE, observedBy } from "../../src/table/publish.ts";
 import { until } from "../support/daemon.ts";
 import { ask, askUdp, exchange, rdataOf, startLoad } from "../support/daemon-client.ts";
+import { readerData } from "../support/kernel/readers.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
-import { readerData } from "../support/readers.ts";
 import { compileText, createWorld, type World } from "../support/world.ts";
 
 const { reason: skip } = nativeForTests();

@@ -5,24 +5,24 @@
  *
  *   npm run differential -- --zones 5000 --questions 40 --packets 50000 --seed 7
  *
- * The seed is printed (`differential-options.ts`). `--report <file>` writes each difference.
+ * The seed is printed (test/support/differential/options.ts). `--report <file>` writes each difference.
  */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
 import { NAME_SIZE_MAX } from "../../src/layout/limits.ts";
-import { differences } from "../support/differences.ts";
-import { rawDifferences } from "../support/differences-raw.ts";
-import { runDifferential } from "../support/differential.ts";
-import { differentialOptions } from "../support/differential-options.ts";
-import { runRaw } from "../support/differential-raw.ts";
-import { withServers } from "../support/differential-servers.ts";
-import { everyDifference, figures, tell } from "../support/differential-text.ts";
+import { differences } from "../support/differential/differences.ts";
+import { rawDifferences } from "../support/differential/differences-raw.ts";
+import { runDifferential } from "../support/differential/differential.ts";
+import { differentialOptions } from "../support/differential/options.ts";
+import { runRaw } from "../support/differential/raw.ts";
+import { withServers } from "../support/differential/servers.ts";
+import { everyDifference, figures, tell } from "../support/differential/text.ts";
 import { isLong } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
-import { PEER_KINDS } from "../support/peer-configs.ts";
-import { findDaemon } from "../support/peers.ts";
+import { PEER_KINDS } from "../support/peers/peer-configs.ts";
+import { findDaemon } from "../support/peers/peers.ts";
 
 const { report, packets, ...options } = differentialOptions(
   !isLong

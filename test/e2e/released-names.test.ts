@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import protobuf from "protobufjs";
-import { lacksCommit, RELEASES } from "../support/earlier-version.ts";
+import { lacksCommit, RELEASES } from "../support/packages/earlier-version.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 

@@ -25,11 +25,11 @@ import {
   untilPasses,
 } from "../support/daemon.ts";
 import { ask, askUdp, framed, openStream, rdataOf } from "../support/daemon-client.ts";
-import { updatedZone } from "../support/dynamic-zone.ts";
+import { askSigned, keysOf, keyTag, validate } from "../support/dnssec/validate.ts";
+import { writeTestKey } from "../support/packages/sample-keys.ts";
 import { freePort } from "../support/ports.ts";
-import { writeTestKey } from "../support/sample-keys.ts";
-import { askSigned, keysOf, keyTag, validate } from "../support/validate.ts";
 import { runVerb } from "../support/verbs.ts";
+import { updatedZone } from "../support/zones/dynamic-zone.ts";
 
 const SAMPLES = join(import.meta.dirname, "../released");
 const EDIT_KEY = {

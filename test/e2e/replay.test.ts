@@ -7,9 +7,15 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { startTestDaemon } from "../support/daemon.ts";
-import { RELEASES } from "../support/earlier-version.ts";
-import { play, type Recording, type Result, recordingFile, siteOf } from "../support/replay.ts";
-import { SCENES, type Step } from "../support/replay-scenes.ts";
+import { RELEASES } from "../support/packages/earlier-version.ts";
+import {
+  play,
+  type Recording,
+  type Result,
+  recordingFile,
+  siteOf,
+} from "../support/packages/replay.ts";
+import { SCENES, type Step } from "../support/packages/replay-scenes.ts";
 
 const recordings = Object.entries(RELEASES).map(([version, commit]) => ({
   version,
@@ -20,7 +26,7 @@ function expectedOf(scene: string, { title, follows }: Step): Result {
   const results = recordings
     .filter(({ version }) => version === (follows ?? version))
     .flatMap(({ recording }) => recording[scene]?.[title] ?? []);
-  assert.ok(results.length > 0, `"${title}" is not recorded: run test/support/replay.ts`);
+  assert.ok(results.length > 0, `"${title}" is not recorded: run test/support/packages/replay.ts`);
   return results.findLast(({ status = 200 }) => status < 300) ?? results.at(-1)!;
 }
 

@@ -6,12 +6,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { parseDocument } from "yaml";
 import { Rcode } from "../../src/dns/iana.ts";
-import { startAliasResolver } from "../support/alias-resolver.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { requesterOf, tokensOf } from "../support/limited.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb, runVerbAt } from "../support/verbs.ts";
+import { startAliasResolver } from "../support/zones/alias-resolver.ts";
 
 const DATA = { A: "192.0.2.1", AAAA: "2001:db8::1", TXT: '"text"' };
 const TYPES = Object.keys(DATA);

@@ -8,8 +8,8 @@ import { nameFromText } from "../../src/dns/names.ts";
 import { dialectRows } from "../../src/features/powerdns/rows.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { updatedZone } from "../support/dynamic-zone.ts";
 import { type Requester, requesterOf, tokensOf } from "../support/limited.ts";
+import { updatedZone } from "../support/zones/dynamic-zone.ts";
 
 const ACME = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["TXT"] }];
 const RECORDS = "/api/v1/zones/example.org/records";

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
-import { axfr } from "../support/imported.ts";
-import { findDaemon } from "../support/peers.ts";
+import { axfr } from "../support/migration/imported.ts";
+import { findDaemon } from "../support/peers/peers.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const noDig = findDaemon("dig") === null && "no dig here: scripts/install-peers.sh";

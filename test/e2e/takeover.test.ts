@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { existsSync, globSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { startTestDaemon, until, zoneText } from "../support/daemon.ts";
-import { dynamicSite, dynamicZone } from "../support/dynamic-zone.ts";
-import { journalOf } from "../support/journals.ts";
+import { dynamicSite, dynamicZone } from "../support/zones/dynamic-zone.ts";
+import { journalOf } from "../support/zones/journals.ts";
 
 const NAMES = ["plain", "edited", "unraised", "damaged", "again"];
 const FILE = zoneText(10, "www A 192.0.2.1", "gone A 192.0.2.2");

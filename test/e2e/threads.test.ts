@@ -12,7 +12,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream, rdataOf, startLoad } from "../support/daemon-client.ts";
-import { startWeb } from "../support/daemon-web.ts";
+import { startWeb } from "../support/steering/daemon-web.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const sections = (port: number) => ({

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { dynamicZone, UPDATE_SECRET } from "../support/dynamic-zone.ts";
 import { requesterOf, tokensOf } from "../support/limited.ts";
 import { runVerb } from "../support/verbs.ts";
+import { dynamicZone, UPDATE_SECRET } from "../support/zones/dynamic-zone.ts";
 
 const SHOPS = { file: "zone", allowUpdate: [{ key: "k1" }], allowTransfer: ["127.0.0.1"] };
 const tokens = tokensOf({ customer: [{ zones: ["*.shops.example"], manage: true }] });

@@ -17,11 +17,11 @@ import {
   until,
   zoneText,
 } from "../support/daemon.ts";
-import type { FloodReport } from "../support/far-end.ts";
+import type { FloodReport } from "../support/kernel/far-end.ts";
+import { xdpReason } from "../support/kernel/xdp.ts";
 import { nativeForTests } from "../support/native.ts";
 import { addClientAsNeighbour, createNet, type Net, netnsReason } from "../support/netns.ts";
 import { LAUNCHER } from "../support/program.ts";
-import { xdpReason } from "../support/xdp.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const { addon, reason } = nativeForTests();
@@ -121,7 +121,7 @@ type Ask = (host: string, port: number, query: QueryOptions, forMs?: number) => 
 
 /** The client side: a process that asks. */
 async function startClient(t: TestContext, net: Net): Promise<Ask> {
-  const far = join(ROOT, "test/support/far-end.ts");
+  const far = join(ROOT, "test/support/kernel/far-end.ts");
   const [program, args] = net.inside(
     net.client,
     ...[process.execPath, far, net.client.interfaceName],
@@ -309,7 +309,7 @@ test("it follows edits and health, and frees the interface however it ends", {
 test("no answer is wrong while its space is reused as fast as it can be", { skip }, async (t) => {
   const net = createNet(t);
   const { interfaceName, v4 } = net.server;
-  const file = join(ROOT, "test/support/xdp-edits.ts");
+  const file = join(ROOT, "test/support/kernel/xdp-edits.ts");
   const [program, args] = net.inside(net.server, process.execPath, file, interfaceName, v4);
   const edits = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
   t.after(() => edits.kill());

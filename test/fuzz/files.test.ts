@@ -8,7 +8,7 @@ import { LogDamaged, openLogFile, parseLog } from "../../src/cluster/raft/log-fi
 import { databaseIn } from "../../src/features/databases/archive.ts";
 import { createSite } from "../support/daemon.ts";
 import { fuzz, spoiled } from "../support/fuzz.ts";
-import { tarArchive } from "../support/tar.ts";
+import { tarArchive } from "../support/packages/tar.ts";
 
 test("tar archives with any sizes and types", { timeout: 600_000 }, async () => {
   const member = fc.record(

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { convert, zoneNameOf } from "../../src/formats/convert.ts";
 import { Unreadable } from "../../src/formats/records.ts";
-import { EXPORTS } from "../support/exports.ts";
 import { fuzz } from "../support/fuzz.ts";
+import { EXPORTS } from "../support/migration/exports.ts";
 
 const { route53, powerdns, google, octodns, tinydns, ...zoneFiles } = EXPORTS;
 

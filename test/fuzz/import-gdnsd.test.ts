@@ -29,10 +29,10 @@ import {
   GDNSD_SETS,
   GDNSD_ZONE,
   gdnsdTypes,
-} from "../support/gdnsd.ts";
-import { maxmindPlace } from "../support/mmdb-files.ts";
-import { writeMmdb } from "../support/mmdb-writer.ts";
-import { findDaemon } from "../support/peers.ts";
+} from "../support/migration/gdnsd.ts";
+import { findDaemon } from "../support/peers/peers.ts";
+import { maxmindPlace } from "../support/steering/mmdb-files.ts";
+import { writeMmdb } from "../support/steering/mmdb-writer.ts";
 import "../support/seeded.ts";
 
 const CENTERS = ["fra", "iad", "sin", "gru"] as const;

@@ -15,9 +15,9 @@ import { foldMap } from "../../src/geo/build.ts";
 import type { WalkedDatabase } from "../../src/geo/types.ts";
 import { walkMmdb } from "../../src/mmdb/mmdb.ts";
 import { assertBounded } from "../support/fuzz.ts";
-import { checkPartition, mapRules, networksOf } from "../support/geo.ts";
-import { asnSpec, citySpec, countrySpec } from "../support/mmdb-files.ts";
-import { writeMmdb } from "../support/mmdb-writer.ts";
+import { checkPartition, mapRules, networksOf } from "../support/steering/geo.ts";
+import { asnSpec, citySpec, countrySpec } from "../support/steering/mmdb-files.ts";
+import { writeMmdb } from "../support/steering/mmdb-writer.ts";
 import "../support/seeded.ts";
 
 const corpus = new URL("corpus/mmdb/", import.meta.url);

@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { composeQuery } from "../../src/dns/compose.ts";
-import { clientSubnetOf } from "../support/client-subnet.ts";
 import { rdataOf } from "../support/daemon-client.ts";
+import { clientSubnetOf } from "../support/kernel/client-subnet.ts";
 import { rounds } from "../support/long.ts";
-import { range } from "../support/many-policies.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
-import { drawFacts, drawFencedSteering, SCOPED_ZONE } from "../support/random-steering.ts";
+import { range } from "../support/steering/many-policies.ts";
+import { drawFacts, drawFencedSteering, SCOPED_ZONE } from "../support/steering/random-steering.ts";
 import { createWorld, replyOf, setFacts } from "../support/world.ts";
 
 const QUESTIONS = ["www A", "www AAAA", "www TXT", "www HTTPS", "alias CNAME", "alias A"];

@@ -24,8 +24,8 @@ import { tableViews } from "../../src/table/reader.ts";
 import { appendRow, findRowsInUse, isIndex } from "../../src/table/shared-rows.ts";
 import { createFolder, desiredState } from "../support/control.ts";
 import { rounds } from "../support/long.ts";
-import { createSections, drawPolicy, POPS, range } from "../support/many-policies.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
+import { createSections, drawPolicy, POPS, range } from "../support/steering/many-policies.ts";
 import { askOctets, createWorldKernel, hex } from "../support/world.ts";
 import { UP } from "../unit/steer/world.ts";
 

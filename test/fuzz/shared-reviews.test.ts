@@ -14,8 +14,14 @@ import { offersOf } from "../../src/sign/offers.ts";
 import { failoverFaults } from "../../src/steer/failover.ts";
 import { createFolder } from "../support/control.ts";
 import { zoneText } from "../support/daemon.ts";
-import { createSections, drawPolicy, mapping, POPS, range } from "../support/many-policies.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
+import {
+  createSections,
+  drawPolicy,
+  mapping,
+  POPS,
+  range,
+} from "../support/steering/many-policies.ts";
 import { createWorld } from "../unit/resource/overlay/support.ts";
 
 const SEED = Number(process.env["SEED"] ?? 72);

@@ -21,9 +21,9 @@ import { openPlans } from "../../src/table/open/open-plans.ts";
 import { createPlans, PLAN_ROW_SIZE, setPlan } from "../../src/table/plans.ts";
 import { tableViews, viewsOf } from "../../src/table/reader.ts";
 import { liveExtents } from "../../src/table/table-image.ts";
-import { soundTable } from "../support/broken.ts";
 import { assertBounded } from "../support/fuzz.ts";
-import { member, placeGroup } from "../support/group-rows.ts";
+import { soundTable } from "../support/table/broken.ts";
+import { member, placeGroup } from "../support/table/group-rows.ts";
 import "../support/seeded.ts";
 
 const image = soundTable("steered");

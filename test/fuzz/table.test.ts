@@ -13,10 +13,10 @@ import { DIRECTORY_REVISION_LOW, SEGMENT_SIZE, ZONE_TALLY } from "../../src/layo
 import { openSegment, openTable } from "../../src/table/open/open.ts";
 import { type TableViews, viewsOf } from "../../src/table/reader.ts";
 import { allHeaders, liveExtents, restoreImage } from "../../src/table/table-image.ts";
-import { soundTable } from "../support/broken.ts";
-import { dumpTable } from "../support/dump.ts";
 import { assertBounded } from "../support/fuzz.ts";
-import { digest } from "../support/tables.ts";
+import { soundTable } from "../support/table/broken.ts";
+import { dumpTable } from "../support/table/dump.ts";
+import { digest } from "../support/table/tables.ts";
 import "../support/seeded.ts";
 
 const image = soundTable("plain");

@@ -5,12 +5,12 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { isMessage, readMessage } from "../../src/dns/message.ts";
-import { queryFrame, readFrame } from "../support/frames.ts";
+import { queryFrame, readFrame } from "../support/kernel/frames.ts";
+import { richWorld } from "../support/kernel/parity-worlds.ts";
+import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
+import { TAGS } from "../support/kernel/xdp-network.ts";
 import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
-import { richWorld } from "../support/parity-worlds.ts";
-import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/xdp.ts";
-import { TAGS } from "../support/xdp-network.ts";
 import "../support/seeded.ts";
 
 const { addon, reason } = nativeForTests();

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 
 async function collections(more: Record<string, string>): Promise<Record<string, number>> {
-  const script = join(import.meta.dirname, "../support/allocations.ts");
+  const script = join(import.meta.dirname, "../support/kernel/allocations.ts");
   const env = { ...process.env, NODE_OPTIONS: "", ...more };
   const args = ["--max-semi-space-size=1", script];
   const { stdout } = await promisify(execFile)(process.execPath, args, { env });

@@ -5,10 +5,10 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { makeSubscriber, untilFollowing } from "../support/cluster/follow.ts";
 import { changeFiles, createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { makeSubscriber, untilFollowing } from "../support/follow.ts";
 import { netnsReason } from "../support/netns.ts";
 import { runVerb } from "../support/verbs.ts";
 

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { test } from "node:test";
+import { makeSubscriber, stateFolder } from "../support/cluster/follow.ts";
+import { createRecordCluster } from "../support/cluster/record-cluster.ts";
 import { httpRequest, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { addresses, targetsText } from "../support/discovery.ts";
-import { makeSubscriber, stateFolder } from "../support/follow.ts";
-import { createRecordCluster } from "../support/record-cluster.ts";
-import { askSigned, keysOf, validate } from "../support/validate.ts";
+import { askSigned, keysOf, validate } from "../support/dnssec/validate.ts";
+import { addresses, targetsText } from "../support/steering/discovery.ts";
 
 test("a signed zone that gets no signatures holds up no other pool", async (t) => {
   const policy = (pool: string) => ({ pool, order: "weight", picker: "all", answers: 4 });

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { httpRequest } from "../support/daemon.ts";
 import {
   apply,
   changeAroundExport,
@@ -12,8 +11,9 @@ import {
   remove,
   rollback,
   set,
-} from "../support/export-cluster.ts";
-import { stateFolder } from "../support/follow.ts";
+} from "../support/cluster/export-cluster.ts";
+import { stateFolder } from "../support/cluster/follow.ts";
+import { httpRequest } from "../support/daemon.ts";
 
 test("deletions in a zone with 16,000 exported RRsets", async (t) => {
   const { step, cluster, editZone } = await createWorld(t);

@@ -11,8 +11,8 @@ import { newCertificate } from "../support/certificates.ts";
 import { createSite, startProcess, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { isAlone, netnsReason, runAlone } from "../support/netns.ts";
-import { PEER_KINDS } from "../support/peer-configs.ts";
-import { findDaemon, stopDaemon } from "../support/peers.ts";
+import { PEER_KINDS } from "../support/peers/peer-configs.ts";
+import { findDaemon, stopDaemon } from "../support/peers/peers.ts";
 
 const ZONES = Array.from({ length: 120 }, (_, i) => `z${i}.example.`);
 /** The primaries do not have these. They come first, and must not keep the others out. */

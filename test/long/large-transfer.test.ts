@@ -10,8 +10,8 @@ import { currentRoot } from "../../src/table/publish.ts";
 import { servedZone } from "../../src/table/zone-records.ts";
 import { createSite, startTestDaemon, until } from "../support/daemon.ts";
 import { askUdp } from "../support/daemon-client.ts";
-import { startSimplePrimary } from "../support/simple-primary.ts";
-import { APEX } from "../support/transfers.ts";
+import { startSimplePrimary } from "../support/zones/simple-primary.ts";
+import { APEX } from "../support/zones/transfers.ts";
 
 const HOSTS = Array.from({ length: 15_000 }, (_, i) => [
   `Host${i}.@ 60 A 192.0.${i >> 8}.${i & 255}`,

@@ -13,9 +13,9 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { createSite, runAzimuth, startProcess, until, zoneText } from "../support/daemon.ts";
-import { range } from "../support/many-policies.ts";
 import { isAlone, netnsReason, runAlone } from "../support/netns.ts";
-import { findDaemon } from "../support/peers.ts";
+import { findDaemon } from "../support/peers/peers.ts";
+import { range } from "../support/steering/many-policies.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const TOKEN = "0123456789abcdef";

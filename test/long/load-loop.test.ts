@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createFolder } from "../support/control.ts";
-import { LOOP_CASES, runLoop, ttlSecsOf } from "../support/load-loop.ts";
-import { openLoopCore } from "../support/load-loop-core.ts";
+import { LOOP_CASES, runLoop, ttlSecsOf } from "../support/steering/load-loop.ts";
+import { openLoopCore } from "../support/steering/load-loop-core.ts";
 
 for (const [name, one] of Object.entries(LOOP_CASES)) {
   if (one.reports === false) continue;

@@ -25,12 +25,12 @@ import { openPlans } from "../../src/table/open/open-plans.ts";
 import { PLAN_ROW_WORDS } from "../../src/table/plans.ts";
 import { type TableViews, viewsOf } from "../../src/table/reader.ts";
 import { liveExtents, restoreImage } from "../../src/table/table-image.ts";
-import { sitesOf, soundTable } from "../support/broken.ts";
-import { variantRows } from "../support/broken-variants.ts";
-import { imageParts } from "../support/image-parts.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createPrng, nextRandom, type Prng } from "../support/prng.ts";
-import { digest } from "../support/tables.ts";
+import { sitesOf, soundTable } from "../support/table/broken.ts";
+import { variantRows } from "../support/table/broken-variants.ts";
+import { imageParts } from "../support/table/image-parts.ts";
+import { digest } from "../support/table/tables.ts";
 
 const SEED = Number(process.env["SEED"] ?? Date.now() % 1_000_000);
 const RUNS = Number(process.env["RUNS"] ?? 1);

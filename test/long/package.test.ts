@@ -22,9 +22,9 @@ import { delimiter, dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { PLATFORM_PACKAGE } from "../../src/dataplane/native.ts";
-import { PATH, serveOnce, siteToServe } from "../support/installed.ts";
 import { nativeForTests } from "../support/native.ts";
-import { installedIn, packed, serveRegistry } from "../support/registry.ts";
+import { PATH, serveOnce, siteToServe } from "../support/packages/installed.ts";
+import { installedIn, packed, serveRegistry } from "../support/packages/registry.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {

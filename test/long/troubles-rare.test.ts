@@ -23,14 +23,14 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, askUdp } from "../support/daemon-client.ts";
-import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
+import { askSigned, startParent } from "../support/dnssec/signed-site.ts";
 import { freeze } from "../support/freeze.ts";
 import { nativeForTests } from "../support/native.ts";
+import { earlierProgram, lacksCommit } from "../support/packages/earlier-version.ts";
 import { freePort } from "../support/ports.ts";
 import { startReceiver } from "../support/receiver.ts";
-import { askSigned, startParent } from "../support/signed-site.ts";
-import { startSimplePrimary } from "../support/simple-primary.ts";
 import { runVerb } from "../support/verbs.ts";
+import { startSimplePrimary } from "../support/zones/simple-primary.ts";
 
 const RELEASED = "9f1ebea6";
 const DAY_MS = 86_400_000;

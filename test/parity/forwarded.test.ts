@@ -20,12 +20,12 @@ import { transports, verdicts } from "../../src/layout/slab.ts";
 import { type TableViews, tableViews } from "../../src/table/reader.ts";
 import { padded, wantsPadding } from "../../src/threads/transfer/reply-edns.ts";
 import { mayPass } from "../../src/transfer/access.ts";
-import { answerOf, CORP, forwardingWorld, recordOf, ruleOf } from "../support/forwarding.ts";
-import { bend, createGrammar, writeRequest } from "../support/grammar.ts";
+import { answerOf, CORP, forwardingWorld, recordOf, ruleOf } from "../support/kernel/forwarding.ts";
+import { bend, createGrammar, writeRequest } from "../support/kernel/grammar.ts";
+import { askBoth, createPair, createSlots, WORKER } from "../support/kernel/parity.ts";
+import { COOKIE_SECRETS, changeSettings } from "../support/kernel/parity-worlds.ts";
 import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
-import { askBoth, createPair, createSlots, WORKER } from "../support/parity.ts";
-import { COOKIE_SECRETS, changeSettings } from "../support/parity-worlds.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
 
 const QUESTIONS = rounds(2000, 50_000);

@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mixHash } from "../../src/base/hash.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
+import { askXdp, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { rounds } from "../support/long.ts";
-import { range } from "../support/many-policies.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
-import { drawFacts, drawFencedSteering, SCOPED_ZONE } from "../support/random-steering.ts";
+import { range } from "../support/steering/many-policies.ts";
+import { drawFacts, drawFencedSteering, SCOPED_ZONE } from "../support/steering/random-steering.ts";
 import { askOctets, createWorld, hex, setFacts } from "../support/world.ts";
-import { askXdp, openXdpWorld, xdpReason } from "../support/xdp.ts";
 
 const { addon, reason } = nativeForTests();
 const RESOLVER = Uint8Array.of(11, 0, 0, 1);

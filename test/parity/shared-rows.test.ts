@@ -6,10 +6,10 @@ import { answersByPop } from "../../src/dataplane/tallies.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { POLICY_TALLIES_AT } from "../../src/layout/gen/counters.ts";
 import { sharesRows } from "../../src/table/image.ts";
-import { range } from "../support/many-policies.ts";
+import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { nativeForTests } from "../support/native.ts";
+import { range } from "../support/steering/many-policies.ts";
 import { askOctets, createWorld } from "../support/world.ts";
-import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/xdp.ts";
 
 const { addon, reason } = nativeForTests();
 const QUERIES = [0, 7, 7, 269].map((i) => composeQuery({ name: `n${i}.t.`, type: "A" }));

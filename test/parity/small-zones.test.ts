@@ -13,8 +13,8 @@ import { createFolder } from "../support/control.ts";
 import { isLong, rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createPrng } from "../support/prng.ts";
-import { one } from "../support/random-zone.ts";
-import { edited, randomSmallZone, serviceOf } from "../support/small-zones.ts";
+import { one } from "../support/zones/random-zone.ts";
+import { edited, randomSmallZone, serviceOf } from "../support/zones/small-zones.ts";
 
 const { addon, reason: skip } = nativeForTests();
 const SEED = Number(process.env["SEED"] ?? (isLong ? Date.now() % 2 ** 31 : 1));

@@ -23,9 +23,7 @@ import {
   UDP_SIZE_MAX,
 } from "../../src/layout/limits.ts";
 import type { TableViews } from "../../src/table/reader.ts";
-import { bend, createGrammar, writeRequest } from "../support/grammar.ts";
-import { rounds, skipUnlessLong } from "../support/long.ts";
-import { nativeForTests } from "../support/native.ts";
+import { bend, createGrammar, writeRequest } from "../support/kernel/grammar.ts";
 import {
   askBoth,
   compareCursors,
@@ -34,7 +32,7 @@ import {
   Difference,
   type Pair,
   plantedAddon,
-} from "../support/parity.ts";
+} from "../support/kernel/parity.ts";
 import {
   COOKIE_SECRETS,
   changePlans,
@@ -43,7 +41,9 @@ import {
   randomWorld,
   richWorld,
   signedWorld,
-} from "../support/parity-worlds.ts";
+} from "../support/kernel/parity-worlds.ts";
+import { rounds, skipUnlessLong } from "../support/long.ts";
+import { nativeForTests } from "../support/native.ts";
 import { createPrng, nextRandom, type Prng } from "../support/prng.ts";
 
 const { values } = parseArgs({

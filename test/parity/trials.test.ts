@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { writePlans } from "../../src/dataplane/plan-writer.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
-import { range } from "../support/many-policies.ts";
+import { askXdp, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { nativeForTests } from "../support/native.ts";
+import { range } from "../support/steering/many-policies.ts";
 import { askOctets, createWorld, hex } from "../support/world.ts";
-import { askXdp, openXdpWorld, xdpReason } from "../support/xdp.ts";
 
 const { addon, reason } = nativeForTests();
 

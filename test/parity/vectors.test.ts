@@ -7,8 +7,8 @@ import { test } from "node:test";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { TCP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { tableViews } from "../../src/table/reader.ts";
+import { askBoth, compareCursors, createPair, type Pair } from "../support/kernel/parity.ts";
 import { nativeForTests } from "../support/native.ts";
-import { askBoth, compareCursors, createPair, type Pair } from "../support/parity.ts";
 import { replayScript } from "../support/script.ts";
 import { putRequest, type World } from "../support/world.ts";
 

@@ -14,20 +14,20 @@ import { composeQuery } from "../../src/dns/compose.ts";
 import { counters } from "../../src/layout/counters.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
-import { bend, createGrammar, writeRequest } from "../support/grammar.ts";
-import { rounds, skipUnlessLong } from "../support/long.ts";
-import { nativeForTests } from "../support/native.ts";
-import { createSlots, Difference, plantedAddon } from "../support/parity.ts";
+import { bend, createGrammar, writeRequest } from "../support/kernel/grammar.ts";
+import { createSlots, Difference, plantedAddon } from "../support/kernel/parity.ts";
 import {
   COOKIE_SECRETS,
   changePlans,
   type ParityWorld,
   richWorld,
-} from "../support/parity-worlds.ts";
+} from "../support/kernel/parity-worlds.ts";
+import { serverCookie } from "../support/kernel/server-cookie.ts";
+import { askXdp, compareXdpCounters, NOW, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
+import { rounds, skipUnlessLong } from "../support/long.ts";
+import { nativeForTests } from "../support/native.ts";
 import { createPrng, nextRandom, type Prng } from "../support/prng.ts";
-import { one } from "../support/random-zone.ts";
-import { serverCookie } from "../support/server-cookie.ts";
-import { askXdp, compareXdpCounters, NOW, openXdpWorld, xdpReason } from "../support/xdp.ts";
+import { one } from "../support/zones/random-zone.ts";
 
 const { values } = parseArgs({
   options: { questions: { type: "string" }, seed: { type: "string" } },

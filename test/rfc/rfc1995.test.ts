@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { Rcode } from "../../src/dns/iana.ts";
 import { TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
-import { apexText, builtZone } from "../support/tables.ts";
+import { apexText, builtZone } from "../support/table/tables.ts";
 import {
   ANYBODY,
   answerLines,
@@ -16,7 +16,7 @@ import {
   type TransferThread,
   transferQuery,
   wantedZone,
-} from "../support/transfer-thread.ts";
+} from "../support/zones/transfer-thread.ts";
 
 const APEX = "example.org.";
 const zones = [wantedZone(APEX, { allowTransfer: ANYBODY })];

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * RFC 1996, NOTIFY as it comes in, by section: the real thread, asked as its readers ask it. That a
- * change is fetched when NSD, Knot or BIND tell of it shows test/e2e/secondary.test.ts.
+ * change is fetched when NSD, Knot or BIND tell of it shows test/e2e/zones/secondary.test.ts.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -13,8 +13,8 @@ import { createVerifier, signRequest, type TsigKey } from "../../src/dns/tsig.ts
 import { tsigCrypto } from "../../src/net/tsig.ts";
 import type { Remote } from "../../src/resource/types.ts";
 import { parse } from "../support/daemon-client.ts";
-import { startTransferThread, wantedZone } from "../support/transfer-thread.ts";
-import { recordOf, soaLine } from "../support/transfers.ts";
+import { startTransferThread, wantedZone } from "../support/zones/transfer-thread.ts";
+import { recordOf, soaLine } from "../support/zones/transfers.ts";
 
 const secret = new Uint8Array(32).fill(9);
 const key: TsigKey = { name: nameFromText("k1.")!, algorithm: "hmac-sha256", secret };

@@ -13,8 +13,8 @@ import { tsigCrypto } from "../../src/net/tsig.ts";
 import type { Remote } from "../../src/resource/types.ts";
 import { createNotifyPlan, NOTIFY_TRIES, NOTIFY_WAIT_MS } from "../../src/transfer/notify.ts";
 import { until } from "../support/daemon.ts";
-import { apexText, builtZone } from "../support/tables.ts";
-import { startTransferThread, wantedZone } from "../support/transfer-thread.ts";
+import { apexText, builtZone } from "../support/table/tables.ts";
+import { startTransferThread, wantedZone } from "../support/zones/transfer-thread.ts";
 
 const APEX = "example.org.";
 const key: TsigKey = {

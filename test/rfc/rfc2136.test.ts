@@ -28,14 +28,14 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, askUdp, parse } from "../support/daemon-client.ts";
-import { findDaemon } from "../support/peers.ts";
-import { apexText, builtMap, builtSteering, builtZone, policy } from "../support/tables.ts";
+import { findDaemon } from "../support/peers/peers.ts";
+import { apexText, builtMap, builtSteering, builtZone, policy } from "../support/table/tables.ts";
 import {
   startTransferThread,
   type TransferThread,
   wantedZone,
-} from "../support/transfer-thread.ts";
-import { recordOf } from "../support/transfers.ts";
+} from "../support/zones/transfer-thread.ts";
+import { recordOf } from "../support/zones/transfers.ts";
 
 const NSUPDATE = findDaemon("nsupdate");
 const skip = NSUPDATE === null ? "no nsupdate here: bind9-dnsutils" : false;

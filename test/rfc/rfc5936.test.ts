@@ -8,8 +8,8 @@ import { nameFromText } from "../../src/dns/names.ts";
 import { TRANSPORT_TLS, TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
 import { createReceiver, takeMessage } from "../../src/transfer/receive.ts";
 import { parse } from "../support/daemon-client.ts";
-import { flattenedOf } from "../support/flattened.ts";
-import { apexText, builtZone } from "../support/tables.ts";
+import { apexText, builtZone } from "../support/table/tables.ts";
+import { flattenedOf } from "../support/zones/flattened.ts";
 import {
   ANYBODY,
   answerLines,
@@ -18,7 +18,7 @@ import {
   type TransferThread,
   transferQuery,
   wantedZone,
-} from "../support/transfer-thread.ts";
+} from "../support/zones/transfer-thread.ts";
 
 const APEX = "example.org.";
 

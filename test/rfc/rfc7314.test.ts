@@ -16,11 +16,11 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, askUdp, framed, openStream } from "../support/daemon-client.ts";
+import { missing } from "../support/peers/primaries.ts";
+import { startSecondary } from "../support/peers/secondaries.ts";
 import { freePort } from "../support/ports.ts";
-import { missing } from "../support/primaries.ts";
 import { runScript } from "../support/script.ts";
-import { startSecondary } from "../support/secondaries.ts";
-import { transferQuery } from "../support/transfer-thread.ts";
+import { transferQuery } from "../support/zones/transfer-thread.ts";
 
 runScript("rfc7314");
 

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { COUNTER_TCP_MALFORMED, COUNTER_TCP_STALLED } from "../../src/layout/gen/counters.ts";
 import { until } from "../support/daemon.ts";
 import { frame, framed, openStream } from "../support/daemon-client.ts";
-import { notify } from "../support/slow-end.ts";
-import { startStreamThread } from "../support/stream-thread.ts";
+import { notify } from "../support/kernel/slow-end.ts";
+import { startStreamThread } from "../support/kernel/stream-thread.ts";
 
 const query = (id: number, name = "www.t.", type = "A") => frame({ name, type, id });
 

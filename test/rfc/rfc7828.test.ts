@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { frame, openStream } from "../support/daemon-client.ts";
+import { startStreamThread } from "../support/kernel/stream-thread.ts";
 import { runScript } from "../support/script.ts";
-import { startStreamThread } from "../support/stream-thread.ts";
 
 runScript("rfc7828");
 

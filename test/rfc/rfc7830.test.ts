@@ -9,14 +9,14 @@ import { TRANSPORT_TCP, TRANSPORT_TLS } from "../../src/layout/gen/enums.ts";
 import { tsigCrypto } from "../../src/net/tsig.ts";
 import { parse } from "../support/daemon-client.ts";
 import { runScript } from "../support/script.ts";
-import { apexText, builtZone } from "../support/tables.ts";
+import { apexText, builtZone } from "../support/table/tables.ts";
 import {
   ANYBODY,
   answerLines,
   startTransferThread,
   transferQuery,
   wantedZone,
-} from "../support/transfer-thread.ts";
+} from "../support/zones/transfer-thread.ts";
 
 runScript("rfc7830");
 

@@ -22,8 +22,8 @@ import type { BoundAddress } from "../../src/system/address.ts";
 import { newCertificate, type Pem, skipTls as skip } from "../support/certificates.ts";
 import { until } from "../support/daemon.ts";
 import { collect, frame, framed } from "../support/daemon-client.ts";
-import { notify } from "../support/slow-end.ts";
-import { LOOPBACK, LOOPBACK_V6, startStreamThread } from "../support/stream-thread.ts";
+import { notify } from "../support/kernel/slow-end.ts";
+import { LOOPBACK, LOOPBACK_V6, startStreamThread } from "../support/kernel/stream-thread.ts";
 
 const query = (id: number, name = "www.t.", type = "A") => frame({ name, type, id });
 

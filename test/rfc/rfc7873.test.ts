@@ -5,15 +5,15 @@ import { composeQuery } from "../../src/dns/compose.ts";
 import { Opcode, Rcode } from "../../src/dns/iana.ts";
 import { TRANSPORT_TCP, TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
 import { parse } from "../support/daemon-client.ts";
+import { ASKING, optionsTold, tellOptions } from "../support/kernel/slow-end.ts";
 import { runScript } from "../support/script.ts";
-import { ASKING, optionsTold, tellOptions } from "../support/slow-end.ts";
-import { apexText, builtZone } from "../support/tables.ts";
+import { apexText, builtZone } from "../support/table/tables.ts";
 import {
   ANYBODY,
   startTransferThread,
   transferQuery,
   wantedZone,
-} from "../support/transfer-thread.ts";
+} from "../support/zones/transfer-thread.ts";
 
 runScript("rfc7873");
 

@@ -19,8 +19,8 @@ import type { BoundAddress } from "../../src/system/address.ts";
 import { newCertificate, skipTls as skip } from "../support/certificates.ts";
 import { until } from "../support/daemon.ts";
 import { parse } from "../support/daemon-client.ts";
-import { notify } from "../support/slow-end.ts";
-import { LOOPBACK, startStreamThread } from "../support/stream-thread.ts";
+import { notify } from "../support/kernel/slow-end.ts";
+import { LOOPBACK, startStreamThread } from "../support/kernel/stream-thread.ts";
 
 interface Reply {
   readonly status: number;

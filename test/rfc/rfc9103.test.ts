@@ -9,8 +9,8 @@ import { createServer, type TlsOptions } from "node:tls";
 import { newCertificate, skipTls } from "../support/certificates.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, askUdp } from "../support/daemon-client.ts";
+import { missing, startPrimary } from "../support/peers/primaries.ts";
 import { freePort } from "../support/ports.ts";
-import { missing, startPrimary } from "../support/primaries.ts";
 
 const SECRET = Buffer.from(
   "a secret of more than sixty-four octets, as long as its hash is, or so",

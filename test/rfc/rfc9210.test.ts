@@ -10,7 +10,7 @@ import {
 } from "../../src/layout/gen/counters.ts";
 import { until } from "../support/daemon.ts";
 import { frame, openStream, type Stream } from "../support/daemon-client.ts";
-import { startStreamThread } from "../support/stream-thread.ts";
+import { startStreamThread } from "../support/kernel/stream-thread.ts";
 
 const query = (id: number) => frame({ name: "www.t.", type: "A", id });
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * RFC 9432: what a catalog says, and what follows for its members. Over sockets, with catalogs of Knot
- * and BIND, in test/e2e/catalog.test.ts.
+ * and BIND, in test/e2e/zones/catalog.test.ts.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,8 +12,8 @@ import {
   readCatalog,
   settleCatalogs,
 } from "../../src/transfer/catalog.ts";
-import { apexText, name, zoneValue } from "../support/tables.ts";
-import { rrsetsOf } from "../support/transfers.ts";
+import { apexText, name, zoneValue } from "../support/table/tables.ts";
+import { rrsetsOf } from "../support/zones/transfers.ts";
 
 const apex = name("catalog.example.");
 const VERSION = 'version TXT "2"\n';

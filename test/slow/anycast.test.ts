@@ -7,6 +7,8 @@ import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawnSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
+import { createSite, httpRequest, type Site, until, zoneText } from "../support/daemon.ts";
+import { createNet, type Net } from "../support/netns.ts";
 import {
   ANYCAST,
   ANYCAST_V6,
@@ -18,9 +20,7 @@ import {
   runVerb,
   startBird,
   startRouter,
-} from "../support/bgp.ts";
-import { createSite, httpRequest, type Site, until, zoneText } from "../support/daemon.ts";
-import { createNet, type Net } from "../support/netns.ts";
+} from "../support/peers/bgp.ts";
 import { LAUNCHER } from "../support/program.ts";
 
 const DELAYS = { upSecs: 0, downSecs: 1 };

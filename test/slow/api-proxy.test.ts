@@ -11,8 +11,8 @@ import {
   until,
   zoneText,
 } from "../support/daemon.ts";
-import { skipWithout, startNginx } from "../support/load-sources.ts";
 import { blockOf } from "../support/page.ts";
+import { skipWithout, startNginx } from "../support/steering/load-sources.ts";
 
 const skip = skipBrowser || skipWithout("nginx");
 

@@ -7,7 +7,7 @@ import { testPlans } from "../drill/test-plans.ts";
 import { isLong } from "../support/long.ts";
 
 const files = globSync(join(import.meta.dirname, "../drill/cases/*.json")).sort();
-/** They take minutes, and tokens-cluster.test.ts, join.test.ts, follow-alike.test.ts and cluster-databases.test.ts cover their features. */
+/** They take minutes, and the tests in test/slow/cluster cover their features. */
 const LONG = /a-revoked-token|joins-and-renewal|what-was-learned|one-version-of-a-database/;
 const cases = files
   .filter((file) => isLong || !LONG.test(file))

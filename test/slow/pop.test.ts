@@ -19,8 +19,8 @@ import {
 } from "../machine/pop.ts";
 import { buildRoot } from "../machine/root.ts";
 import { createFolder } from "../support/control.ts";
-import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
-import { install, skipInstall } from "../support/install.ts";
+import { earlierProgram, lacksCommit, RELEASES } from "../support/packages/earlier-version.ts";
+import { install, skipInstall } from "../support/packages/install.ts";
 
 const EARLIER = RELEASES["0.4.0"];
 const skip = skipGuests || skipInstall || lacksCommit(EARLIER);

@@ -33,8 +33,8 @@ import {
 } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
 import { rounds } from "../support/long.ts";
+import { receiveNotices, skipSystemd } from "../support/packages/systemd.ts";
 import { freePort } from "../support/ports.ts";
-import { receiveNotices, skipSystemd } from "../support/systemd.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const SAVED = "state/table.azimuth";

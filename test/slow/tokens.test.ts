@@ -8,8 +8,8 @@ import { type TestContext, test } from "node:test";
 import { credentials, loadPackageDefinition, Metadata, status } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { SERVER } from "../support/migration/powerdns-client.ts";
 import { freePort } from "../support/ports.ts";
-import { SERVER } from "../support/powerdns-client.ts";
 import { bearer, printedToken, statusAt } from "../support/tokens.ts";
 import { runVerb } from "../support/verbs.ts";
 

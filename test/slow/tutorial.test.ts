@@ -9,10 +9,10 @@ import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { serverIn } from "../../src/threads/claim.ts";
 import { createSite, until, untilPasses } from "../support/daemon.ts";
-import { install, skipInstall } from "../support/install.ts";
-import { PATH } from "../support/installed.ts";
 import { createStar } from "../support/netns-star.ts";
-import { findDaemon } from "../support/peers.ts";
+import { install, skipInstall } from "../support/packages/install.ts";
+import { PATH } from "../support/packages/installed.ts";
+import { findDaemon } from "../support/peers/peers.ts";
 
 const PAGE = readFileSync(join(import.meta.dirname, "../../docs/tutorial.md"), "utf8");
 const NOBODY = 65_534;

@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { stateFolder } from "../support/cluster/follow.ts";
+import { createRecordCluster } from "../support/cluster/record-cluster.ts";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { stateFolder } from "../support/follow.ts";
-import { createRecordCluster } from "../support/record-cluster.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const endpoint = (pop: string, last: number) => ({ pop, v4: `192.0.2.${last}` });

@@ -15,7 +15,7 @@ import { signedTable } from "../../src/job-loop/table-zones.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../src/telemetry/transitions.ts";
 import { desiredState } from "./control.ts";
-import { COMPILER, newKey, signOrder } from "./signed-loops.ts";
+import { COMPILER, newKey, signOrder } from "./dnssec/signed-loops.ts";
 
 type Failure = boolean | "interrupted" | Fault;
 /** By apex, or by `map ID`. With `fails` its thread is lost. */

@@ -19,8 +19,8 @@ import { stringify } from "yaml";
 import type { Daemon } from "../../src/server/supervisor.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
 import { ENGINE_FLAGS } from "./engine.ts";
-import { type MmdbValue, writeMmdb } from "./mmdb-writer.ts";
 import { LAUNCHER, start } from "./program.ts";
+import { type MmdbValue, writeMmdb } from "./steering/mmdb-writer.ts";
 
 /**
  * Waits that long at most for anything, milliseconds: far more than a loaded machine needs. With eight

@@ -20,9 +20,9 @@ import {
   startTestDaemon,
   until,
 } from "./daemon.ts";
-import { writeMmdb } from "./mmdb-writer.ts";
 import { freePort } from "./ports.ts";
 import { LAUNCHER } from "./program.ts";
+import { writeMmdb } from "./steering/mmdb-writer.ts";
 import { runVerb } from "./verbs.ts";
 
 /** Why the commands of a page cannot run here, or false. */

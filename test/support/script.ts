@@ -30,7 +30,7 @@ import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import { rdataToText } from "../../src/dns/rdata.ts";
 import { settingsFlags } from "../../src/layout/settings.ts";
 import { transports } from "../../src/layout/slab.ts";
-import { SIGNATURE, signUnsoundly } from "./unsound-sign.ts";
+import { SIGNATURE, signUnsoundly } from "./dnssec/unsound-sign.ts";
 import {
   ask,
   createWorld,

@@ -8,7 +8,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeMmdb } from "../../../test/support/mmdb-writer.ts";
+import { writeMmdb } from "../../../test/support/steering/mmdb-writer.ts";
 import type { PeerServer, Prepared, Site, Steering } from "../kinds.ts";
 import { LIBRARIES } from "./settings.ts";
 

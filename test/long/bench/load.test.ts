@@ -31,7 +31,7 @@ import {
 } from "../../../bench/load/questions.ts";
 import { isMessage, readMessage } from "../../../src/dns/message.ts";
 import { nameToText } from "../../../src/dns/names.ts";
-import { clientSubnetOf } from "../../support/client-subnet.ts";
+import { clientSubnetOf } from "../../support/kernel/client-subnet.ts";
 
 const skip = buildLoad() ?? false;
 const folder = mkdtempSync(join(tmpdir(), "azimuth-load-"));

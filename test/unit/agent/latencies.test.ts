@@ -13,7 +13,7 @@ import {
   NETWORKS_MAX,
   networkOf,
 } from "../../../src/agent/latencies.ts";
-import { skipWithout } from "../../support/load-sources.ts";
+import { skipWithout } from "../../support/steering/load-sources.ts";
 
 const first = () => 0;
 const read = (text: string) => {

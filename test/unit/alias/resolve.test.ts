@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Outside, resolveAlias, STALE_MS_MAX } from "../../../src/alias/resolve.ts";
 import type { Found, HostLookup } from "../../../src/discovery/types.ts";
-import { foundOf } from "../../support/hosts.ts";
+import { foundOf } from "../../support/steering/hosts.ts";
 
 const END = { kind: "remote", name: "cdn.example.", ttlSecs: 300 } as const;
 const BOTH = ["192.0.2.2", "192.0.2.1", "2001:db8::1"];

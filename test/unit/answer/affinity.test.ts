@@ -12,7 +12,7 @@ import {
   partOf,
   picksOf,
   worldOf,
-} from "../../support/picks.ts";
+} from "../../support/steering/picks.ts";
 import { replyOf, setFacts, type World } from "../../support/world.ts";
 
 function caches(

@@ -16,7 +16,7 @@ import {
   keyOf,
   recordOf,
   ruleOf,
-} from "../../support/forwarding.ts";
+} from "../../support/kernel/forwarding.ts";
 import { ask, type Sender } from "../../support/world.ts";
 
 /** Queries come at the time 0, so an entry of this age was stored before the clock wrapped. */

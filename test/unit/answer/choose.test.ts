@@ -16,8 +16,8 @@ import {
 import { ENDPOINT_SIZE } from "../../../src/layout/gen/table.ts";
 import { createPlans, PLAN_ROW_WORDS } from "../../../src/table/plans.ts";
 import { tableViews } from "../../../src/table/reader.ts";
-import { member, placeGroup } from "../../support/group-rows.ts";
 import { rounds } from "../../support/long.ts";
+import { member, placeGroup } from "../../support/table/group-rows.ts";
 
 const ENDPOINTS = 64;
 

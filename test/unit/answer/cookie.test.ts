@@ -7,7 +7,7 @@ import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import { SLOT_FLAG_VALID_COOKIE } from "../../../src/layout/gen/enums.ts";
 import { PACKET_SLOT_FLAGS } from "../../../src/layout/gen/slab.ts";
-import { serverCookie, sipHash } from "../../support/server-cookie.ts";
+import { serverCookie, sipHash } from "../../support/kernel/server-cookie.ts";
 import { ask, createWorld } from "../../support/world.ts";
 
 const world = createWorld({ zones: { "t.": "@ 60 SOA n h 1 2 3 4 5\n@ 60 NS n.example.\n" } });

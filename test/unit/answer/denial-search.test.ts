@@ -7,7 +7,7 @@ import type { Kernel } from "../../../src/answer/scratch.ts";
 import { compareOctets } from "../../../src/base/octets.ts";
 import { ZONE_FLAG_NSEC3 } from "../../../src/layout/gen/enums.ts";
 import * as at from "../../../src/layout/gen/table.ts";
-import { signUnsoundly } from "../../support/unsound-sign.ts";
+import { signUnsoundly } from "../../support/dnssec/unsound-sign.ts";
 import { createWorld } from "../../support/world.ts";
 
 const APEX = "example.org.";

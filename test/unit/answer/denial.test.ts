@@ -6,10 +6,10 @@ import { composeQuery } from "../../../src/dns/compose.ts";
 import { type Message, type ResourceRecord } from "../../../src/dns/message.ts";
 import { nameToText } from "../../../src/dns/names.ts";
 import { recordToText } from "../../../src/dns/text.ts";
+import { type Chain, signUnsoundly } from "../../support/dnssec/unsound-sign.ts";
 import { createPrng } from "../../support/prng.ts";
-import { randomQuestion, randomZone } from "../../support/random-zone.ts";
-import { type Chain, signUnsoundly } from "../../support/unsound-sign.ts";
 import { createWorld, replyOf, type World } from "../../support/world.ts";
+import { randomQuestion, randomZone } from "../../support/zones/random-zone.ts";
 
 const ways: readonly Chain[] = [{}, { nsec3: true }, { nsec3: true, optOut: true, salt: "ab" }];
 const texts = (list: readonly ResourceRecord[]): string[] => list.map(recordToText);

@@ -15,7 +15,7 @@ import { ENDPOINT_SIZE } from "../../../src/layout/gen/table.ts";
 import { ANSWERS_MAX } from "../../../src/layout/limits.ts";
 import { createPlans, PLAN_ROW_WORDS, type Plans } from "../../../src/table/plans.ts";
 import { tableViews } from "../../../src/table/reader.ts";
-import { member, type PlacedGroup, placeGroup, setShares } from "../../support/group-rows.ts";
+import { member, type PlacedGroup, placeGroup, setShares } from "../../support/table/group-rows.ts";
 
 interface Drawn {
   readonly k: Kernel;

@@ -8,8 +8,8 @@ import type { Message } from "../../../src/dns/message.ts";
 import { rdataToText } from "../../../src/dns/rdata.ts";
 import { HINTS_MAX } from "../../../src/layout/limits.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
-import { clientSubnetOf } from "../../support/client-subnet.ts";
-import { apexText, builtZone } from "../../support/tables.ts";
+import { clientSubnetOf } from "../../support/kernel/client-subnet.ts";
+import { apexText, builtZone } from "../../support/table/tables.ts";
 import { createWorld, replyOf, type Sender, setFacts } from "../../support/world.ts";
 
 const PICKERS = ["rendezvous", "wrr", "random", "independent", "all"] as const;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { addressText } from "../../../src/base/address.ts";
 import { parseAddress, v4Octets } from "../../../src/geo/prefix.ts";
-import { findEmbedded } from "../../support/embedded.ts";
+import { findEmbedded } from "../../support/kernel/embedded.ts";
 
 const look = (text: string, bits: number) => {
   const found = findEmbedded(parseAddress(text)!.octets, bits);

@@ -10,8 +10,8 @@ import type { FoldedMap } from "../../../src/geo/types.ts";
 import { sha256 } from "../../../src/system/digest.ts";
 import { buildMap } from "../../../src/table/build/build-map.ts";
 import { tableViews } from "../../../src/table/reader.ts";
-import { findEmbedded } from "../../support/embedded.ts";
-import { disjoint, mapRules, network, prefixArbitrary } from "../../support/geo.ts";
+import { findEmbedded } from "../../support/kernel/embedded.ts";
+import { disjoint, mapRules, network, prefixArbitrary } from "../../support/steering/geo.ts";
 
 const fresh = (): Client => ({ family: 0, high: 0, low: 0, scopeBase: 0 });
 const MAP_AT = 64;

@@ -5,7 +5,7 @@ import { ipv4Text } from "../../../src/base/address.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import type { EndpointVerdict } from "../../../src/health/verdict.ts";
 import type { Policy } from "../../../src/resource/types.ts";
-import { clientSubnetOf } from "../../support/client-subnet.ts";
+import { clientSubnetOf } from "../../support/kernel/client-subnet.ts";
 import {
   ask,
   createWorld,

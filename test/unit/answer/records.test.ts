@@ -7,8 +7,8 @@ import type { ResourceRecord } from "../../../src/dns/message.ts";
 import { nameToText } from "../../../src/dns/names.ts";
 import { rdataToText } from "../../../src/dns/rdata.ts";
 import type { EndpointRecords } from "../../../src/resource/types.ts";
-import { clientSubnetOf } from "../../support/client-subnet.ts";
-import { apexText } from "../../support/tables.ts";
+import { clientSubnetOf } from "../../support/kernel/client-subnet.ts";
+import { apexText } from "../../support/table/tables.ts";
 import { ask, createWorld, replyOf, setFacts } from "../../support/world.ts";
 
 const records = (rows: Record<string, string[]>): EndpointRecords[] =>

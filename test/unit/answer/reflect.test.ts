@@ -7,8 +7,8 @@ import { composeQuery } from "../../../src/dns/compose.ts";
 import type { ResourceRecord } from "../../../src/dns/message.ts";
 import { rdataToText } from "../../../src/dns/rdata.ts";
 import { recordToText } from "../../../src/dns/text.ts";
-import { FAR_NAME, IDLE_NAMES, REFLECT_ZONE, readScope } from "../../support/reflect.ts";
-import { signWorld } from "../../support/signed-world.ts";
+import { signWorld } from "../../support/dnssec/signed-world.ts";
+import { FAR_NAME, IDLE_NAMES, REFLECT_ZONE, readScope } from "../../support/kernel/reflect.ts";
 import { createWorld, replyOf } from "../../support/world.ts";
 
 const zones = { "t.": REFLECT_ZONE };

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tryConfig } from "../../../src/features/what-if/trial.ts";
-import { trialFolder } from "../../support/trial.ts";
+import { trialFolder } from "../../support/steering/trial.ts";
 
 test("a selection has endpoints, scope and region; a name of the zone file has none", (t) => {
   const { folder } = trialFolder(t);

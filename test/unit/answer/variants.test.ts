@@ -11,10 +11,10 @@ import type { ResourceRecord } from "../../../src/dns/message.ts";
 import { rdataToText } from "../../../src/dns/rdata.ts";
 import { get16 } from "../../../src/dns/sink.ts";
 import { SETTINGS_FLAG_EXTENDED_ERRORS } from "../../../src/layout/gen/enums.ts";
-import { stateOfWorld } from "../../support/random-steering.ts";
-import { fixedKey, SIGNED_AT, signWorld } from "../../support/signed-world.ts";
-import { apexText } from "../../support/tables.ts";
-import { validate } from "../../support/validate.ts";
+import { fixedKey, SIGNED_AT, signWorld } from "../../support/dnssec/signed-world.ts";
+import { validate } from "../../support/dnssec/validate.ts";
+import { stateOfWorld } from "../../support/steering/random-steering.ts";
+import { apexText } from "../../support/table/tables.ts";
 import { ask, askOctets, createWorld, type Facts, setFacts } from "../../support/world.ts";
 
 const TEXT = `${apexText()}ns1 60 A 192.0.2.53

@@ -8,10 +8,10 @@ import { type TestContext, test } from "node:test";
 import { encodeCounter } from "../../../src/store/transaction.ts";
 import { TooLarge } from "../../../src/threads/transfer/store-log.ts";
 import { skipTls } from "../../support/certificates.ts";
-import { type ClusterStore, useClusterStore } from "../../support/cluster-store.ts";
+import { type Etcd, skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
+import { createRaftThreads, type RaftThreads } from "../../support/cluster/raft-threads.ts";
+import { type ClusterStore, useClusterStore } from "../../support/cluster/store.ts";
 import { until } from "../../support/daemon.ts";
-import { type Etcd, skipEtcd, startEtcd } from "../../support/etcd.ts";
-import { createRaftThreads, type RaftThreads } from "../../support/raft-threads.ts";
 
 interface World {
   readonly threads: RaftThreads;

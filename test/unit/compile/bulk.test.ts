@@ -6,8 +6,8 @@ import { PackedZone } from "../../../src/table/packed-zone.ts";
 import { openCompilers } from "../../support/compilers.ts";
 import { createFolder } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
-import { NO_TRANSFER } from "../../support/no-transfer.ts";
 import { workerEntry } from "../../support/program.ts";
+import { NO_TRANSFER } from "../../support/zones/no-transfer.ts";
 
 test("errors-go-alone: of many zones the plain ones are packed, and each gets one result", async (t) => {
   const { write } = createFolder(t);

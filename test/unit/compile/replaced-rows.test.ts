@@ -4,7 +4,7 @@ import { relative } from "node:path";
 import { test } from "node:test";
 import { findReplacedRows } from "../../../src/compile/replaced-rows.ts";
 import { rrsetText } from "../../../src/merge/records/judge.ts";
-import { APEX, createSharedStore, startServer } from "../../support/record-servers.ts";
+import { APEX, createSharedStore, startServer } from "../../support/zones/record-servers.ts";
 
 test("RRsets are taken or left out, challenges are joined, and the zone stays valid", async (t) => {
   const [own, theirs] = [createSharedStore(t), createSharedStore(t)];

@@ -13,7 +13,7 @@ import {
   signedTable,
   sourceWith,
   specWith,
-} from "../../support/signed-table.ts";
+} from "../../support/dnssec/signed-table.ts";
 
 const { key, pkcs8 } = generateKey(13, FLAGS_KSK);
 const spec = specWith({ keys: [keyUse(key)] });

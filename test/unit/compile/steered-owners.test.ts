@@ -9,7 +9,14 @@ import { compactNames, namesIn, withNames } from "../../../src/resource/steered-
 import type { SteeredNames } from "../../../src/resource/types.ts";
 import { findZone, readZoneHeader } from "../../../src/table/table-image.ts";
 import { rounds } from "../../support/long.ts";
-import { applied, builtMap, builtSteering, name, newImage, policy } from "../../support/tables.ts";
+import {
+  applied,
+  builtMap,
+  builtSteering,
+  name,
+  newImage,
+  policy,
+} from "../../support/table/tables.ts";
 
 const APEX = "example.org.";
 const octets = Buffer.from(`$TTL 300

@@ -28,7 +28,7 @@ import {
   type RecordServer,
   setsOf,
   startServer,
-} from "../../support/record-servers.ts";
+} from "../../support/zones/record-servers.ts";
 
 const a = (name: string, last: number, ttl = 300): string => `${name} ${ttl} A 192.0.2.${last}`;
 

@@ -17,7 +17,7 @@ import {
 import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
 import { createFolder } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
-import { zoneValue } from "../../support/tables.ts";
+import { zoneValue } from "../../support/table/tables.ts";
 import { createStore } from "../store/support.ts";
 
 /** The records of zones without a file. */

@@ -10,7 +10,7 @@ import {
 import { joinRanges } from "../../../src/table/build/build-zone.ts";
 import { cutZone, joinChunks } from "../../../src/zone/chunks.ts";
 import { indexZone } from "../../../src/zone/owner-index.ts";
-import { builtZone, name } from "../../support/tables.ts";
+import { builtZone, name } from "../../support/table/tables.ts";
 
 const hosts = Array.from({ length: 600 }, (_, i) => `h${i} 60 A 192.0.2.${i % 250}`).join("\n");
 const text = `$TTL 60\n@ SOA ns hostmaster 1 2 3 4 5\n@ NS h1\n${hosts}\n`;

@@ -13,7 +13,7 @@ import {
 } from "../../../src/compile/zone-source.ts";
 import { findZone, readZoneHeader, type TableImage } from "../../../src/table/table-image.ts";
 import { rounds } from "../../support/long.ts";
-import { applied, name, newImage } from "../../support/tables.ts";
+import { applied, name, newImage } from "../../support/table/tables.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "azimuth-source-"));
 after(() => rmSync(folder, { recursive: true }));

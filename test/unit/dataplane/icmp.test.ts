@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** test/slow/probes-icmp.test.ts opens the sockets. */
+/** test/slow/steering/probes-icmp.test.ts opens the sockets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createIcmp, icmpObstacle } from "../../../src/dataplane/icmp.ts";

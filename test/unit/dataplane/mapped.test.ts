@@ -6,8 +6,8 @@ import { Worker } from "node:worker_threads";
 import { createSeenMemory } from "../../../src/dataplane/mapped.ts";
 import { createMemory, planRowsOf } from "../../../src/dataplane/memory.ts";
 import type { NativeAddon } from "../../../src/dataplane/native.ts";
+import { closeMaps, seenMemory, xdpReason } from "../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../support/native.ts";
-import { closeMaps, seenMemory, xdpReason } from "../../support/xdp.ts";
 
 const { addon, reason } = nativeForTests();
 const skip = xdpReason(addon, reason);

@@ -17,8 +17,8 @@ import * as slot from "../../../src/layout/gen/slab.ts";
 import { UDP_PLAIN_SIZE_MAX } from "../../../src/layout/limits.ts";
 import { PLAN_ROW_WORDS } from "../../../src/table/plans.ts";
 import { type TableViews, tableViews } from "../../../src/table/reader.ts";
+import { createSlots } from "../../support/kernel/parity.ts";
 import { nativeForTests } from "../../support/native.ts";
-import { createSlots } from "../../support/parity.ts";
 import { createWorld } from "../../support/world.ts";
 
 const { addon, reason: skip } = nativeForTests();

@@ -9,7 +9,7 @@ import {
   writeRegulars,
 } from "../../../src/dataplane/overload.ts";
 import { SAMPLES_MAX, WORKERS_MAX } from "../../../src/layout/limits.ts";
-import { putSample } from "../../support/samples.ts";
+import { putSample } from "../../support/kernel/samples.ts";
 
 const create = () => new Uint32Array(OVERLOAD_MEMORY_SIZE >> 2);
 

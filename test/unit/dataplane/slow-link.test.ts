@@ -8,7 +8,7 @@ import {
   type SlowQuestion,
 } from "../../../src/dataplane/slow-link.ts";
 import { until } from "../../support/daemon.ts";
-import { slowEnd } from "../../support/slow-end.ts";
+import { slowEnd } from "../../support/kernel/slow-end.ts";
 
 const question = (text: string): SlowQuestion => ({
   octets: Uint8Array.from(Buffer.from(text)),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { expandHosts, MEMBERS_MAX } from "../../../src/discovery/hosts.ts";
 import type { Endpoint } from "../../../src/resource/types.ts";
-import { foundOf } from "../../support/hosts.ts";
+import { foundOf } from "../../support/steering/hosts.ts";
 import { endpoint, pool } from "../steer/world.ts";
 
 const FOUND = foundOf(["2001:db8::7", "192.0.2.7"]);

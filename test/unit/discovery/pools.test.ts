@@ -7,7 +7,14 @@ import { expandPools } from "../../../src/discovery/pools.ts";
 import { createLimiter } from "../../../src/planning/outside-limits.ts";
 import { withStaged } from "../../../src/resource/staged.ts";
 import type { DesiredState } from "../../../src/resource/types.ts";
-import { finder, listOf, load, SECTIONS, stateOf, targets } from "../../support/discovery.ts";
+import {
+  finder,
+  listOf,
+  load,
+  SECTIONS,
+  stateOf,
+  targets,
+} from "../../support/steering/discovery.ts";
 
 const idsOf = ({ pools }: DesiredState): string[] =>
   pools.flatMap((pool) => pool.endpoints.map(({ id }) => `${pool.id}/${id}`));

@@ -12,7 +12,7 @@ import {
 } from "../../../src/dns/message.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
 import { rdataFromText } from "../../../src/dns/rdata-text.ts";
-import { clientSubnetOf } from "../../support/client-subnet.ts";
+import { clientSubnetOf } from "../../support/kernel/client-subnet.ts";
 
 const name = (text: string): Uint8Array => nameFromText(text)!;
 

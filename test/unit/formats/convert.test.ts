@@ -14,7 +14,7 @@ import {
   route53List,
   route53Set,
   shortRecords,
-} from "../../support/exports.ts";
+} from "../../support/migration/exports.ts";
 
 const RULES = { template: DEFAULT_TEMPLATE, strict: false, lastSerial: null };
 

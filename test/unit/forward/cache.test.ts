@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { createAnswerCache } from "../../../src/forward/cache.ts";
 import { FORWARD_MEMORY_SIZE } from "../../../src/table/cache-entries.ts";
 import { tableViews } from "../../../src/table/reader.ts";
-import { ANYBODY, answerOf, CORP, keyOf, recordOf } from "../../support/forwarding.ts";
+import { ANYBODY, answerOf, CORP, keyOf, recordOf } from "../../support/kernel/forwarding.ts";
 
 const DAY_MS = 86_400_000;
 const KEY = keyOf("www");

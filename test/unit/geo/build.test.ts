@@ -8,6 +8,7 @@ import { covers, keyHigh, keyLow } from "../../../src/geo/prefix.ts";
 import { privatePrefixes } from "../../../src/geo/private.ts";
 import { readResolvers } from "../../../src/geo/resolvers.ts";
 import type { FoldedMap, MapRules, WalkedDatabase } from "../../../src/geo/types.ts";
+import { rounds } from "../../support/long.ts";
 import {
   asnRule,
   checkPartition,
@@ -20,9 +21,8 @@ import {
   prefix,
   prefixArbitrary,
   printKey,
-} from "../../support/geo.ts";
-import { rounds } from "../../support/long.ts";
-import { findNetwork } from "../../support/networks.ts";
+} from "../../support/steering/geo.ts";
+import { findNetwork } from "../../support/table/networks.ts";
 
 const fold = (
   fields: Partial<MapRules>,

@@ -6,8 +6,8 @@ import { foldMap } from "../../../src/geo/build.ts";
 import { matchLocation } from "../../../src/geo/location.ts";
 import type { MapRules } from "../../../src/geo/types.ts";
 import { walkMmdb } from "../../../src/mmdb/mmdb.ts";
-import { asnRule, mapRules } from "../../support/geo.ts";
-import { writeMmdb } from "../../support/mmdb-writer.ts";
+import { asnRule, mapRules } from "../../support/steering/geo.ts";
+import { writeMmdb } from "../../support/steering/mmdb-writer.ts";
 
 type Data = Parameters<typeof writeMmdb>[0]["networks"][number]["data"];
 

@@ -19,8 +19,8 @@ import {
   prefix,
   prefixArbitrary,
   printKey,
-} from "../../support/geo.ts";
-import { findNetwork } from "../../support/networks.ts";
+} from "../../support/steering/geo.ts";
+import { findNetwork } from "../../support/table/networks.ts";
 
 type Row = readonly [text: string, value: number];
 

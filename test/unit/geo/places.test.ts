@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { foldMap } from "../../../src/geo/build.ts";
 import type { MapRules, PlacedPop } from "../../../src/geo/types.ts";
-import { asnRule, database, mapRules, network } from "../../support/geo.ts";
+import { asnRule, database, mapRules, network } from "../../support/steering/geo.ts";
 
 const geo = database([
   [

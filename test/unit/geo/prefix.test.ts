@@ -16,7 +16,7 @@ import {
   printPrefix,
   v4Octets,
 } from "../../../src/geo/prefix.ts";
-import { v6Octets } from "../../support/networks.ts";
+import { v6Octets } from "../../support/table/networks.ts";
 
 const prefix = (text: string) => parsePrefix(text) as Prefix;
 const normal = (text: string) => addressText(parseAddress(text)!.octets);

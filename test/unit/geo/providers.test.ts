@@ -14,8 +14,15 @@ import { buildMap } from "../../../src/table/build/build-map.ts";
 import { regionsOf } from "../../../src/table/map-regions.ts";
 import { viewsOf } from "../../../src/table/reader.ts";
 import { CONFIG, createFolder, desiredState } from "../../support/control.ts";
-import { asnRule, database, keyOf, mapRules, networksOf, prefix } from "../../support/geo.ts";
-import { digest } from "../../support/tables.ts";
+import {
+  asnRule,
+  database,
+  keyOf,
+  mapRules,
+  networksOf,
+  prefix,
+} from "../../support/steering/geo.ts";
+import { digest } from "../../support/table/tables.ts";
 import { createWorld } from "../resource/overlay/support.ts";
 
 const geo = database([

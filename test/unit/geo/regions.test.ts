@@ -10,7 +10,7 @@ import {
   pointOfPath,
 } from "../../../src/geo/regions.ts";
 import type { GeoRecord } from "../../../src/geo/types.ts";
-import { database } from "../../support/geo.ts";
+import { database } from "../../support/steering/geo.ts";
 
 const record = (fields: Partial<GeoRecord>): GeoRecord =>
   database([["10.0.0.0/8", fields]]).records[0]!;

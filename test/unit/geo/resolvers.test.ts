@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { printPrefix } from "../../../src/geo/prefix.ts";
 import { doubtOf, placeResolvers, problemOf, readResolvers } from "../../../src/geo/resolvers.ts";
-import { database } from "../../support/geo.ts";
+import { database } from "../../support/steering/geo.ts";
 
 test("each line has a network and where its users are, in whatever form a table is exported", () => {
   const { rows, skipped } = readResolvers(

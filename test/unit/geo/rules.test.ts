@@ -10,8 +10,8 @@ import {
   readNetworkRules,
   stepsOfPrefixes,
 } from "../../../src/geo/rules.ts";
-import { asnRule, network, prefix, prefixArbitrary } from "../../support/geo.ts";
-import { findNetwork } from "../../support/networks.ts";
+import { asnRule, network, prefix, prefixArbitrary } from "../../support/steering/geo.ts";
+import { findNetwork } from "../../support/table/networks.ts";
 
 const findings = (): Findings => ({
   faults: [],

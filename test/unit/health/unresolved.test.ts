@@ -5,7 +5,7 @@ import { expandHosts } from "../../../src/discovery/hosts.ts";
 import { planTargets } from "../../../src/health/targets.ts";
 import { unresolvedWarnings } from "../../../src/health/unresolved.ts";
 import { judgeEndpoint } from "../../../src/health/verdict.ts";
-import { foundOf } from "../../support/hosts.ts";
+import { foundOf } from "../../support/steering/hosts.ts";
 import { endpoint, pool } from "../steer/world.ts";
 
 test("without addresses a host gets no clients; a target loses them only if its name has none", () => {

@@ -20,8 +20,8 @@ import { createTransitionRing } from "../../../src/telemetry/transitions.ts";
 import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
 import { createFolder, desiredState } from "../../support/control.ts";
 import { until, zoneText } from "../../support/daemon.ts";
-import { NO_TRANSFER } from "../../support/no-transfer.ts";
-import { zoneValue } from "../../support/tables.ts";
+import { zoneValue } from "../../support/table/tables.ts";
+import { NO_TRANSFER } from "../../support/zones/no-transfer.ts";
 
 const COUNT = 70;
 const compilerEntry = new URL("../../../workers/compiler.ts", import.meta.url);

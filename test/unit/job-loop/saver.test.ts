@@ -14,7 +14,7 @@ import { imageSize, readImageHeader } from "../../../src/table/image.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
 import { createFolder } from "../../support/control.ts";
 import { until, zoneText } from "../../support/daemon.ts";
-import { loaded, published } from "../../support/saved.ts";
+import { loaded, published } from "../../support/table/saved.ts";
 
 test("a change is saved a little later, and at the end at once; failures are only logged", async (t) => {
   const { folder } = createFolder(t);

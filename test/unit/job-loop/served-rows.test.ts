@@ -6,14 +6,14 @@ import { compileZone } from "../../../src/compile/zone.ts";
 import type { Head, Row } from "../../../src/store/transaction.ts";
 import { writesOfNewZone, writesOfSerialAbove, zoneScope } from "../../../src/store/zone-rows.ts";
 import { until } from "../../support/daemon.ts";
-import { NO_TRANSFER } from "../../support/no-transfer.ts";
+import { NO_TRANSFER } from "../../support/zones/no-transfer.ts";
 import {
   APEX,
   apexText,
   createSharedStore,
   setsOf,
   startServer,
-} from "../../support/record-servers.ts";
+} from "../../support/zones/record-servers.ts";
 import { put } from "../store/support.ts";
 
 const www = (last: number): string => `www 300 A 192.0.2.${last}`;

@@ -15,7 +15,7 @@ import {
   newKey,
   START,
   signOrder,
-} from "../../support/signed-loops.ts";
+} from "../../support/dnssec/signed-loops.ts";
 
 const SIGNED = signOrder(newKey());
 const SPEC = SIGNED.spec;

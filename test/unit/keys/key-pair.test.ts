@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Private keys and their DNSKEY records. test/slow/dnssec-keys.test.ts compares them with those of ldns. */
+/** Private keys and their DNSKEY records. test/slow/dnssec/keys.test.ts compares them with those of ldns. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { generateKeyAsync, publicKeyOf } from "../../../src/keys/key-pair.ts";

@@ -52,7 +52,7 @@ import {
 } from "../../../src/store/zone-rows.ts";
 import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../../src/zone/records.ts";
-import { name, zoneValue } from "../../support/tables.ts";
+import { name, zoneValue } from "../../support/table/tables.ts";
 import { createWorld, loadFiles } from "../resource/overlay/support.ts";
 import {
   chooseVariant,

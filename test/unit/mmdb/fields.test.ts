@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createFieldReader, fieldNames } from "../../../src/mmdb/fields.ts";
-import { double, encode, type MmdbValue, uint16 } from "../../support/mmdb-writer.ts";
+import { double, encode, type MmdbValue, uint16 } from "../../support/steering/mmdb-writer.ts";
 
 const PATHS = [["city", "names", "en"], ["city"], ["parts", 1, "code"], ["size"], ["point", "lat"]];
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createGuard, isSound, metadataStart } from "../../../src/mmdb/guard.ts";
-import { encode, type MmdbValue, putPointer } from "../../support/mmdb-writer.ts";
+import { encode, type MmdbValue, putPointer } from "../../support/steering/mmdb-writer.ts";
 
 const sound = (octets: readonly number[], at = 0) =>
   isSound(createGuard(Uint8Array.from(octets), octets.length), at, 0);

@@ -13,10 +13,16 @@ import type { WalkedDatabase } from "../../../src/geo/types.ts";
 import { readMmdb, walkMmdb } from "../../../src/mmdb/mmdb.ts";
 import { readRecord } from "../../../src/mmdb/record.ts";
 import { defaultCountryFile } from "../../../src/system/default-country.ts";
-import { mapRules } from "../../support/geo.ts";
-import { asnFile, cityFile, citySpec, countryFile, countrySpec } from "../../support/mmdb-files.ts";
-import { type MmdbSpec, writeMmdb } from "../../support/mmdb-writer.ts";
-import { v6Octets } from "../../support/networks.ts";
+import { mapRules } from "../../support/steering/geo.ts";
+import {
+  asnFile,
+  cityFile,
+  citySpec,
+  countryFile,
+  countrySpec,
+} from "../../support/steering/mmdb-files.ts";
+import { type MmdbSpec, writeMmdb } from "../../support/steering/mmdb-writer.ts";
+import { v6Octets } from "../../support/table/networks.ts";
 
 function walked(octets: Uint8Array): WalkedDatabase {
   const result = walkMmdb(octets, "test.mmdb");

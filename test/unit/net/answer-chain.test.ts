@@ -6,7 +6,7 @@ import { composeQuery } from "../../../src/dns/compose.ts";
 import { Rcode, Type } from "../../../src/dns/iana.ts";
 import { type Message, readMessage } from "../../../src/dns/message.ts";
 import { followChain } from "../../../src/net/answer-chain.ts";
-import { record } from "../../support/hosts.ts";
+import { record } from "../../support/steering/hosts.ts";
 
 const query = readMessage(composeQuery({ name: "a.test.", type: "A" })) as Message;
 const soa = { ...record("test.", "x."), type: Type.SOA, rdata: new Uint8Array(22).fill(30, 21) };

@@ -16,7 +16,7 @@ import { newCertificate, P256, type Pem, skipTls } from "../../support/certifica
 import { createFolder } from "../../support/control.ts";
 import { until } from "../../support/daemon.ts";
 import { framed, parse } from "../../support/daemon-client.ts";
-import { APEX, recordOf, soaLine } from "../../support/transfers.ts";
+import { APEX, recordOf, soaLine } from "../../support/zones/transfers.ts";
 
 const SOA = soaLine(7);
 const HOST = "a 300 A 192.0.2.1";

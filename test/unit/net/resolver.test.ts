@@ -10,8 +10,8 @@ import { type Answered, createResolver, RUNNING_MAX } from "../../../src/net/res
 import { printServer } from "../../../src/resource/server-address.ts";
 import { until } from "../../support/daemon.ts";
 import { framed, parse } from "../../support/daemon-client.ts";
-import { record } from "../../support/hosts.ts";
-import { addressAnswer, type Behaviour, startUpstream } from "../../support/upstreams.ts";
+import { addressAnswer, type Behaviour, startUpstream } from "../../support/peers/upstreams.ts";
+import { record } from "../../support/steering/hosts.ts";
 
 const ASKED = { name: "lb.test.", type: Type.A };
 const lastOctets = (result: Answered | string) =>

@@ -11,8 +11,8 @@ import { nameFromText } from "../../../src/dns/names.ts";
 import { FAILURES_MAX } from "../../../src/forward/breaker.ts";
 import { createUpstream } from "../../../src/net/upstream.ts";
 import { parse } from "../../support/daemon-client.ts";
+import { addressAnswer, startUpstream } from "../../support/peers/upstreams.ts";
 import { freePort } from "../../support/ports.ts";
-import { addressAnswer, startUpstream } from "../../support/upstreams.ts";
 
 const QUERY = {
   ...{ name: nameFromText("www.corp.example.")!, type: Type.A, class: Class.IN },

@@ -12,7 +12,7 @@ import type { TsigKey } from "../../../src/dns/tsig.ts";
 import type { ZoneServer } from "../../../src/net/exchange.ts";
 import { askSoa, CLIENT_LIMITS, fetchZone } from "../../../src/net/zone-client.ts";
 import { framed } from "../../support/daemon-client.ts";
-import { APEX, recordOf, soaLine } from "../../support/transfers.ts";
+import { APEX, recordOf, soaLine } from "../../support/zones/transfers.ts";
 
 type Answer = (query: Message, socket: Socket) => void;
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileAll } from "../../../src/offline/compiled.ts";
-import { trialFolder } from "../../support/trial.ts";
+import { trialFolder } from "../../support/steering/trial.ts";
 
 test("events after the start change what is in force, as in a server", (t) => {
   const { folder } = trialFolder(t);

@@ -5,7 +5,7 @@ import { tryConfig } from "../../../src/features/what-if/trial.ts";
 import { whatIf } from "../../../src/features/what-if/what-if.ts";
 import { checkConfig, explainConfig } from "../../../src/offline/offline.ts";
 import { createScorer } from "../../../src/offline/offline-strategies.ts";
-import { TRIAL_CONFIG, trialFolder } from "../../support/trial.ts";
+import { TRIAL_CONFIG, trialFolder } from "../../support/steering/trial.ts";
 
 const WITH_STRATEGY = TRIAL_CONFIG.replace("state: state }", "state: state, strategies: own }");
 const config = (name: string) =>

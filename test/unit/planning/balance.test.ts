@@ -10,9 +10,9 @@ import { scoreTable, strategyQuestions } from "../../../src/planning/strategies.
 import { createCore, step } from "../../../src/reconcile/core.ts";
 import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
-import { type LoopCase, runLoop } from "../../support/load-loop.ts";
-import { openLoopCore } from "../../support/load-loop-core.ts";
 import { isLong } from "../../support/long.ts";
+import { type LoopCase, runLoop } from "../../support/steering/load-loop.ts";
+import { openLoopCore } from "../../support/steering/load-loop-core.ts";
 
 test("without load reports there is neither relief nor balance, and a policy stays as it is", () => {
   const core = createCore();

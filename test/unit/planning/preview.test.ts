@@ -8,7 +8,7 @@ import { previewForced } from "../../../src/planning/preview.ts";
 import { createCore, step } from "../../../src/reconcile/core.ts";
 import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
-import { foundOf } from "../../support/hosts.ts";
+import { foundOf } from "../../support/steering/hosts.ts";
 
 function created(folder: string, text = CONFIG): ControlCore {
   const core = createCore();

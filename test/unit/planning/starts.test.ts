@@ -12,7 +12,7 @@ import { HANDOVER_MS_MAX } from "../../../src/planning/handover.ts";
 import { START_MS } from "../../../src/planning/starts.ts";
 import { createCore } from "../../../src/reconcile/core.ts";
 import { createFolder, desiredState, drive } from "../../support/control.ts";
-import { finder, listOf } from "../../support/discovery.ts";
+import { finder, listOf } from "../../support/steering/discovery.ts";
 
 const FAR = "endpoints: { far: { pop: iad, v4: 198.51.100.1 } }";
 const config = (pool: string) => `

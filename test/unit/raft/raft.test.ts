@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as members from "../../../src/raft/members.ts";
 import * as raft from "../../../src/raft/raft.ts";
+import { loadMutant, mutants } from "../../support/cluster/raft-mutants.ts";
+import { scenarios } from "../../support/cluster/raft-scenarios.ts";
+import { type Outcome, type RaftCore, runWorld } from "../../support/cluster/raft-world.ts";
 import { rounds } from "../../support/long.ts";
-import { loadMutant, mutants } from "../../support/raft-mutants.ts";
-import { scenarios } from "../../support/raft-scenarios.ts";
-import { type Outcome, type RaftCore, runWorld } from "../../support/raft-world.ts";
 
 const core: RaftCore = { ...raft, ...members };
 

@@ -11,7 +11,7 @@ import {
 } from "../../../src/reconcile/serving.ts";
 import { putZone } from "../../../src/reconcile/zone-table.ts";
 import { desiredState } from "../../support/control.ts";
-import { configText } from "../../support/signed-loops.ts";
+import { configText } from "../../support/dnssec/signed-loops.ts";
 
 const faultOf = (key: FaultKey) => fault(key, { file: "", line: 0, column: 0 }, key);
 

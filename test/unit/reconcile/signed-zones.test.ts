@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** test/unit/job-loop/signing.test.ts and test/slow/dnssec-stage.test.ts have these rules in a loop. */
+/** test/unit/job-loop/signing.test.ts and test/slow/dnssec/stage.test.ts have these rules in a loop. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore } from "../../../src/reconcile/core.ts";

@@ -14,8 +14,8 @@ import type {
 } from "../../../src/resource/types.ts";
 import { createCatalogs } from "../../../src/runtime-config/catalogs.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
-import { NO_TRANSFER } from "../../support/no-transfer.ts";
-import { apexText, builtZone, name } from "../../support/tables.ts";
+import { apexText, builtZone, name } from "../../support/table/tables.ts";
+import { NO_TRANSFER } from "../../support/zones/no-transfer.ts";
 
 const place = { file: "", line: 0, column: 0 };
 const own: Zone = { apex: "own.example.", file: "g", steered: [], transfer: NO_TRANSFER, place };

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Zone } from "../../../src/resource/types.ts";
 import { removeFormerCopies } from "../../../src/runtime-config/former-copies.ts";
-import { NO_TRANSFER } from "../../support/no-transfer.ts";
+import { NO_TRANSFER } from "../../support/zones/no-transfer.ts";
 
 test("only the copy of a zone that was served from another file is removed", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));

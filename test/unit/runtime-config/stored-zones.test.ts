@@ -16,7 +16,7 @@ import { createStoredZones } from "../../../src/runtime-config/stored-zones.ts";
 import { openStoreReader } from "../../../src/store/reader.ts";
 import { openStoreWriter } from "../../../src/store/writer.ts";
 import { createFolder } from "../../support/control.ts";
-import { NO_TRANSFER } from "../../support/no-transfer.ts";
+import { NO_TRANSFER } from "../../support/zones/no-transfer.ts";
 
 const PRIMARY: StoredZone = { settings: {}, attributes: {} };
 const ofFiles = { apex: "b.", file: "b", steered: [], transfer: NO_TRANSFER };

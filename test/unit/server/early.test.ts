@@ -6,7 +6,7 @@ import { guessNode } from "../../../src/reload/guess.ts";
 import { beginEarly } from "../../../src/server/early.ts";
 import { createSpares, isAlive, threadEntries } from "../../../src/threads/entries.ts";
 import { createFolder } from "../../support/control.ts";
-import { saved } from "../../support/saved.ts";
+import { saved } from "../../support/table/saved.ts";
 
 const gone = (worker: Worker) =>
   isAlive(worker) ? new Promise((resolve) => worker.once("exit", resolve)) : Promise.resolve();

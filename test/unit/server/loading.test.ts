@@ -8,7 +8,7 @@ import { beginLoading, verify, withdraw } from "../../../src/server/loading.ts";
 import { currentRoot, goOffline, observeRoot } from "../../../src/table/publish.ts";
 import { spareThread, threadEntries } from "../../../src/threads/entries.ts";
 import { createFolder } from "../../support/control.ts";
-import { saved } from "../../support/saved.ts";
+import { saved } from "../../support/table/saved.ts";
 
 const { verifier, udp } = threadEntries();
 const data = (code: string): URL => new URL(`data:text/javascript,${code}`);

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { connectServiceManager } from "../../../src/server/systemd.ts";
 import { until } from "../../support/daemon.ts";
 import { nativeForTests } from "../../support/native.ts";
-import { receiveNotices, skipSystemd } from "../../support/systemd.ts";
+import { receiveNotices, skipSystemd } from "../../support/packages/systemd.ts";
 
 const { addon, reason } = nativeForTests();
 

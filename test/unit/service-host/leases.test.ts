@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { createLeases, SWEEP_MS } from "../../../src/service-host/leases.ts";
-import { createLeaseWorld } from "../../support/lease-store.ts";
+import { createLeaseWorld } from "../../support/cluster/lease-store.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { compileAll } from "../../../src/offline/compiled.ts";
 import { packLastGood, writeLastGood } from "../../../src/reload/last-good.ts";
 import { findSteering, statesOf } from "../../../src/service-host/saved-steering.ts";
-import { trialFolder } from "../../support/trial.ts";
+import { trialFolder } from "../../support/steering/trial.ts";
 
 test("the configuration that a table was made from is found: the wanted one, or the one before", (t) => {
   const { folder } = trialFolder(t);

@@ -13,7 +13,7 @@ import { LAST_GOOD_NAME } from "../../../src/reload/last-good.ts";
 import { createZoneReadiness } from "../../../src/service-host/zone-readiness.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
-import { startWeb } from "../../support/daemon-web.ts";
+import { startWeb } from "../../support/steering/daemon-web.ts";
 
 const steered = (probePort: number) => ({
   pops: { fra: { latitude: 50.11, longitude: 8.68 } },

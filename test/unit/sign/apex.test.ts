@@ -10,7 +10,7 @@ import {
   signedTable,
   sourceWith,
   specWith,
-} from "../../support/signed-table.ts";
+} from "../../support/dnssec/signed-table.ts";
 
 const textOf = (key: KeyUse): string => dnskeyText(dnskeyOf(key));
 const table = signedTable();

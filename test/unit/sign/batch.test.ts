@@ -10,8 +10,8 @@ import {
   signedTable,
   sourceWith,
   specWith,
-} from "../../support/signed-table.ts";
-import { digest } from "../../support/tables.ts";
+} from "../../support/dnssec/signed-table.ts";
+import { digest } from "../../support/table/tables.ts";
 
 test("B1: a wrong signature of the DNSKEY, of the SOA, or of a whole batch is not published", () => {
   let isWrong = (_type: number): boolean => false;

@@ -10,7 +10,7 @@ import {
   nameOfKey,
   typeBitmap,
 } from "../../../src/sign/chain.ts";
-import { name } from "../../support/tables.ts";
+import { name } from "../../support/table/tables.ts";
 
 const apex = name("example.");
 

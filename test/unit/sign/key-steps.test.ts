@@ -27,7 +27,7 @@ import {
   modelKey,
   POLICY,
   START,
-} from "../../support/key-world.ts";
+} from "../../support/dnssec/key-world.ts";
 
 const PAIR = { ...POLICY, zskSecs: 1e6 };
 const SEEDS = [0, 1, 22, 333, 4444, 55_555, 666_666, 7_777_777];

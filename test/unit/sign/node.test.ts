@@ -14,8 +14,8 @@ import {
   signedTable,
   sourceWith,
   specWith,
-} from "../../support/signed-table.ts";
-import { digest } from "../../support/tables.ts";
+} from "../../support/dnssec/signed-table.ts";
+import { digest } from "../../support/table/tables.ts";
 
 const table = signedTable();
 const sign = (text: string, denial: "nsec" | "nsec3" = "nsec") =>

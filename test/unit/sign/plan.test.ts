@@ -9,7 +9,7 @@ import {
   sourceWith,
   specWith,
   writtenShards,
-} from "../../support/signed-table.ts";
+} from "../../support/dnssec/signed-table.ts";
 import { numbered, stateOf } from "./offered.ts";
 
 const HOSTS = hostLines(1100);

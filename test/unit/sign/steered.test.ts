@@ -14,8 +14,8 @@ import {
   signedTable,
   sourceWith,
   specWith,
-} from "../../support/signed-table.ts";
-import { name } from "../../support/tables.ts";
+} from "../../support/dnssec/signed-table.ts";
+import { name } from "../../support/table/tables.ts";
 import { numbered, stateOf } from "./offered.ts";
 
 const WWW = [[`www.${APEX}`, "A AAAA", "policy"]] as const;

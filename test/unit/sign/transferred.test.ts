@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Transfers of a zone that Azimuth signs; test/slow/dnssec-transfers.test.ts has them verified. */
+/** Transfers of a zone that Azimuth signs; test/slow/dnssec/transfers.test.ts has them verified. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type, typeText } from "../../../src/dns/iana.ts";
@@ -13,8 +13,14 @@ import { differenceOf, haveSameRecords } from "../../../src/transfer/difference.
 import { createPacker } from "../../../src/transfer/pack.ts";
 import type { TransferRecord } from "../../../src/transfer/receive.ts";
 import { axfrMessages } from "../../../src/transfer/wire.ts";
-import { APEX, DAY, NOW, type SignedTable, signedTable } from "../../support/signed-table.ts";
-import { apexText, builtZone, name } from "../../support/tables.ts";
+import {
+  APEX,
+  DAY,
+  NOW,
+  type SignedTable,
+  signedTable,
+} from "../../support/dnssec/signed-table.ts";
+import { apexText, builtZone, name } from "../../support/table/tables.ts";
 import { numbered, stateOf } from "./offered.ts";
 
 const HINTS = "www 600 HTTPS 1 . ipv4hint=auto ipv6hint=auto\n";

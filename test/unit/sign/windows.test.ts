@@ -11,8 +11,8 @@ import {
   windowsAt,
 } from "../../../src/sign/windows.ts";
 import type { SignedFacts } from "../../../src/table/signed-facts.ts";
-import { APEX, DAY, madeUpKey, NOW, specWith } from "../../support/signed-table.ts";
-import { name } from "../../support/tables.ts";
+import { APEX, DAY, madeUpKey, NOW, specWith } from "../../support/dnssec/signed-table.ts";
+import { name } from "../../support/table/tables.ts";
 
 const apex = name(APEX);
 const spec = specWith();

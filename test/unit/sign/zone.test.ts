@@ -11,9 +11,9 @@ import {
   signedTable,
   sourceWith,
   specWith,
-} from "../../support/signed-table.ts";
-import { checkHistory } from "../../support/signing-history.ts";
-import { digest, name } from "../../support/tables.ts";
+} from "../../support/dnssec/signed-table.ts";
+import { checkHistory } from "../../support/dnssec/signing-history.ts";
+import { digest, name } from "../../support/table/tables.ts";
 
 test("Z1: any order of edits, renewals, pools and keys gives the zone that is signed from nothing", () => {
   for (const seed of [0, 1]) checkHistory(seed, 16, 1);

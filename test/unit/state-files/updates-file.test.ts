@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { findJournals, updatesFinder, updatesPath } from "../../../src/state-files/updates-file.ts";
 import { createFolder } from "../../support/control.ts";
-import { wantedZone } from "../../support/transfer-thread.ts";
+import { wantedZone } from "../../support/zones/transfer-thread.ts";
 
 test("a journal is found by its zone, and the zone by its journal", (t) => {
   const { folder } = createFolder(t);

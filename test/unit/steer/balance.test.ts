@@ -7,8 +7,8 @@ import { createGroups } from "../../../src/steer/groups.ts";
 import { structureOf } from "../../../src/steer/lines.ts";
 import { createPlanner } from "../../../src/steer/planner.ts";
 import { strengthOf } from "../../../src/steer/strength.ts";
-import { runLoadWorld } from "../../support/load-world.ts";
 import { isLong } from "../../support/long.ts";
+import { runLoadWorld } from "../../support/steering/load-world.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 
 /** Two POPs of the pool `main` and one of `backup`; two regions that are nearest to `a`. */

@@ -15,7 +15,7 @@ import {
   STEERED_TYPES,
   shakePlans,
   stateOfWorld,
-} from "../../support/random-steering.ts";
+} from "../../support/steering/random-steering.ts";
 import { createWorld, replyOf, type Steering, setFacts, type World } from "../../support/world.ts";
 import { numbered, variantTexts } from "../sign/offered.ts";
 

@@ -15,7 +15,7 @@ import {
   partOf,
   picksOf,
   worldOf,
-} from "../../support/picks.ts";
+} from "../../support/steering/picks.ts";
 import { type Facts, plansOf, setFacts, type World } from "../../support/world.ts";
 
 type Steps = Parameters<typeof decodeSteps>[1];

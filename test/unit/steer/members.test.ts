@@ -14,7 +14,7 @@ import { createGroups, sectionOf } from "../../../src/steer/groups.ts";
 import { loadsOf, sitesOf } from "../../../src/steer/sites.ts";
 import { type EndpointFact, strengthOf } from "../../../src/steer/strength.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
-import { foundOf } from "../../support/hosts.ts";
+import { foundOf } from "../../support/steering/hosts.ts";
 import { DOWN, endpoint, pool, pop, UP } from "./world.ts";
 
 const V6 = ["2001:db8::1", "2001:db8::2"];

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { firstState, isKeyState } from "../../../src/sign/key-state.ts";
 import { apexOfKeyRow, decodeKeyState, keyScope } from "../../../src/store/key-rows.ts";
-import { APEX, modelKey, POLICY, START } from "../../support/key-world.ts";
+import { APEX, modelKey, POLICY, START } from "../../support/dnssec/key-world.ts";
 
 const state = firstState(POLICY, [modelKey({ algorithm: 13, role: "csk" })], START);
 const decode = (text: string) => decodeKeyState(APEX, new TextEncoder().encode(text));

@@ -14,7 +14,7 @@ import {
 } from "../../../src/store/zone-rows.ts";
 import { linesOf } from "../../../src/zone/master.ts";
 import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
-import { zoneValue } from "../../support/tables.ts";
+import { zoneValue } from "../../support/table/tables.ts";
 import { createStore } from "./support.ts";
 
 function setsOf(text: string) {

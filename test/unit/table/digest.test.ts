@@ -9,7 +9,7 @@ import {
   joinDigests,
   leafDigest,
 } from "../../../src/table/digest.ts";
-import { digest } from "../../support/tables.ts";
+import { digest } from "../../support/table/tables.ts";
 
 const octets = (): Uint8Array => Uint8Array.from({ length: 64 }, (_, i) => i);
 

@@ -7,7 +7,7 @@ import { nameToText } from "../../../src/dns/names.ts";
 import { changedZones, findZoneHeader } from "../../../src/table/find-zone.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
 import { findZone } from "../../../src/table/table-image.ts";
-import { apexText, builtZone, name } from "../../support/tables.ts";
+import { apexText, builtZone, name } from "../../support/table/tables.ts";
 
 test("every zone of every root is found where the picture has it, and no other", () => {
   const memory = createMemory(64);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Type } from "../../../src/dns/iana.ts";
 import { readFlattened, withFlattened } from "../../../src/table/flattened.ts";
 import { buildVariants, indexVariants, readVariants } from "../../../src/table/variants.ts";
-import { variantSets } from "../../support/variant-sets.ts";
+import { variantSets } from "../../support/dnssec/variant-sets.ts";
 
 const address = Uint8Array.of(192, 0, 2, 1);
 const signature = new Uint8Array(64).fill(7);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { GROUP_SCAN_MAX, WEIGHT_MAX } from "../../../src/layout/limits.ts";
 import { formGroup, groupWords, readGroup, shapeGroup } from "../../../src/table/groups.ts";
 import { createPlans, PLAN_ROW_WORDS } from "../../../src/table/plans.ts";
-import { member, placeGroup, setShares } from "../../support/group-rows.ts";
+import { member, placeGroup, setShares } from "../../support/table/group-rows.ts";
 
 const many = (count: number, weight = 1) =>
   Array.from({ length: count }, (_, i) => member(i, { weight }));

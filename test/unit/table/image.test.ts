@@ -13,11 +13,11 @@ import {
 import { createPlans, PLAN_ROW_SIZE, setPlan } from "../../../src/table/plans.ts";
 import { tableViews } from "../../../src/table/reader.ts";
 import { restoreImage } from "../../../src/table/table-image.ts";
-import { soundTable } from "../../support/broken.ts";
-import { dumpTable } from "../../support/dump.ts";
-import { imageParts } from "../../support/image-parts.ts";
-import { loadImage } from "../../support/load-image.ts";
-import { digest, newImage } from "../../support/tables.ts";
+import { soundTable } from "../../support/table/broken.ts";
+import { dumpTable } from "../../support/table/dump.ts";
+import { imageParts } from "../../support/table/image-parts.ts";
+import { loadImage } from "../../support/table/load-image.ts";
+import { digest, newImage } from "../../support/table/tables.ts";
 
 const SAVED_AT_SECS = 2 ** 33 + 5;
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildEmptyZone } from "../../../src/table/build/build-zone.ts";
 import { findZone, nameHashOf } from "../../../src/table/table-image.ts";
-import { applied, digest, name, newImage } from "../../support/tables.ts";
+import { applied, digest, name, newImage } from "../../support/table/tables.ts";
 
 test("apexes with one hash are told apart, within a change and after it", () => {
   const seen = new Map<number, Uint8Array>();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tryConfig } from "../../../src/features/what-if/trial.ts";
-import { trialFolder } from "../../support/trial.ts";
+import { trialFolder } from "../../support/steering/trial.ts";
 
 test("the networks of a map cover the address space in order, with their regions", (t) => {
   const { folder } = trialFolder(t);

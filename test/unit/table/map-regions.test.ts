@@ -7,7 +7,7 @@ import * as layout from "../../../src/layout/gen/table.ts";
 import { buildMap } from "../../../src/table/build/build-map.ts";
 import { regionsOf } from "../../../src/table/map-regions.ts";
 import { viewsOf } from "../../../src/table/reader.ts";
-import { digest, leaf, worldMap } from "../../support/tables.ts";
+import { digest, leaf, worldMap } from "../../support/table/tables.ts";
 
 const unplaced = { latitude: null, longitude: null };
 const regions: readonly Region[] = [

@@ -11,7 +11,14 @@ import { OFFLINE } from "../../../src/table/publish.ts";
 import { viewsOf } from "../../../src/table/reader.ts";
 import { liveExtents } from "../../../src/table/table-image.ts";
 import { createFolder } from "../../support/control.ts";
-import { apexText, applied, builtZone, digest, name, newImage } from "../../support/tables.ts";
+import {
+  apexText,
+  applied,
+  builtZone,
+  digest,
+  name,
+  newImage,
+} from "../../support/table/tables.ts";
 
 /** Three versions of three zones, each in both forms. The last version has several shards. */
 function versions(t) {

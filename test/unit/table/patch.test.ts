@@ -15,8 +15,8 @@ import {
   liveExtents,
   restoreImage,
 } from "../../../src/table/table-image.ts";
-import { dumpTable } from "../../support/dump.ts";
 import { rounds } from "../../support/long.ts";
+import { dumpTable } from "../../support/table/dump.ts";
 import {
   apexText,
   applied,
@@ -28,7 +28,7 @@ import {
   name,
   newImage,
   policy,
-} from "../../support/tables.ts";
+} from "../../support/table/tables.ts";
 
 const maps = [builtMap("geo", halvesMap()), builtMap("all")];
 const withPolicies = (...ids: string[]) => ({

@@ -18,7 +18,7 @@ import {
   retireRows,
   setPlan,
 } from "../../../src/table/plans.ts";
-import { member, placeGroup } from "../../support/group-rows.ts";
+import { member, placeGroup } from "../../support/table/group-rows.ts";
 
 const rule = { picker: PICKER_WRR, answers: 2, allDown: 1, tally: 300 };
 const entry = (group: number, families: number, part = 127): PlanEntry => ({

@@ -11,7 +11,7 @@ import { createSource, putRRset, rrsetFlagsOf } from "../../../src/table/rrset.t
 import { indexZone } from "../../../src/zone/owner-index.ts";
 import { recordOwner, recordRdata, recordType } from "../../../src/zone/records.ts";
 import type { ZoneValue } from "../../../src/zone/value.ts";
-import { zoneValue } from "../../support/tables.ts";
+import { zoneValue } from "../../support/table/tables.ts";
 
 /** Writes all records of a zone as one RRset. */
 function written(zone: ZoneValue, ttlCap?: number) {

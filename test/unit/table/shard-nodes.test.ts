@@ -5,7 +5,7 @@ import { nameToText } from "../../../src/dns/names.ts";
 import { rdataToText } from "../../../src/dns/rdata.ts";
 import { viewsOf } from "../../../src/table/reader.ts";
 import { readShard } from "../../../src/table/shard-nodes.ts";
-import { apexText, builtZone, name } from "../../support/tables.ts";
+import { apexText, builtZone, name } from "../../support/table/tables.ts";
 
 test("Y1: a shard returns its nodes, flags, records and steered types", () => {
   const text = `${apexText(5)}a.b 60 MX 10 Mail.Example.ORG.

@@ -12,8 +12,8 @@ import {
   readZoneHeader,
   restoreImage,
 } from "../../../src/table/table-image.ts";
-import { soundTable } from "../../support/broken.ts";
-import { apexText, applied, builtZone, name, newImage } from "../../support/tables.ts";
+import { soundTable } from "../../support/table/broken.ts";
+import { apexText, applied, builtZone, name, newImage } from "../../support/table/tables.ts";
 
 test("P1: a picture is restored from memory and root alone", () => {
   for (const base of ["plain", "steered"] as const) {

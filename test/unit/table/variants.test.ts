@@ -11,8 +11,8 @@ import { viewsOf } from "../../../src/table/reader.ts";
 import { readShard, readShardNode } from "../../../src/table/shard-nodes.ts";
 import { buildVariants, indexVariants, readVariants } from "../../../src/table/variants.ts";
 import { indexZone } from "../../../src/zone/owner-index.ts";
-import { apexText, digest, name, steeredOwners, zoneValue } from "../../support/tables.ts";
-import { subsetsOf, variantSets } from "../../support/variant-sets.ts";
+import { subsetsOf, variantSets } from "../../support/dnssec/variant-sets.ts";
+import { apexText, digest, name, steeredOwners, zoneValue } from "../../support/table/tables.ts";
 
 const APEX = name("example.org.");
 const addresses = (count: number, from = 0): Uint8Array[] =>

@@ -7,7 +7,7 @@ import { findZoneHeader } from "../../../src/table/find-zone.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
 import { copyZone } from "../../../src/table/zone-copy.ts";
 import { zoneRRsets } from "../../../src/table/zone-records.ts";
-import { apexText, builtZone, name } from "../../support/tables.ts";
+import { apexText, builtZone, name } from "../../support/table/tables.ts";
 
 test("a copy of a zone reads like the zone, and does not change with the table", () => {
   const memory = createMemory(16);

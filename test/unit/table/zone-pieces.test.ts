@@ -24,7 +24,7 @@ import {
 } from "../../../src/table/zone-pieces.ts";
 import { zoneNode } from "../../../src/table/zone-records.ts";
 import { createFolder, desiredState } from "../../support/control.ts";
-import { builtMap, digest, name } from "../../support/tables.ts";
+import { builtMap, digest, name } from "../../support/table/tables.ts";
 
 /** A zone with NSEC3 and a steered name, as the first version with signing has sent it. Never write it anew. */
 const {

@@ -13,6 +13,7 @@ import {
 } from "../../../src/table/zone-records.ts";
 import { diffZones } from "../../../src/zone/diff.ts";
 import { zoneOfRRsets } from "../../../src/zone/records.ts";
+import { signUnsoundly } from "../../support/dnssec/unsound-sign.ts";
 import {
   apexText,
   applied,
@@ -23,8 +24,7 @@ import {
   newImage,
   policy,
   zoneValue,
-} from "../../support/tables.ts";
-import { signUnsoundly } from "../../support/unsound-sign.ts";
+} from "../../support/table/tables.ts";
 
 const apex = name("example.org.");
 const owners = Array.from({ length: 700 }, (_, i) => `h${i}.deep A 192.0.2.${i % 250}\n`).join("");

@@ -163,7 +163,7 @@ test("promtool accepts the name of every metric in the source, in its base unit"
     (file) => readFileSync(file, "utf8").match(/(?<=")azimuth_\w+(?=")/g) ?? [],
   );
   assert.ok(names.includes("azimuth_stream_work_microseconds_total"));
-  // test/e2e/prometheus.test.ts checks the real types and labels.
+  // test/e2e/telemetry/prometheus.test.ts checks the real types and labels.
   const families = names.map((name) =>
     (name.endsWith("_total") ? counter : gauge)(name, "Help.", 0),
   );

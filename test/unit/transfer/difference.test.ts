@@ -13,7 +13,7 @@ import {
   records,
 } from "../../../src/transfer/difference.ts";
 import type { TransferStep } from "../../../src/transfer/receive.ts";
-import { apexText, builtZone, name } from "../../support/tables.ts";
+import { apexText, builtZone, name } from "../../support/table/tables.ts";
 
 /** Publishes versions in one memory where nothing is reused; gives their headers. */
 function versions(texts: readonly string[]) {

@@ -11,8 +11,8 @@ import { readZoneHeader } from "../../../src/table/table-image.ts";
 import { zoneNode } from "../../../src/table/zone-records.ts";
 import { filledRRset } from "../../../src/transfer/hints.ts";
 import type { RRset } from "../../../src/zone/records.ts";
-import { flattenedOf } from "../../support/flattened.ts";
-import { apexText, applied, builtZone, newImage } from "../../support/tables.ts";
+import { apexText, applied, builtZone, newImage } from "../../support/table/tables.ts";
+import { flattenedOf } from "../../support/zones/flattened.ts";
 
 const APEX = "example.org.";
 const LINES = `$TTL 300

@@ -12,7 +12,7 @@ import { createPacker } from "../../../src/transfer/pack.ts";
 import { type PackShard, packShard } from "../../../src/transfer/pack-shard.ts";
 import { axfrMessages } from "../../../src/transfer/wire.ts";
 import { nativeForTests } from "../../support/native.ts";
-import { apexText, builtZone, name } from "../../support/tables.ts";
+import { apexText, builtZone, name } from "../../support/table/tables.ts";
 
 const { reason: skip } = nativeForTests();
 

@@ -11,7 +11,13 @@ import {
   type TransferRecord,
   takeMessage,
 } from "../../../src/transfer/receive.ts";
-import { APEX, linesOfZone, recordOf, soaLine, transferMessage } from "../../support/transfers.ts";
+import {
+  APEX,
+  linesOfZone,
+  recordOf,
+  soaLine,
+  transferMessage,
+} from "../../support/zones/transfers.ts";
 
 type Options = Partial<ReceiverOptions>;
 

@@ -11,18 +11,18 @@ import { editByDiff } from "../../../src/transfer/step-edit.ts";
 import { diffOfSteps } from "../../../src/transfer/steps.ts";
 import { viewForSteps } from "../../../src/transfer/zone-view.ts";
 import { APPENDABLE_SIZE_MIN, differenceText } from "../../../src/zone/appended.ts";
+import { rounds } from "../../support/long.ts";
+import { createPrng, nextRandom, type Prng } from "../../support/prng.ts";
+import { applied, digest, newImage } from "../../support/table/tables.ts";
 import {
   hostsOf,
   SIGNINGS,
   type Signing,
   stepOfLines,
   versionLines,
-} from "../../support/changing-zone.ts";
-import { rounds } from "../../support/long.ts";
-import { createPrng, nextRandom, type Prng } from "../../support/prng.ts";
-import { one } from "../../support/random-zone.ts";
-import { applied, digest, newImage } from "../../support/tables.ts";
-import { APEX } from "../../support/transfers.ts";
+} from "../../support/zones/changing-zone.ts";
+import { one } from "../../support/zones/random-zone.ts";
+import { APEX } from "../../support/zones/transfers.ts";
 
 const textOf = (lines: readonly string[]): Buffer => Buffer.from(`${lines.join("\n")}\n`);
 const compiled = (octets: Uint8Array) =>

@@ -11,7 +11,7 @@ import {
   soaLine,
   viewOf,
   zoneOfLines,
-} from "../../support/transfers.ts";
+} from "../../support/zones/transfers.ts";
 
 const records = (lines: readonly string[]): TransferRecord[] =>
   lines.map((line) => {

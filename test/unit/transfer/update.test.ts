@@ -6,7 +6,7 @@ import { Rcode } from "../../../src/dns/iana.ts";
 import type { Message } from "../../../src/dns/message.ts";
 import { evaluateUpdate } from "../../../src/transfer/update.ts";
 import type { ZoneValue } from "../../../src/zone/value.ts";
-import { applyDiff } from "../../support/apply-diff.ts";
+import { applyDiff } from "../../support/zones/apply-diff.ts";
 import {
   linesOfZone,
   recordOf,
@@ -14,7 +14,7 @@ import {
   soaLine,
   viewOf,
   zoneOfLines,
-} from "../../support/transfers.ts";
+} from "../../support/zones/transfers.ts";
 
 const linesOf = (zone: ZoneValue): string[] => linesOfZone(rrsetsOf(zone));
 

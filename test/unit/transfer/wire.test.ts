@@ -9,7 +9,7 @@ import { findZone, readZoneHeader } from "../../../src/table/table-image.ts";
 import { recordKey, records } from "../../../src/transfer/difference.ts";
 import { createPacker } from "../../../src/transfer/pack.ts";
 import { axfrMessages } from "../../../src/transfer/wire.ts";
-import { apexText, builtZone, name } from "../../support/tables.ts";
+import { apexText, builtZone, name } from "../../support/table/tables.ts";
 
 for (const apex of ["example.org.", "."]) {
   for (const room of [700, 65_535]) {

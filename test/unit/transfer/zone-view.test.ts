@@ -13,8 +13,8 @@ import { recordsOf } from "../../../src/transfer/outgoing.ts";
 import { diffOfSteps, patchRRsets } from "../../../src/transfer/steps.ts";
 import { viewForSteps } from "../../../src/transfer/zone-view.ts";
 import type { RRset } from "../../../src/zone/records.ts";
-import { noSigner, signZone } from "../../support/sign.ts";
-import { builtZone, name } from "../../support/tables.ts";
+import { noSigner, signZone } from "../../support/dnssec/sign.ts";
+import { builtZone, name } from "../../support/table/tables.ts";
 
 const keysOf = (rrsets: Iterable<RRset>): string[] => [...recordsOf(rrsets)].map(recordKey).sort();
 

@@ -8,8 +8,8 @@ import { CONTROL_BLOCK_STOP, READER_STATE, READER_TURNS } from "../../../src/lay
 import { READER_STATE_SERVING, READER_STATE_STOPPED } from "../../../src/layout/gen/enums.ts";
 import { readerWord } from "../../../workers/boot.ts";
 import { createFolder } from "../../support/control.ts";
-import { readerData } from "../../support/readers.ts";
-import { saved } from "../../support/saved.ts";
+import { readerData } from "../../support/kernel/readers.ts";
+import { saved } from "../../support/table/saved.ts";
 
 for (const given of ["with its start", "by a message"]) {
   test(`a thread maps the memories, says its state, counts turns and sees the wish to stop; its data comes ${given}`, async (t) => {

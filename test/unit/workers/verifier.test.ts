@@ -7,7 +7,7 @@ import { readTable } from "../../../src/dataplane/saved/read-table.ts";
 import type { VerifierData } from "../../../src/dataplane/threads.ts";
 import { createFolder } from "../../support/control.ts";
 import { workerEntry } from "../../support/program.ts";
-import { saved } from "../../support/saved.ts";
+import { saved } from "../../support/table/saved.ts";
 
 test("the thread says once what is wrong with a table, and ends", async (t) => {
   const { folder } = createFolder(t);

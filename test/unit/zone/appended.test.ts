@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { DIFFERENCE_MARK, differenceText, withDifferences } from "../../../src/zone/appended.ts";
 import { indexZone } from "../../../src/zone/owner-index.ts";
 import { recordLine } from "../../../src/zone/records.ts";
-import { digest, zoneValue } from "../../support/tables.ts";
-import { linesOfZone, rrsetsOf } from "../../support/transfers.ts";
+import { digest, zoneValue } from "../../support/table/tables.ts";
+import { linesOfZone, rrsetsOf } from "../../support/zones/transfers.ts";
 
 const soa = (serial: number): string => `@ 60 SOA ns h ${serial} 1 1 1 1\n`;
 const zoneOf = (text: string) => zoneValue("example.org.", text);

@@ -4,7 +4,7 @@ import test from "node:test";
 import { nameFromText } from "../../../src/dns/names.ts";
 import { checkZone } from "../../../src/zone/check.ts";
 import { scanZone } from "../../../src/zone/scan.ts";
-import { type Chain, signUnsoundly } from "../../support/unsound-sign.ts";
+import { type Chain, signUnsoundly } from "../../support/dnssec/unsound-sign.ts";
 
 const APEX = "example.org.";
 const PLAIN = `$TTL 300

@@ -21,8 +21,8 @@ import {
 import { createScanner, scanZone } from "../../../src/zone/scan.ts";
 import { RECORD_WORDS, type ZoneValue } from "../../../src/zone/value.ts";
 import { rounds } from "../../support/long.ts";
-import { name } from "../../support/tables.ts";
-import { octetsOf, zoneLines } from "../../support/zone-edits.ts";
+import { name } from "../../support/table/tables.ts";
+import { octetsOf, zoneLines } from "../../support/zones/zone-edits.ts";
 
 const apex = name("example.org.");
 const HEAD = [

@@ -7,7 +7,7 @@ import { nameToText } from "../../../src/dns/names.ts";
 import { rdataToText } from "../../../src/dns/rdata.ts";
 import { diffZones } from "../../../src/zone/diff.ts";
 import type { RRset } from "../../../src/zone/records.ts";
-import { applyDiff } from "../../support/apply-diff.ts";
+import { applyDiff } from "../../support/zones/apply-diff.ts";
 import { HEAD, scan } from "./zones.ts";
 
 const text = ({ owner, type, ttl, rdatas }: RRset): string =>

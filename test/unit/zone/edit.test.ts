@@ -13,8 +13,8 @@ import { indexZone } from "../../../src/zone/owner-index.ts";
 import { type RRset, recordOwner, recordRdata, recordType } from "../../../src/zone/records.ts";
 import { createScanner, scanZone } from "../../../src/zone/scan.ts";
 import { rounds } from "../../support/long.ts";
-import { name } from "../../support/tables.ts";
-import { octetsOf, randomEdit, zoneLines } from "../../support/zone-edits.ts";
+import { name } from "../../support/table/tables.ts";
+import { octetsOf, randomEdit, zoneLines } from "../../support/zones/zone-edits.ts";
 
 const apex = name("example.org.");
 const equal: EqualOctets = (a, aAt, b, bAt, size) =>

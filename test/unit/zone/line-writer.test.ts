@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createLineWriter } from "../../../src/zone/line-writer.ts";
 import { lineOfReceived } from "../../../src/zone/master.ts";
-import { recordOf } from "../../support/transfers.ts";
+import { recordOf } from "../../support/zones/transfers.ts";
 
 test("the lines are those of lineOfReceived, however they are cut into pieces", () => {
   const records = [

@@ -7,7 +7,7 @@ import { diffZones } from "../../../src/zone/diff.ts";
 import { diffLines, linesOf, masterFile } from "../../../src/zone/master.ts";
 import { type RRset, zoneOfRRsets } from "../../../src/zone/records.ts";
 import { scanZone } from "../../../src/zone/scan.ts";
-import { name } from "../../support/tables.ts";
+import { name } from "../../support/table/tables.ts";
 
 const apex = name("example.org.");
 const soa: RRset = {

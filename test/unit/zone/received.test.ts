@@ -16,7 +16,7 @@ import {
 import { recordOwner, recordRdata, recordTtl, recordType } from "../../../src/zone/records.ts";
 import { createScanner, scanZone } from "../../../src/zone/scan.ts";
 import "../../support/seeded.ts";
-import { recordOf } from "../../support/transfers.ts";
+import { recordOf } from "../../support/zones/transfers.ts";
 import { APEX, recordTexts } from "./zones.ts";
 
 const OPTIONS = { apex: APEX, file: "zone" };

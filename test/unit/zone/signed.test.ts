@@ -8,7 +8,7 @@ import { indexZone, ownerName } from "../../../src/zone/owner-index.ts";
 import { coveredType } from "../../../src/zone/records.ts";
 import { scanZone } from "../../../src/zone/scan.ts";
 import { denialForm, ownerOfHash, signaturesOf, withoutNsec3 } from "../../../src/zone/signed.ts";
-import { hashText, signUnsoundly } from "../../support/unsound-sign.ts";
+import { hashText, signUnsoundly } from "../../support/dnssec/unsound-sign.ts";
 
 const apex = nameFromText("example.org.")!;
 const PLAIN = "$TTL 300\n@ SOA ns1 h 1 7200 1800 259200 120\n@ NS ns1\nns1 A 192.0.2.53\n";

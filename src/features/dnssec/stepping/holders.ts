@@ -27,7 +27,8 @@ export async function findHolders(t: Tools, apex: string, state: KeyState): Prom
   const { loop, data } = t.s.host;
   const serial = t.secondaries.serialOf(apex);
   if (serial === null || (loop.signing.factsOf(apex)?.step ?? 0) < state.step) {
-    const reason = loop.signing.faultOf(apex)?.detail ?? "it does not serve the zone with the latest keys yet";
+    const reason =
+      loop.signing.faultOf(apex)?.detail ?? "it does not serve the zone with the latest keys yet";
     return { texts: [`${data.node.name}: ${reason}`], providerTtl: 0 };
   }
   const phase = `${state.since} ${state.phase} ${state.isLeaving}`;

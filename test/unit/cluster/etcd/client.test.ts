@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createEtcdClient, type EtcdEvent } from "../../../../src/cluster/etcd/client.ts";
 import { skipTls } from "../../../support/certificates.ts";
+import { skipEtcd, startEtcd } from "../../../support/cluster/etcd.ts";
 import { until } from "../../../support/daemon.ts";
-import { skipEtcd, startEtcd } from "../../../support/etcd.ts";
 import { freePort } from "../../../support/ports.ts";
 
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { ChangeResult } from "../../../../src/revision/documents.ts";
 import { skipTls } from "../../../support/certificates.ts";
+import { skipEtcd, startEtcd } from "../../../support/cluster/etcd.ts";
+import { createRaftThreads, type RaftThreads } from "../../../support/cluster/raft-threads.ts";
 import { until } from "../../../support/daemon.ts";
-import { skipEtcd, startEtcd } from "../../../support/etcd.ts";
-import { createRaftThreads, type RaftThreads } from "../../../support/raft-threads.ts";
 
 const NAMES = ["ns1", "ns2"];
 

@@ -11,9 +11,9 @@ import type { Progress } from "../../../../src/store/progress.ts";
 import { openStoreReader } from "../../../../src/store/reader.ts";
 import type { RaftReport } from "../../../../src/threads/messages.ts";
 import { newAuthority, skipTls } from "../../../support/certificates.ts";
+import { skipEtcd, startEtcd } from "../../../support/cluster/etcd.ts";
+import { createRaftThreads, type RaftThreads } from "../../../support/cluster/raft-threads.ts";
 import { until } from "../../../support/daemon.ts";
-import { skipEtcd, startEtcd } from "../../../support/etcd.ts";
-import { createRaftThreads, type RaftThreads } from "../../../support/raft-threads.ts";
 import { put } from "../../store/support.ts";
 
 const SERVERS = ["ns1", "ns2", "ns3"];

@@ -21,10 +21,10 @@ import {
 import { openStore } from "../../../../src/cluster/thread/store.ts";
 import { createLog } from "../../../../src/raft/log.ts";
 import { skipTls } from "../../../support/certificates.ts";
+import { createRaftThreads } from "../../../support/cluster/raft-threads.ts";
+import { useClusterStore } from "../../../support/cluster/store.ts";
 import { changeFiles } from "../../../support/cluster.ts";
-import { useClusterStore } from "../../../support/cluster-store.ts";
 import { until } from "../../../support/daemon.ts";
-import { createRaftThreads } from "../../../support/raft-threads.ts";
 
 /** A cluster whose revision 1 is `text`. */
 async function start(t: TestContext, text: string, count = 3, others = 0) {

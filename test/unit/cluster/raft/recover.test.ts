@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The threads of a cluster through a recovery. test/slow/recovery.test.ts has whole servers. */
+/** The threads of a cluster through a recovery. test/slow/cluster/recovery.test.ts has whole servers. */
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { rmSync } from "node:fs";
@@ -8,9 +8,9 @@ import { test } from "node:test";
 import { askCluster } from "../../../../src/cluster/client.ts";
 import { readMark } from "../../../../src/cluster/store/mark.ts";
 import { skipTls } from "../../../support/certificates.ts";
+import { createRaftThreads } from "../../../support/cluster/raft-threads.ts";
 import { until } from "../../../support/daemon.ts";
 import { skipUnlessLong } from "../../../support/long.ts";
-import { createRaftThreads } from "../../../support/raft-threads.ts";
 
 const SERVERS = ["ns1", "ns2", "ns3"];
 

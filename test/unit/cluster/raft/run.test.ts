@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { ChangeResult } from "../../../../src/revision/documents.ts";
 import { skipTls } from "../../../support/certificates.ts";
+import { createRaftThreads, type RaftThreads } from "../../../support/cluster/raft-threads.ts";
 import { until } from "../../../support/daemon.ts";
-import { createRaftThreads, type RaftThreads } from "../../../support/raft-threads.ts";
 
 /** Changes the configuration to this text and one zone file. */
 function change(

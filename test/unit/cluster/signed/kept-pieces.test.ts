@@ -11,7 +11,7 @@ import {
 } from "../../../../src/dataplane/publisher.ts";
 import { shardOctets } from "../../../../src/table/build/build-zone.ts";
 import { pieceKey } from "../../../../src/table/zone-pieces.ts";
-import { apexText, builtZone } from "../../../support/tables.ts";
+import { apexText, builtZone } from "../../../support/table/tables.ts";
 
 const APEX = "example.org.";
 const facts = {

@@ -11,10 +11,10 @@ import { openStoreReader } from "../../../../src/store/reader.ts";
 import { openStoreWriter } from "../../../../src/store/writer.ts";
 import { putFile, putSerial, readZoneHead, zoneScope } from "../../../../src/store/zone-rows.ts";
 import { skipTls } from "../../../support/certificates.ts";
-import { useClusterStore } from "../../../support/cluster-store.ts";
+import { skipEtcd, startEtcd } from "../../../support/cluster/etcd.ts";
+import { createRaftThreads } from "../../../support/cluster/raft-threads.ts";
+import { useClusterStore } from "../../../support/cluster/store.ts";
 import { until } from "../../../support/daemon.ts";
-import { skipEtcd, startEtcd } from "../../../support/etcd.ts";
-import { createRaftThreads } from "../../../support/raft-threads.ts";
 import { put } from "../../store/support.ts";
 
 test("the store in etcd", { skip: skipTls || skipEtcd }, async (t) => {

@@ -8,9 +8,9 @@ import { test } from "node:test";
 import { openServedStore } from "../../../../src/store/reader.ts";
 import { openStoreWriter } from "../../../../src/store/writer.ts";
 import { skipTls } from "../../../support/certificates.ts";
-import { compactedUpTo, useClusterStore } from "../../../support/cluster-store.ts";
+import { createRaftThreads } from "../../../support/cluster/raft-threads.ts";
+import { compactedUpTo, useClusterStore } from "../../../support/cluster/store.ts";
 import { until } from "../../../support/daemon.ts";
-import { createRaftThreads } from "../../../support/raft-threads.ts";
 import { put } from "../../store/support.ts";
 
 function writeAlone(folder: string, keys: readonly string[]): void {

@@ -11,9 +11,9 @@ import { type TestContext, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import type { ChangeResult, RolloutDocument } from "../../../../src/revision/documents.ts";
 import { skipTls } from "../../../support/certificates.ts";
+import { skipEtcd, startEtcd } from "../../../support/cluster/etcd.ts";
+import { createRaftThreads, type RaftThreads } from "../../../support/cluster/raft-threads.ts";
 import { until } from "../../../support/daemon.ts";
-import { skipEtcd, startEtcd } from "../../../support/etcd.ts";
-import { createRaftThreads, type RaftThreads } from "../../../support/raft-threads.ts";
 
 interface World {
   readonly threads: RaftThreads;

@@ -7,7 +7,7 @@ import { createPublisher } from "../../../../src/dataplane/publisher.ts";
 import { readTable } from "../../../../src/dataplane/saved/read-table.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import { createFolder } from "../../../support/control.ts";
-import { loaded, saved } from "../../../support/saved.ts";
+import { loaded, saved } from "../../../support/table/saved.ts";
 
 test("what was saved is in force after loading, with its zones", async (t) => {
   const { folder } = createFolder(t);

@@ -20,7 +20,7 @@ import { openTable } from "../../../../src/table/open/open.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";
-import { loaded, published, saved } from "../../../support/saved.ts";
+import { loaded, published, saved } from "../../../support/table/saved.ts";
 
 test("a table is one file, complete; without a table there is none", async (t) => {
   const { folder } = createFolder(t);

@@ -14,7 +14,7 @@ import { SAVED_TABLE_NAME } from "../../../../src/dataplane/saved/saved-name.ts"
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../../../src/layout/gen/control.ts";
 import { currentEpoch, currentRoot } from "../../../../src/table/publish.ts";
 import { createFolder } from "../../../support/control.ts";
-import { saved } from "../../../support/saved.ts";
+import { saved } from "../../../support/table/saved.ts";
 
 test("what is read is in force when it is published, with its age; it can be taken back", async (t) => {
   const { folder } = createFolder(t);

@@ -33,7 +33,7 @@ import {
 } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
-import { loaded } from "../../../support/saved.ts";
+import { loaded } from "../../../support/table/saved.ts";
 
 function setUp(t: TestContext) {
   const { folder, write } = createFolder(t);

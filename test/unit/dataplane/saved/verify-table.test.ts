@@ -6,7 +6,7 @@ import { readTable } from "../../../../src/dataplane/saved/read-table.ts";
 import { verifyTable } from "../../../../src/dataplane/saved/verify-table.ts";
 import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../../../src/layout/gen/table.ts";
 import { createFolder } from "../../../support/control.ts";
-import { saved } from "../../../support/saved.ts";
+import { saved } from "../../../support/table/saved.ts";
 
 test("what a digest cannot know is found by the proof", async (t) => {
   const { folder } = createFolder(t);

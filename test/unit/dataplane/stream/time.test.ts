@@ -28,8 +28,8 @@ import type { BoundAddress } from "../../../../src/system/address.ts";
 import { newCertificate, type Pem, skipTls as skip } from "../../../support/certificates.ts";
 import { until } from "../../../support/daemon.ts";
 import { collect, frame, framed, openStream } from "../../../support/daemon-client.ts";
-import { notify } from "../../../support/slow-end.ts";
-import { LOOPBACK, prefixes, startStreamThread } from "../../../support/stream-thread.ts";
+import { notify } from "../../../support/kernel/slow-end.ts";
+import { LOOPBACK, prefixes, startStreamThread } from "../../../support/kernel/stream-thread.ts";
 
 /** So much at once that no turn of a test is over it: only `exhaust` is. */
 const ON: Partial<LimitValues> = {

@@ -5,10 +5,8 @@ import { after, test } from "node:test";
 import { addressFromText } from "../../../../src/base/address.ts";
 import { planDoors } from "../../../../src/dataplane/xdp/doors.ts";
 import { composeQuery } from "../../../../src/dns/compose.ts";
-import { queryFrame, readFrame } from "../../../support/frames.ts";
-import { nativeForTests } from "../../../support/native.ts";
-import { createWorld } from "../../../support/world.ts";
-import { openXdpWorld, xdpReason } from "../../../support/xdp.ts";
+import { queryFrame, readFrame } from "../../../support/kernel/frames.ts";
+import { openXdpWorld, xdpReason } from "../../../support/kernel/xdp.ts";
 import {
   DOOR_SETTINGS,
   LOCAL_ROUTES,
@@ -17,7 +15,9 @@ import {
   neighbour,
   ROUTER,
   route,
-} from "../../../support/xdp-network.ts";
+} from "../../../support/kernel/xdp-network.ts";
+import { nativeForTests } from "../../../support/native.ts";
+import { createWorld } from "../../../support/world.ts";
 
 const { addon, reason } = nativeForTests();
 const skip = xdpReason(addon, reason);

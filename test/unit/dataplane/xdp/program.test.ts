@@ -12,12 +12,18 @@ import { networksOf, networkText } from "../../../../src/features/overload/netwo
 import { type CounterName, counters as counterRows } from "../../../../src/layout/counters.ts";
 import { OVERLOAD_HEAD_XDP_INTERVAL_NS } from "../../../../src/layout/gen/overload.ts";
 import { settingsFlags } from "../../../../src/layout/settings.ts";
-import { queryFrame, readFrame } from "../../../support/frames.ts";
+import { queryFrame, readFrame } from "../../../support/kernel/frames.ts";
+import { serverCookie } from "../../../support/kernel/server-cookie.ts";
+import {
+  askXdp,
+  NOW,
+  openXdpWorld,
+  type XdpWorld,
+  xdpReason,
+} from "../../../support/kernel/xdp.ts";
+import { NETWORK } from "../../../support/kernel/xdp-network.ts";
 import { nativeForTests } from "../../../support/native.ts";
-import { serverCookie } from "../../../support/server-cookie.ts";
 import { createWorld } from "../../../support/world.ts";
-import { askXdp, NOW, openXdpWorld, type XdpWorld, xdpReason } from "../../../support/xdp.ts";
-import { NETWORK } from "../../../support/xdp-network.ts";
 
 const { addon, reason } = nativeForTests();
 const skip = xdpReason(addon, reason);

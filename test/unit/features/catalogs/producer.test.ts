@@ -12,7 +12,7 @@ import { openStoreWriter } from "../../../../src/store/writer.ts";
 import { readRRsetRows, readZoneHead, zoneScope } from "../../../../src/store/zone-rows.ts";
 import { readCatalog } from "../../../../src/transfer/catalog.ts";
 import { createFolder } from "../../../support/control.ts";
-import { NO_TRANSFER } from "../../../support/no-transfer.ts";
+import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
 
 const APEX = "catalog.example.";
 const SCOPE = zoneScope(APEX);

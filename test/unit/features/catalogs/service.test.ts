@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A produced catalog on a real server. Secondaries and clusters: test/slow/catalog-produced.test.ts. */
+/** A produced catalog on a real server. Secondaries and clusters: test/slow/zones/catalog-produced.test.ts. */
 import assert from "node:assert/strict";
 import { globSync, rmSync } from "node:fs";
 import { test } from "node:test";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { databaseIn } from "../../../../src/features/databases/archive.ts";
 import { countryMmdb } from "../../../support/daemon.ts";
-import { tarArchive } from "../../../support/tar.ts";
+import { tarArchive } from "../../../support/packages/tar.ts";
 
 const DATABASE = Buffer.from(countryMmdb({ "44.0.0.0/9": "US" }));
 

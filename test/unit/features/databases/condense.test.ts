@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Reader } from "maxmind";
 import { condense } from "../../../../src/features/databases/condense.ts";
 import { walkMmdb } from "../../../../src/mmdb/mmdb.ts";
-import { writeMmdb } from "../../../support/mmdb-writer.ts";
+import { writeMmdb } from "../../../support/steering/mmdb-writer.ts";
 
 test("cities become countries and large states, which another reader finds too", () => {
   const networks = [

@@ -15,7 +15,7 @@ import {
   updateDatabase,
 } from "../../../../src/features/databases/install.ts";
 import { countryMmdb } from "../../../support/daemon.ts";
-import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
+import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 const FIRST = countryMmdb({ "0.0.0.0/1": "US", "128.0.0.0/1": "DE" });
 /** One address in 32 is elsewhere. */

@@ -9,7 +9,7 @@ import { keyRowWrite, keyScope } from "../../../../src/store/key-rows.ts";
 import { servingOf } from "../../../../src/store/progress.ts";
 import { openStoreReader } from "../../../../src/store/reader.ts";
 import type { Row } from "../../../../src/store/transaction.ts";
-import { modelKey, POLICY, START } from "../../../support/key-world.ts";
+import { modelKey, POLICY, START } from "../../../support/dnssec/key-world.ts";
 
 test("a report stays short, and never claims a step that is not served", () => {
   const steps = new Map<string, number>();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keyrings with real folders, vaults and a real store, in one thread. test/slow/dnssec-signers.test.ts
+ * Keyrings with real folders, vaults and a real store, in one thread. test/slow/dnssec/signers.test.ts
  * has whole clusters.
  */
 import assert from "node:assert/strict";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createFolder } from "../../../support/control.ts";
-import { convert } from "../../../support/import-settings.ts";
+import { convert } from "../../../support/migration/import-settings.ts";
 
 test("a hidden name stays hidden, also in the NSID", (t) => {
   const hidden = { serverId: "off", nsid: "off" };

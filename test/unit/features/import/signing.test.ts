@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { importConfig } from "../../../../src/features/import/offline.ts";
 import { createFolder } from "../../../support/control.ts";
-import { convert } from "../../../support/import-settings.ts";
+import { convert } from "../../../support/migration/import-settings.ts";
 
 test("the policies of BIND are inherited, converted, and make no key", (t) => {
   const { zones, signing, told } = convert(

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { createResolverService, listText } from "../../../../src/features/latency/resolvers.ts";
 import { compileAll } from "../../../../src/offline/compiled.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
-import { trialFolder } from "../../../support/trial.ts";
+import { trialFolder } from "../../../support/steering/trial.ts";
 
 test("what browsers show becomes the list of the map, which is compiled again", (t) => {
   const { folder } = trialFolder(t);

@@ -5,7 +5,7 @@ import { createLatencyService } from "../../../../src/features/latency/service.t
 import { compileAll } from "../../../../src/offline/compiled.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { countryMmdb, createSite, zoneText } from "../../../support/daemon.ts";
-import { trialFolder } from "../../../support/trial.ts";
+import { trialFolder } from "../../../support/steering/trial.ts";
 
 test("measurements count for the region of their network, and are there after a restart", (t) => {
   const { folder } = trialFolder(t);

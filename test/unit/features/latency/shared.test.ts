@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSharedLatencies, LEASE_MS } from "../../../../src/features/latency/shared.ts";
-import { createLeaseWorld } from "../../../support/lease-store.ts";
+import { createLeaseWorld } from "../../../support/cluster/lease-store.ts";
 
 const matrix = (ms: number) => new Map([["world", new Map([["NA/US/CA/San Jose sjc", ms]])]]);
 const agents = (ms: number) => ({ agents: matrix(ms), browsers: new Map() });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { HIDDEN_ID } from "../../../../src/base/alias-id.ts";
 import { createUserLocator } from "../../../../src/features/latency/users.ts";
 import { compileAll } from "../../../../src/offline/compiled.ts";
-import { trialFolder } from "../../../support/trial.ts";
+import { trialFolder } from "../../../support/steering/trial.ts";
 
 test("a user has a region in each map, and shares a number with neighbours alone", (t) => {
   const { publisher } = compileAll(`${trialFolder(t).folder}/azimuth.yaml`).compiled!;

@@ -10,7 +10,7 @@ import type { Host } from "../../../../src/service-host/service.ts";
 import { exposition } from "../../../../src/telemetry/metrics.ts";
 import type { LastGood } from "../../../../src/threads/messages.ts";
 import { createFolder } from "../../../support/control.ts";
-import { putQueries } from "../../../support/samples.ts";
+import { putQueries } from "../../../support/kernel/samples.ts";
 
 const nodeWith = (options: object) => ({
   overload: overloadFields.parse({ learnSecs: 4, forgetSecs: 20, ...options }),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { CALM_MS, watchOverload } from "../../../../src/features/overload/watch.ts";
-import { putQueries } from "../../../support/samples.ts";
+import { putQueries } from "../../../support/kernel/samples.ts";
 
 test("an overload lasts from a drop until it is calm, and has the queries of its threads", () => {
   const memory = createMemory(1);

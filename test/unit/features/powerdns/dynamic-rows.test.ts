@@ -8,7 +8,7 @@ import {
   type Surroundings,
 } from "../../../../src/features/powerdns/dynamic-rows.ts";
 import { idField } from "../../../../src/resource/fields.ts";
-import { dynamicContent, poolOf } from "../../../support/powerdns-client.ts";
+import { dynamicContent, poolOf } from "../../../support/migration/powerdns-client.ts";
 
 const PLAIN: Surroundings = { database: { country: "default" }, hasProbe: false };
 

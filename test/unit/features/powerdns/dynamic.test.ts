@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readDynamic } from "../../../../src/features/powerdns/dynamic.ts";
-import { dynamicContent, poolOf } from "../../../support/powerdns-client.ts";
+import { dynamicContent, poolOf } from "../../../support/migration/powerdns-client.ts";
 
 const pools = {
   a: { ...poolOf("192.0.2.1"), fallback: "b" },

@@ -15,11 +15,11 @@ import type { TransferContext } from "../../../../src/threads/transfer/context.t
 import { type Asked, refusal } from "../../../../src/threads/transfer/requests.ts";
 import { until } from "../../../support/daemon.ts";
 import { parse } from "../../../support/daemon-client.ts";
-import { forwardingWorld } from "../../../support/forwarding.ts";
-import { NO_TRANSFER } from "../../../support/no-transfer.ts";
+import { forwardingWorld } from "../../../support/kernel/forwarding.ts";
+import { addressAnswer, startUpstream } from "../../../support/peers/upstreams.ts";
 import { freePort } from "../../../support/ports.ts";
-import { addressAnswer, startUpstream } from "../../../support/upstreams.ts";
 import { putRequest } from "../../../support/world.ts";
+import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
 
 const OWN = { file: "", transfer: NO_TRANSFER, steered: false, flattened: [] };
 const LOOPBACK = { prefix: "127.0.0.0/8", key: null, tls: false };

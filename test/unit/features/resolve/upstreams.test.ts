@@ -8,9 +8,9 @@ import type { UpstreamStatus } from "../../../../src/documents/upstreams.ts";
 import { createUpstreams } from "../../../../src/features/resolve/upstreams.ts";
 import { firstAnswer } from "../../../../src/net/upstream.ts";
 import type { Log } from "../../../../src/telemetry/log.ts";
-import { NO_TRANSFER } from "../../../support/no-transfer.ts";
+import { addressAnswer, startUpstream } from "../../../support/peers/upstreams.ts";
 import { freePort } from "../../../support/ports.ts";
-import { addressAnswer, startUpstream } from "../../../support/upstreams.ts";
+import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
 
 const OWN = { apex: "corp.example.", file: "", transfer: NO_TRANSFER, steered: false };
 const QUERY = {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Fields on the command line. test/e2e/resources.test.ts runs the commands against a server. */
+/** Fields on the command line. test/e2e/steering/resources.test.ts runs the commands against a server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { patchOf } from "../../../../src/features/resources/run.ts";

@@ -8,7 +8,7 @@ import { COUNTER_DROPPED_LATE, COUNTER_STEERED } from "../../../../src/layout/ge
 import { compileAll } from "../../../../src/offline/compiled.ts";
 import { SHARE_STEP_MS } from "../../../../src/planning/shares.ts";
 import { wantedStrategies } from "../../../../src/planning/strategies.ts";
-import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
+import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 test("queries that are dropped are an overload for the core; nobody has asked for steered names", (t) => {
   const compiled = compileAll(`${trialFolder(t).folder}/azimuth.yaml`).compiled!;

@@ -5,7 +5,7 @@ import { policySummaryShape, poolSummaryShape } from "../../../../src/features/s
 import { policySummaries, poolSummaries } from "../../../../src/features/steering/summaries.ts";
 import { createCore } from "../../../../src/reconcile/core.ts";
 import { drive } from "../../../support/control.ts";
-import { stateOf } from "../../../support/discovery.ts";
+import { stateOf } from "../../../support/steering/discovery.ts";
 
 test("summaries of policies and pools", () => {
   const core = createCore();

@@ -9,7 +9,7 @@ import { Type } from "../../../../src/dns/iana.ts";
 import { nameToText } from "../../../../src/dns/names.ts";
 import { createAddressLookup } from "../../../../src/features/transfers/address-lookup.ts";
 import { parse } from "../../../support/daemon-client.ts";
-import { recordOf } from "../../../support/transfers.ts";
+import { recordOf } from "../../../support/zones/transfers.ts";
 
 test("a name is asked for once within its TTL, and many names all get their turn", async (t) => {
   let last = 1;

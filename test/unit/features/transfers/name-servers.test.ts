@@ -11,7 +11,7 @@ import { nameToText } from "../../../../src/dns/names.ts";
 import { createSite, startTestDaemon, until } from "../../../support/daemon.ts";
 import { parse } from "../../../support/daemon-client.ts";
 import { freePort } from "../../../support/ports.ts";
-import { recordOf } from "../../../support/transfers.ts";
+import { recordOf } from "../../../support/zones/transfers.ts";
 
 /** `answer` gives the records of a reply; null for silence. */
 async function listen(

@@ -18,13 +18,13 @@ import { createQuestions } from "../../../../src/threads/transfer/questions.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { framed, parse } from "../../../support/daemon-client.ts";
-import { startSimplePrimary } from "../../../support/simple-primary.ts";
+import { startSimplePrimary } from "../../../support/zones/simple-primary.ts";
 import {
   startTransferThread,
   type TransferThread,
   wantedZone,
-} from "../../../support/transfer-thread.ts";
-import { recordOf, soaLine, transferMessage } from "../../../support/transfers.ts";
+} from "../../../support/zones/transfer-thread.ts";
+import { recordOf, soaLine, transferMessage } from "../../../support/zones/transfers.ts";
 
 /** What was asked of a primary that only answers when it is told. */
 interface Asked {

@@ -5,7 +5,7 @@ import { compileZone, type ZoneJob } from "../../../../src/compile/zone.ts";
 import { beginWholeZone } from "../../../../src/features/transfers/whole-zone.ts";
 import { draftInMemory } from "../../../../src/features/transfers/zone-draft.ts";
 import type { TransferContext } from "../../../../src/threads/transfer/context.ts";
-import { recordOf, soaLine } from "../../../support/transfers.ts";
+import { recordOf, soaLine } from "../../../support/zones/transfers.ts";
 
 const ZONE = { apex: "example.org.", file: "zone" };
 const MIB = 2 ** 20;

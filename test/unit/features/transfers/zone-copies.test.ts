@@ -7,7 +7,7 @@ import { createPublisher, publish } from "../../../../src/dataplane/publisher.ts
 import { createCopies } from "../../../../src/features/transfers/zone-copies.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import { until } from "../../../support/daemon.ts";
-import { apexText, builtZone, name } from "../../../support/tables.ts";
+import { apexText, builtZone, name } from "../../../support/table/tables.ts";
 
 test("transfers of one version share a copy, which goes soon after the last of them", async () => {
   const memory = createMemory(16);

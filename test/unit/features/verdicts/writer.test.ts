@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { createWriter, type StoredVerdict } from "../../../../src/features/verdicts/writer.ts";
 import { createLeases } from "../../../../src/service-host/leases.ts";
-import { createLeaseWorld } from "../../../support/lease-store.ts";
+import { createLeaseWorld } from "../../../support/cluster/lease-store.ts";
 
 const FOR_MS = 60_000;
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testConfig } from "../../../../src/features/what-if/expectations.ts";
-import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
+import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 async function run(t: Parameters<typeof trialFolder>[0], text: string) {
   const { write, folder } = trialFolder(t);

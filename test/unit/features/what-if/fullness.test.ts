@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fullness, loadsOf } from "../../../../src/features/what-if/fullness.ts";
 import { tryConfig } from "../../../../src/features/what-if/trial.ts";
-import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
+import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 test("names share the load, and a POP is as full as its limited endpoints, or as itself", (t) => {
   const { write } = trialFolder(t);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { tryConfig } from "../../../../src/features/what-if/trial.ts";
 import { createExplainer } from "../../../../src/service-host/explainer.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
-import { trialFolder } from "../../../support/trial.ts";
+import { trialFolder } from "../../../support/steering/trial.ts";
 
 test("what a trial selects is the result of explain and select, for any client and any outage", async (t) => {
   const { write, folder } = trialFolder(t);

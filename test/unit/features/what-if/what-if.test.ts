@@ -7,7 +7,7 @@ import type { WhatIfRequest } from "../../../../src/features/what-if/what-if.ts"
 import { whatIf } from "../../../../src/features/what-if/what-if.ts";
 import { explainConfig } from "../../../../src/offline/offline.ts";
 import { zoneText } from "../../../support/daemon.ts";
-import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
+import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 const near = (a: number, b: number): boolean => Math.abs(a - b) < 0.02;
 

@@ -5,7 +5,7 @@ import { judgeRows, overrideText, serialOf } from "../../../../src/merge/records
 import { isOverride } from "../../../../src/merge/records/judge-rrset.ts";
 import { baseOf, type RRsetRow } from "../../../../src/store/zone-rows.ts";
 import { indexZone, rrsetsOf } from "../../../../src/zone/owner-index.ts";
-import { zoneValue } from "../../../support/tables.ts";
+import { zoneValue } from "../../../support/table/tables.ts";
 
 function fileOf(text: string) {
   const value = zoneValue("example.org.", `$TTL 300\n${text}\n`);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** With a socket that loses and alters packets. test/slow/probes-icmp.test.ts uses real ones. */
+/** With a socket that loses and alters packets. test/slow/steering/probes-icmp.test.ts uses real ones. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startPings } from "../../../../src/plugins/probe-icmp/run.ts";

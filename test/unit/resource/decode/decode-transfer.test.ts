@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faults as catalogue } from "../../../../src/base/faults.ts";
 import { loadConfigText } from "../../../../src/config/load.ts";
-import { NO_TRANSFER } from "../../../support/no-transfer.ts";
+import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
 
 const SECRET = "c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0LXNlY3JldA==";
 

@@ -6,8 +6,15 @@ import { DENIAL_ENTRY_COUNT, SEGMENT_SIZE } from "../../../../src/layout/gen/tab
 import { digestText } from "../../../../src/table/digest.ts";
 import { openTable } from "../../../../src/table/open/open.ts";
 import { findZone, readZoneHeader, restoreImage } from "../../../../src/table/table-image.ts";
-import { apexText, applied, builtZone, digest, name, newImage } from "../../../support/tables.ts";
-import { signUnsoundly } from "../../../support/unsound-sign.ts";
+import { signUnsoundly } from "../../../support/dnssec/unsound-sign.ts";
+import {
+  apexText,
+  applied,
+  builtZone,
+  digest,
+  name,
+  newImage,
+} from "../../../support/table/tables.ts";
 
 const hosts = (count: number): string =>
   apexText() + Array.from({ length: count }, (_, i) => `h${i} 60 A 192.0.2.1\n`).join("");

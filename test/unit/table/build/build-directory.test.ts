@@ -11,7 +11,7 @@ import {
 } from "../../../../src/table/build/build-directory.ts";
 import { viewsOf } from "../../../../src/table/reader.ts";
 import { nameHashOf } from "../../../../src/table/table-image.ts";
-import { apexText, builtZone, digest, name } from "../../../support/tables.ts";
+import { apexText, builtZone, digest, name } from "../../../support/table/tables.ts";
 
 const zone = builtZone("example.org.", apexText());
 const shardDigests = zone.shards.digests;

@@ -7,7 +7,14 @@ import * as layout from "../../../../src/layout/gen/table.ts";
 import { buildMap, DEGREES_UNKNOWN, microdegrees } from "../../../../src/table/build/build-map.ts";
 import { checkMap } from "../../../../src/table/open/open-map.ts";
 import { readText, viewsOf } from "../../../../src/table/reader.ts";
-import { builtMap, digest, halvesMap, leaf, regions, worldMap } from "../../../support/tables.ts";
+import {
+  builtMap,
+  digest,
+  halvesMap,
+  leaf,
+  regions,
+  worldMap,
+} from "../../../support/table/tables.ts";
 
 function partOf(octets: Uint8Array) {
   return { views: viewsOf(octets), ref: 0, length: octets.length };

@@ -6,7 +6,7 @@ import { buildZone, prepareZone, shardOctets } from "../../../../src/table/build
 import { dealNodes, type ZoneDraft } from "../../../../src/table/build/zone-draft.ts";
 import { gatherNodes } from "../../../../src/table/build/zone-nodes.ts";
 import { indexZone } from "../../../../src/zone/owner-index.ts";
-import { apexText, digest, zoneValue } from "../../../support/tables.ts";
+import { apexText, digest, zoneValue } from "../../../support/table/tables.ts";
 
 function inputOf(text: string) {
   const zone = zoneValue("example.org.", apexText() + text);

@@ -13,7 +13,7 @@ import {
   halvesMap,
   policy,
   steeringState,
-} from "../../../support/tables.ts";
+} from "../../../support/table/tables.ts";
 
 const maps = [builtMap("z"), builtMap("geo", halvesMap())];
 const policies = [policy("p2", "geo"), policy("p1", "z", { client: "resolver" })];

@@ -9,8 +9,8 @@ import { checkShard } from "../../../../src/table/open/open-zone.ts";
 import { viewsOf } from "../../../../src/table/reader.ts";
 import { shardOf } from "../../../../src/table/slots.ts";
 import { indexZone } from "../../../../src/zone/owner-index.ts";
-import { collidingLabels } from "../../../support/collisions.ts";
-import { apexText, builtZone, digest, name, zoneValue } from "../../../support/tables.ts";
+import { collidingLabels } from "../../../support/table/collisions.ts";
+import { apexText, builtZone, digest, name, zoneValue } from "../../../support/table/tables.ts";
 
 const hosts = (count: number): string =>
   Array.from({ length: count }, (_, i) => `h${i} 60 A 192.0.2.${i & 255}\n`).join("");

@@ -8,7 +8,7 @@ import {
   placeOfEnd,
   rememberEnd,
 } from "../../../../src/table/build/name-ends.ts";
-import { name } from "../../../support/tables.ts";
+import { name } from "../../../support/table/tables.ts";
 
 test("an equal name is found, letter for letter but for its tail", () => {
   const octets = Buffer.concat([name("Ns.Example.ORG."), name("Ns.example.org.")]);

@@ -17,7 +17,7 @@ import {
   sealLeaf,
   skip,
 } from "../../../../src/table/build/writer.ts";
-import { digest } from "../../../support/tables.ts";
+import { digest } from "../../../support/table/tables.ts";
 
 test("what is written stays while the memory grows, and what is skipped is zero", () => {
   const w = createWriter(1);

@@ -14,8 +14,8 @@ import { dealNodes, draftOf, gatherRange } from "../../../../src/table/build/zon
 import { gatherNodes } from "../../../../src/table/build/zone-nodes.ts";
 import { indexZone } from "../../../../src/zone/owner-index.ts";
 import { scanZone } from "../../../../src/zone/scan.ts";
-import { digest, name, type SteeredText, steeredOwners } from "../../../support/tables.ts";
-import { octetsOf, zoneLines } from "../../../support/zone-edits.ts";
+import { digest, name, type SteeredText, steeredOwners } from "../../../support/table/tables.ts";
+import { octetsOf, zoneLines } from "../../../support/zones/zone-edits.ts";
 
 const STEERED: SteeredText[] = [
   ["s.t.example.org.", "A AAAA", "p"],

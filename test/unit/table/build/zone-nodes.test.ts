@@ -6,7 +6,12 @@ import { nameHash } from "../../../../src/base/hash.ts";
 import { nameToText } from "../../../../src/dns/names.ts";
 import { gatherNodes, poolOf } from "../../../../src/table/build/zone-nodes.ts";
 import { indexZone } from "../../../../src/zone/owner-index.ts";
-import { apexText, type SteeredText, steeredOwners, zoneValue } from "../../../support/tables.ts";
+import {
+  apexText,
+  type SteeredText,
+  steeredOwners,
+  zoneValue,
+} from "../../../support/table/tables.ts";
 
 const FLAGS = ["APEX", "CUT", "WILDCARD", "OCCLUDED", "ALIAS", "DNAME"];
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { countChildren, moveChildren } from "../../../../src/table/edit/edit-tree.ts";
 import { apexKey, findZone, readZoneHeader } from "../../../../src/table/table-image.ts";
-import { apexText, applied, builtZone, name, newImage } from "../../../support/tables.ts";
+import { apexText, applied, builtZone, name, newImage } from "../../../support/table/tables.ts";
 
 test("children are counted by their parents, empty non-terminals among them", () => {
   const image = newImage();

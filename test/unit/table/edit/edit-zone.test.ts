@@ -24,8 +24,8 @@ import {
   policy,
   type SteeredText,
   steeredOwners,
-} from "../../../support/tables.ts";
-import { octetsOf, randomEdit, zoneLines } from "../../../support/zone-edits.ts";
+} from "../../../support/table/tables.ts";
+import { octetsOf, randomEdit, zoneLines } from "../../../support/zones/zone-edits.ts";
 
 const apex = name("example.org.");
 const STEERED: readonly SteeredText[] = [

@@ -5,7 +5,7 @@ import { nameHash } from "../../../../src/base/hash.ts";
 import { shardOctets } from "../../../../src/table/build/build-zone.ts";
 import { spliceShard } from "../../../../src/table/edit/splice-shard.ts";
 import { viewsOf } from "../../../../src/table/reader.ts";
-import { apexText, builtZone, digest, name } from "../../../support/tables.ts";
+import { apexText, builtZone, digest, name } from "../../../support/table/tables.ts";
 
 const APEX = "example.org.";
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTable } from "../../../../src/table/open/open.ts";
-import { brokenTable } from "../../../support/broken.ts";
-import { brokenRows } from "../../../support/broken-rows.ts";
+import { brokenTable } from "../../../support/table/broken.ts";
+import { brokenRows } from "../../../support/table/broken-rows.ts";
 
 const rows = brokenRows.filter((one) => one.opener === "open-hints");
 

@@ -9,10 +9,10 @@ import {
 import { verifyImage } from "../../../../src/table/open/open-image.ts";
 import { PLAN_ROW_SIZE } from "../../../../src/table/plans.ts";
 import { tableViews } from "../../../../src/table/reader.ts";
-import { soundTable } from "../../../support/broken.ts";
-import { imageParts } from "../../../support/image-parts.ts";
-import { loadImage } from "../../../support/load-image.ts";
-import { digest } from "../../../support/tables.ts";
+import { soundTable } from "../../../support/table/broken.ts";
+import { imageParts } from "../../../support/table/image-parts.ts";
+import { loadImage } from "../../../support/table/load-image.ts";
+import { digest } from "../../../support/table/tables.ts";
 
 /** A steered table in memories of its own; its two policies name four rows. */
 function memories() {

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTable } from "../../../../src/table/open/open.ts";
-import { brokenTable, soundTable } from "../../../support/broken.ts";
-import { brokenRows } from "../../../support/broken-rows.ts";
-import { digest } from "../../../support/tables.ts";
+import { brokenTable, soundTable } from "../../../support/table/broken.ts";
+import { brokenRows } from "../../../support/table/broken-rows.ts";
+import { digest } from "../../../support/table/tables.ts";
 
 for (const base of ["plain", "steered"] as const) {
   test(`a sound table has no faults: ${base}`, () => {

@@ -8,8 +8,8 @@ import {
   PLAN_ROW_WORDS,
   setPlan,
 } from "../../../../src/table/plans.ts";
-import { soundTable } from "../../../support/broken.ts";
-import { member, placeGroup } from "../../../support/group-rows.ts";
+import { soundTable } from "../../../support/table/broken.ts";
+import { member, placeGroup } from "../../../support/table/group-rows.ts";
 
 const image = soundTable("steered");
 const root = image.directory!.ref;

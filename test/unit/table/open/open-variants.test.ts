@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTable } from "../../../../src/table/open/open.ts";
 import { viewsOf } from "../../../../src/table/reader.ts";
-import { sitesOf, soundTable } from "../../../support/broken.ts";
-import { variantRows } from "../../../support/broken-variants.ts";
+import { sitesOf, soundTable } from "../../../support/table/broken.ts";
+import { variantRows } from "../../../support/table/broken-variants.ts";
 
 const image = soundTable("variants");
 const root = image.directory!.ref;

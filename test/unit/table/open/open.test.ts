@@ -4,9 +4,9 @@ import { test } from "node:test";
 import * as at from "../../../../src/layout/gen/table.ts";
 import { openSegment, openTable } from "../../../../src/table/open/open.ts";
 import { liveExtents } from "../../../../src/table/table-image.ts";
-import { brokenTable, soundTable } from "../../../support/broken.ts";
-import { brokenRows } from "../../../support/broken-rows.ts";
-import { applied, builtMap, digest, newImage } from "../../../support/tables.ts";
+import { brokenTable, soundTable } from "../../../support/table/broken.ts";
+import { brokenRows } from "../../../support/table/broken-rows.ts";
+import { applied, builtMap, digest, newImage } from "../../../support/table/tables.ts";
 
 for (const base of ["plain", "steered"] as const) {
   test(`a sound table has no faults: ${base}`, () => {

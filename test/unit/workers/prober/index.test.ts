@@ -94,7 +94,7 @@ const skip =
 test("a machine without IPv6 abstains for it; with IPv4 it finds who is unreachable", {
   skip,
 }, () => {
-  const script = new URL("../../../support/prober-cut.ts", import.meta.url).pathname;
+  const script = new URL("../../../support/steering/prober-cut.ts", import.meta.url).pathname;
   const { stdout, stderr, error } = namespace(
     "ip link set lo up && ip route add unreachable 127.0.0.9 table local && " +
       `ip -6 addr flush dev lo && exec "${process.execPath}" "${script}"`,

@@ -14,13 +14,13 @@ import {
 import { isAllowed } from "../../../../workers/stream/proxy.ts";
 import { until } from "../../../support/daemon.ts";
 import { exchange, frame, framed, openStream, parse } from "../../../support/daemon-client.ts";
-import { notify } from "../../../support/slow-end.ts";
+import { notify } from "../../../support/kernel/slow-end.ts";
 import {
   LOOPBACK,
   LOOPBACK_V6,
   prefixes,
   startStreamThread,
-} from "../../../support/stream-thread.ts";
+} from "../../../support/kernel/stream-thread.ts";
 
 const SIGNATURE = Buffer.from("0d0a0d0a000d0a515549540a", "hex");
 const both = [LOOPBACK, LOOPBACK_V6];

@@ -17,9 +17,13 @@ import { TRANSPORT_UDP } from "../../../../src/layout/gen/enums.ts";
 import { tsigCrypto } from "../../../../src/net/tsig.ts";
 import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
 import { parse } from "../../../support/daemon-client.ts";
-import { apexText, builtZone } from "../../../support/tables.ts";
-import { rcodeOf, startTransferThread, wantedZone } from "../../../support/transfer-thread.ts";
-import { addressAnswer, startUpstream } from "../../../support/upstreams.ts";
+import { addressAnswer, startUpstream } from "../../../support/peers/upstreams.ts";
+import { apexText, builtZone } from "../../../support/table/tables.ts";
+import {
+  rcodeOf,
+  startTransferThread,
+  wantedZone,
+} from "../../../support/zones/transfer-thread.ts";
 
 const secret = Buffer.alloc(32, 7);
 const key: TsigKey = { name: nameFromText("k1.")!, algorithm: "hmac-sha256", secret };

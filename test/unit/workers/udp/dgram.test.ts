@@ -19,8 +19,8 @@ import { startPump } from "../../../../workers/udp/dgram.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { ask, exchange, parse } from "../../../support/daemon-client.ts";
-import { readerHere } from "../../../support/readers.ts";
-import { handsOver, refusesWithOptions, slowEnd } from "../../../support/slow-end.ts";
+import { readerHere } from "../../../support/kernel/readers.ts";
+import { handsOver, refusesWithOptions, slowEnd } from "../../../support/kernel/slow-end.ts";
 
 const LOOPBACK: readonly ListenAddress[] = [
   { host: "127.0.0.1", port: 0, family: 4 },

@@ -15,9 +15,9 @@ import type { BoundAddress } from "../../../../src/system/address.ts";
 import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
 import { type Reader, readerWord } from "../../../../workers/boot.ts";
 import { startPump } from "../../../../workers/udp/native.ts";
+import { readerData, readerHere } from "../../../support/kernel/readers.ts";
+import { handsOver, refusesWithOptions, slowEnd } from "../../../support/kernel/slow-end.ts";
 import { nativeForTests } from "../../../support/native.ts";
-import { readerData, readerHere } from "../../../support/readers.ts";
-import { handsOver, refusesWithOptions, slowEnd } from "../../../support/slow-end.ts";
 import { createWorld } from "../../../support/world.ts";
 
 const { reason: skip } = nativeForTests();

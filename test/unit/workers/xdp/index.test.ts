@@ -9,8 +9,8 @@ import type { XdpData, XdpReport } from "../../../../src/dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS } from "../../../../src/dataplane/xdp/program.ts";
 import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
 import { threadEntries } from "../../../../src/threads/entries.ts";
+import { seenMemory, xdpReason } from "../../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../../support/native.ts";
-import { seenMemory, xdpReason } from "../../../support/xdp.ts";
 
 const { addon, reason } = nativeForTests();
 

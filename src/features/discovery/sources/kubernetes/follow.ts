@@ -131,7 +131,9 @@ export function follow<T extends ApiObject, Kept>(
       version = "";
     }
     if (fruitless < FRUITLESS_MAX) return GAP_MS;
-    throw new Error(`each watch of ${collection.resource} ends at once: check for a proxy that closes long requests to the Kubernetes API`);
+    throw new Error(
+      `each watch of ${collection.resource} ends at once: check for a proxy that closes long requests to the Kubernetes API`,
+    );
   };
   const fail = (reason: string, error: unknown): void => {
     version = "";

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { membersOf } from "../../../../../src/discovery/members.ts";
 import { readInstances } from "../../../../../src/features/discovery/sources/consul-instances.ts";
-import { listOf, stateOf } from "../../../../support/discovery.ts";
-import { consulLookup } from "../../../../support/sources.ts";
+import { listOf, stateOf } from "../../../../support/steering/discovery.ts";
+import { consulLookup } from "../../../../support/steering/sources.ts";
 
 const NODE = { Node: "n", Address: "10.0.0.1", Datacenter: "eu", Meta: { rack: "r1" } };
 const instance = (service: object, statuses: readonly string[] = [], node = {}) => ({

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, type TestContext, test } from "node:test";
 import { watchConsul } from "../../../../../src/features/discovery/sources/consul.ts";
-import { consulLookup, record, serve } from "../../../../support/sources.ts";
+import { consulLookup, record, serve } from "../../../../support/steering/sources.ts";
 
 type Reply = readonly [ids: string, index: number, headers?: object];
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Type } from "../../../../../src/dns/iana.ts";
 import { createHostSource } from "../../../../../src/features/discovery/sources/host.ts";
 import type { Answered } from "../../../../../src/net/resolver.ts";
-import { answered, simulate } from "../../../../support/hosts.ts";
+import { answered, simulate } from "../../../../support/steering/hosts.ts";
 
 const V4 = ["192.0.2.1"];
 const watch = (ofA: (nowMs: number) => Answered | string) =>

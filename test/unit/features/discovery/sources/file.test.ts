@@ -4,7 +4,7 @@ import fs, { appendFileSync, mkdirSync, renameSync, rmSync, symlinkSync } from "
 import { syncBuiltinESMExports } from "node:module";
 import { describe, type TestContext, test } from "node:test";
 import { watchFiles } from "../../../../../src/features/discovery/sources/file.ts";
-import { newFolder, record } from "../../../../support/sources.ts";
+import { newFolder, record } from "../../../../support/steering/sources.ts";
 
 const json = (...targets: readonly string[]) => JSON.stringify([{ targets }]);
 

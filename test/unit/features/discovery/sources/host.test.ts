@@ -8,7 +8,13 @@ import {
   createHostSource,
 } from "../../../../../src/features/discovery/sources/host.ts";
 import type { Answered } from "../../../../../src/net/resolver.ts";
-import { answered, foundOf, NXDOMAIN, type Script, simulate } from "../../../../support/hosts.ts";
+import {
+  answered,
+  foundOf,
+  NXDOMAIN,
+  type Script,
+  simulate,
+} from "../../../../support/steering/hosts.ts";
 
 const [V4, V6, OTHER] = ["192.0.2.1", "2001:db8::1", "192.0.2.2"];
 const MINUTE = 60_000;

@@ -5,7 +5,7 @@ import { concat } from "../../../../../src/dns/message.ts";
 import { nameFromText } from "../../../../../src/dns/names.ts";
 import { createSrvSource } from "../../../../../src/features/discovery/sources/srv.ts";
 import { CONFIG, createFolder, desiredState } from "../../../../support/control.ts";
-import { answered, NXDOMAIN, simulate } from "../../../../support/hosts.ts";
+import { answered, NXDOMAIN, simulate } from "../../../../support/steering/hosts.ts";
 
 /** Priority, weight and port below 256. */
 function srv(...lines: readonly string[]) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { watchUrl } from "../../../../../src/features/discovery/sources/url.ts";
-import { newFolder, record, serve, urlLookup } from "../../../../support/sources.ts";
+import { newFolder, record, serve, urlLookup } from "../../../../support/steering/sources.ts";
 
 describe("a URL with targets", { concurrency: true }, () => {
   test("is asked with its ETag and the present token, and recovers with a 304", async (t) => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { advanceKeyState } from "../../../../../src/features/dnssec/stepping/look.ts";
-import { APEX, POLICY, START } from "../../../../support/key-world.ts";
+import { APEX, POLICY, START } from "../../../../support/dnssec/key-world.ts";
 
 /** The files of the keys can be written, and the store fails for this reason. */
 async function obstacleAfter(reason: string) {

@@ -7,7 +7,7 @@ import type { Tools } from "../../../../../src/features/dnssec/stepping/tools.ts
 import { KeyError, keyFault } from "../../../../../src/keys/key-folder.ts";
 import type { KeyPair } from "../../../../../src/keys/key-pair.ts";
 import { isKeyState } from "../../../../../src/sign/key-state.ts";
-import { APEX, POLICY, START } from "../../../../support/key-world.ts";
+import { APEX, POLICY, START } from "../../../../support/dnssec/key-world.ts";
 
 const PAIR = { ...POLICY, zskSecs: 1000 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convert, OLD_COOKIE, v4 } from "../../../../support/import-settings.ts";
+import { convert, OLD_COOKIE, v4 } from "../../../../support/migration/import-settings.ts";
 
 test("the networks of a blackhole are in no access list and no list of servers", (t) => {
   const of = (blackhole: string, allowed: string) =>

@@ -9,7 +9,7 @@ import { parse } from "yaml";
 import { loadConfig } from "../../../../../src/config/load.ts";
 import { importConfig } from "../../../../../src/features/import/offline.ts";
 import { createFolder } from "../../../../support/control.ts";
-import { findDaemon } from "../../../../support/peers.ts";
+import { findDaemon } from "../../../../support/peers/peers.ts";
 
 const SECRET = "MTIzNDU2Nzg5MDEyMzQ1Njc4OTA=";
 

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Views as policies. test/slow/import-geo-views.test.ts compares their answers with a real BIND. */
+/** Views as policies. test/slow/migration/import-geo-views.test.ts compares their answers with a real BIND. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
+import { createSite } from "../../../../support/daemon.ts";
+import { rdataOf } from "../../../../support/daemon-client.ts";
 import {
   createAsker,
   writeDatabase,
   writeView,
   ZONE_HEAD,
-} from "../../../../support/bind-views.ts";
-import { createSite } from "../../../../support/daemon.ts";
-import { rdataOf } from "../../../../support/daemon-client.ts";
+} from "../../../../support/migration/bind-views.ts";
 import { runVerb } from "../../../../support/verbs.ts";
 
 const [GERMANY, FRANCE, TEXAS, UNKNOWN] = ["11.0.0.1", "11.2.0.1", "12.0.0.1", "16.0.0.1"];

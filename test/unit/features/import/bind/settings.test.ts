@@ -10,7 +10,7 @@ import {
   OLD_COOKIE,
   v4,
   v6,
-} from "../../../../support/import-settings.ts";
+} from "../../../../support/migration/import-settings.ts";
 
 const BIND = `options {
   version none; hostname "ns"; server-id "ns";

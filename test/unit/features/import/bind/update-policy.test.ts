@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `update-policy` as rights. test/slow/update-rights.test.ts compares the verdicts with BIND. */
+/** `update-policy` as rights. test/slow/zones/update-rights.test.ts compares the verdicts with BIND. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";

@@ -16,9 +16,9 @@ import {
   GDNSD_SETS,
   GDNSD_ZONE,
   gdnsdTypes,
-} from "../../../../support/gdnsd.ts";
-import { cityFile } from "../../../../support/mmdb-files.ts";
-import { findDaemon } from "../../../../support/peers.ts";
+} from "../../../../support/migration/gdnsd.ts";
+import { findDaemon } from "../../../../support/peers/peers.ts";
+import { cityFile } from "../../../../support/steering/mmdb-files.ts";
 
 const FILES = {
   "zones/example.org": GDNSD_ZONE,

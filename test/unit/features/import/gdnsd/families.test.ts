@@ -8,7 +8,7 @@ import { compileAll } from "../../../../../src/offline/compiled.ts";
 import { kernelOver } from "../../../../../src/service-host/explainer.ts";
 import { currentRoot } from "../../../../../src/table/publish.ts";
 import { createFolder } from "../../../../support/control.ts";
-import { convertGdnsd } from "../../../../support/gdnsd.ts";
+import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 const Y = "addrs_v4 => [ 192.0.2.2 ], addrs_v6 => [ 2001:db8::2 ]";
 

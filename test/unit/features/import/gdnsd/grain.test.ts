@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { createDraft } from "../../../../../src/features/import/draft.ts";
 import { CITIES_MAX, granularityOf } from "../../../../../src/features/import/gdnsd/grain.ts";
 import type { WalkedDatabase } from "../../../../../src/geo/types.ts";
-import { database } from "../../../../support/geo.ts";
+import { database } from "../../../../support/steering/geo.ts";
 
 function grain(known: WalkedDatabase | null, rows: readonly string[], byDistance = false) {
   const draft = createDraft();

@@ -2,9 +2,9 @@
 /** Maps of geoip: datacenters, distances, databases, and clients that nobody knows. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { convertGdnsd } from "../../../../support/gdnsd.ts";
-import { cityFile, countryFile, maxmindPlace } from "../../../../support/mmdb-files.ts";
-import { writeMmdb } from "../../../../support/mmdb-writer.ts";
+import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
+import { cityFile, countryFile, maxmindPlace } from "../../../../support/steering/mmdb-files.ts";
+import { writeMmdb } from "../../../../support/steering/mmdb-writer.ts";
 
 /** A map m of the datacenters a and b, used by one resource. */
 function map(t: TestContext, text: string, files: Record<string, string | Uint8Array> = {}) {

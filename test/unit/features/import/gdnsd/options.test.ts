@@ -2,7 +2,7 @@
 /** Options of gdnsd: where it listens, what has a twin, and a note for all others. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertGdnsd } from "../../../../support/gdnsd.ts";
+import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 test("each form of listen", (t) => {
   const listen = (text: string) => convertGdnsd(t, `options => { ${text} }`).made.node.listen;

@@ -7,7 +7,7 @@ import { createDraft } from "../../../../../src/features/import/draft.ts";
 import { rowsOf } from "../../../../../src/features/import/gdnsd/places.ts";
 import { textsOf, vscfText } from "../../../../../src/features/import/gdnsd/text.ts";
 import type { WalkedDatabase } from "../../../../../src/geo/types.ts";
-import { database } from "../../../../support/geo.ts";
+import { database } from "../../../../support/steering/geo.ts";
 
 function places(text: string, known: WalkedDatabase | null = null) {
   const draft = createDraft();

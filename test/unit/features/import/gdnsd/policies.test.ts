@@ -2,7 +2,7 @@
 /** Policies and pools of what zones ask for: each once, and never wider than gdnsd's. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { convertGdnsd } from "../../../../support/gdnsd.ts";
+import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 function geo(t: TestContext, dcmap: string, records: string, map = "", others = "") {
   const config = `plugins => { ${others} geoip => { maps => { m => { datacenters => [ a, b ], ${map} } }

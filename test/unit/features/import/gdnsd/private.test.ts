@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertGdnsd } from "../../../../support/gdnsd.ts";
-import { maxmindPlace } from "../../../../support/mmdb-files.ts";
-import { writeMmdb } from "../../../../support/mmdb-writer.ts";
+import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
+import { maxmindPlace } from "../../../../support/steering/mmdb-files.ts";
+import { writeMmdb } from "../../../../support/steering/mmdb-writer.ts";
 
 test("private networks that the database places become networks, without those of nets", (t) => {
   const dallas = maxmindPlace("NA/US/TX/Dallas", 32.8, -96.8);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { freeId } from "../../../../../src/features/import/steering/ids.ts";
-import { convertGdnsd } from "../../../../support/gdnsd.ts";
+import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 /** A resource for each list of service types, and what becomes of it. */
 function pools(t: Parameters<typeof convertGdnsd>[0], types: string, ...lists: readonly string[]) {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { loadConfigText } from "../../../../../src/config/load.ts";
-import { convertGdnsd } from "../../../../support/gdnsd.ts";
+import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 /** Plugins beside a metafo whose resource r is asked for. */
 function meta(t: TestContext, resources: string, others = "", source = "metafo!r") {

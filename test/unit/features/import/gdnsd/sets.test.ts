@@ -2,7 +2,7 @@
 /** Sets of addresses: multifo, weighted, simplefo, static and null as pools and pickers. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { convertGdnsd } from "../../../../support/gdnsd.ts";
+import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 /** The policy and pool of one resource called r. */
 function one(t: TestContext, plugin: string, resource: string, type = "DYNA") {

@@ -2,7 +2,7 @@
 /** Each file of gdnsd's folder is a zone that is named after it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertGdnsd } from "../../../../support/gdnsd.ts";
+import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 const ZONE = "$TTL 60\n@ SOA ns1 mail 1 2 3 4 5\n@ NS ns1\nns1 A 127.0.0.1\n";
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What mod-geoip has beyond the cases that test/slow/import-steering.test.ts compares with Knot. */
+/** What mod-geoip has beyond the cases that test/slow/migration/import-steering.test.ts compares with Knot. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";

@@ -9,7 +9,7 @@ import {
   identity,
   v4,
   v6,
-} from "../../../../support/import-settings.ts";
+} from "../../../../support/migration/import-settings.ts";
 
 const KNOT = `server:
   version: ""

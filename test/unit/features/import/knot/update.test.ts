@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Knot's rules for updates as rights. test/slow/update-rights.test.ts compares the verdicts with Knot. */
+/** Knot's rules for updates as rights. test/slow/zones/update-rights.test.ts compares the verdicts with Knot. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** With replies in the form of PowerDNS 4.7; test/slow/powerdns.test.ts imports a real one. */
+/** With replies in the form of PowerDNS 4.7; test/slow/migration/powerdns.test.ts imports a real one. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -13,7 +13,7 @@ import {
   poolOf,
   replace,
   SERVER,
-} from "../../../../support/powerdns-client.ts";
+} from "../../../../support/migration/powerdns-client.ts";
 
 const SECRET = Buffer.alloc(32, 1).toString("base64");
 const soa = (name: string) => replace(name, "SOA", "ns.test. ops.test. 1 7200 1800 604800 60");

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Imports of pdns.conf. test/slow/powerdns-steering.test.ts compares one with a real PowerDNS. */
+/** Imports of pdns.conf. test/slow/migration/powerdns-steering.test.ts compares one with a real PowerDNS. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
 import { loadSqlite } from "../../../../../src/system/sqlite.ts";
 import { createSite } from "../../../../support/daemon.ts";
-import { writeMmdb } from "../../../../support/mmdb-writer.ts";
-import { citiesMmdb } from "../../../../support/powerdns-files.ts";
+import { citiesMmdb } from "../../../../support/migration/powerdns-files.ts";
+import { writeMmdb } from "../../../../support/steering/mmdb-writer.ts";
 import { runVerb } from "../../../../support/verbs.ts";
 
 const HEAD = "$TTL 60\n@ SOA ns.example. ops.example. 1 7200 1800 604800 60\n@ NS ns.example.\n";

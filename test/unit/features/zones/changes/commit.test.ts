@@ -11,7 +11,7 @@ import {
   createSharedStore,
   setsOf,
   startServer,
-} from "../../../../support/record-servers.ts";
+} from "../../../../support/zones/record-servers.ts";
 import { put } from "../../../store/support.ts";
 
 async function pair(t: TestContext, lines: readonly string[] = []) {

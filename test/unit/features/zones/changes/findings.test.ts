@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { newFindings } from "../../../../../src/features/zones/changes/findings.ts";
-import { recordOf, soaLine, viewOf, zoneOfLines } from "../../../../support/transfers.ts";
+import { recordOf, soaLine, viewOf, zoneOfLines } from "../../../../support/zones/transfers.ts";
 
 const HEAD = [soaLine(1), "@ 300 NS ns.example.", "sub 300 NS ns.example."];
 

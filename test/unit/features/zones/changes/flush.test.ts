@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { createSharedStore, startServer } from "../../../../support/record-servers.ts";
+import { createSharedStore, startServer } from "../../../../support/zones/record-servers.ts";
 
 test("F1: a flush that ends after the file is written keeps records and serial", async (t) => {
   const shared = createSharedStore(t);

@@ -3,7 +3,11 @@ import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { test } from "node:test";
 import { createAccess } from "../../../../../../src/features/discovery/sources/kubernetes/access.ts";
-import { kubeconfigText, kubernetesLookup, newFolder } from "../../../../../support/sources.ts";
+import {
+  kubeconfigText,
+  kubernetesLookup,
+  newFolder,
+} from "../../../../../support/steering/sources.ts";
 
 const { signal } = new AbortController();
 const server = "http://127.0.0.1:1";

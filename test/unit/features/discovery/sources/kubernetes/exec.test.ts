@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { createPlugin } from "../../../../../../src/features/discovery/sources/kubernetes/exec.ts";
-import { newFolder } from "../../../../../support/sources.ts";
+import { newFolder } from "../../../../../support/steering/sources.ts";
 
 const { signal } = new AbortController();
 const apiVersion = "client.authentication.k8s.io/v1";

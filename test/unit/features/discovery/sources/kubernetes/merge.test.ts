@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createMerger } from "../../../../../../src/features/discovery/sources/kubernetes/merge.ts";
 import { slicesOf } from "../../../../../../src/features/discovery/sources/kubernetes/objects.ts";
-import { kubernetesLookup, slice } from "../../../../../support/sources.ts";
+import { kubernetesLookup, slice } from "../../../../../support/steering/sources.ts";
 
 function world(labels: readonly string[] = []) {
   const merger = createMerger(labels);

@@ -6,7 +6,7 @@ import {
   ownersOf,
   slicesOf,
 } from "../../../../../../src/features/discovery/sources/kubernetes/objects.ts";
-import { kubernetesLookup, slice } from "../../../../../support/sources.ts";
+import { kubernetesLookup, slice } from "../../../../../support/steering/sources.ts";
 
 function ofSlice(value: object, more = {}) {
   const { fields, keep } = slicesOf(kubernetesLookup(more));

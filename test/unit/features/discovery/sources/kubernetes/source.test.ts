@@ -11,7 +11,7 @@ import {
   record,
   serve,
   slice,
-} from "../../../../../support/sources.ts";
+} from "../../../../../support/steering/sources.ts";
 
 const page = (items: readonly object[], metadata = {}) =>
   JSON.stringify({ metadata: { resourceVersion: "1", ...metadata }, items });

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The tests of a stream thread use the native pump where there is one. Here they run without it. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ROOT } from "../../../scripts/native/cmake.ts";
+
+const files = globSync("test/{rfc,unit}/**/*.test.ts", { cwd: ROOT }).filter((file) =>
+  readFileSync(join(ROOT, file), "utf8").includes("startStreamThread("),
+);
+
+test("there are such tests", () => assert.ok(files.length >= 7));
+
+for (const file of files) {
+  test(file, () => {
+    const env: NodeJS.ProcessEnv = { ...process.env, AZIMUTH_NATIVE: "off" };
+    delete env["NODE_TEST_CONTEXT"];
+    const run = spawnSync(process.execPath, [join(ROOT, file)], { env, encoding: "utf8" });
+    assert.equal(run.status, 0, `${run.stdout}${run.stderr}`);
+    assert.match(run.stdout, /pass [1-9]/);
+  });
+}

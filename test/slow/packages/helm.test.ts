@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The Helm chart: what it renders is valid, the server accepts its configuration, and wrong values are named. */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { test } from "node:test";
+import { parse, parseAllDocuments, stringify } from "yaml";
+import { severityOf } from "../../../src/base/faults.ts";
+import { checkConfig } from "../../../src/offline/offline.ts";
+import { createFolder } from "../../support/control.ts";
+import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
+import { ask } from "../../support/daemon-client.ts";
+import { noHelm, openSchemas, render } from "../../support/packages/helm.ts";
+
+interface Resource {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
+  readonly data: Readonly<Record<string, string>>;
+  // biome-ignore lint/suspicious/noExplicitAny: as many shapes as kinds.
+  readonly spec: any;
+}
+
+const page = readFileSync(new URL("../../../docs/kubernetes.md", import.meta.url), "utf8");
+const blocks = [...page.matchAll(/^( *)```yaml\n([\s\S]*?)^ *```/gm)].map(([, indent, text]) =>
+  text!.replaceAll(new RegExp(`^${indent}`, "gm"), ""),
+);
+const block = (part: string) => parse(blocks.find((text) => text.includes(part))!);
+
+const cluster = { enabled: true };
+
+const resources = (values: unknown): readonly Resource[] => {
+  const { yaml, error } = render(values);
+  assert.equal(error, "");
+  return parseAllDocuments(yaml).flatMap((one) => (one.toJS() as Resource | null) ?? []);
+};
+
+test("the rendered chart is valid for Kubernetes", { skip: noHelm }, (t) => {
+  const kinds = ["service-v1", "configmap-v1", "statefulset-apps-v1"];
+  const schemas = openSchemas(t, [
+    ...kinds,
+    ...["poddisruptionbudget-policy-v1", "horizontalpodautoscaler-autoscaling-v2"],
+  ]);
+  if ("missing" in schemas) return t.skip(schemas.missing);
+  const all = {
+    ...block("pops:"),
+    ...block("queriesPerReplica"),
+    cluster: { enabled: false },
+    ...{ secretName: "keys", podLabels: { team: "dns" }, nodeSelector: { role: "dns" } },
+    ...{ extraVolumes: [{ name: "big", emptyDir: {} }], tolerations: [{ operator: "Exists" }] },
+    ...{ extraVolumeMounts: [{ name: "big", mountPath: "/zones" }], priorityClassName: "high" },
+    ...{ imagePullSecrets: [{ name: "registry" }], podAnnotations: { a: "b" }, affinity: {} },
+  };
+  const few = { persistence: { enabled: false }, service: { type: "ClusterIP" } };
+  const texts = [{}, all, few].map((values) => render(values).yaml);
+  const told = schemas.validate(texts.join("\n---\n"));
+  assert.match(told, /^Summary: 20 resources .* Valid: 19, Invalid: 0, Errors: 0, Skipped: 1$/);
+  const wrong = schemas.validate(texts[0]!.replace("podManagementPolicy", "podManagement"));
+  assert.match(wrong, /podManagement' not allowed/);
+});
+
+test("the server accepts the configurations of the guide", { skip: noHelm }, async (t) => {
+  for (const values of [
+    {},
+    block("pops:"),
+    block("replicas: 1"),
+    block("primaries:"),
+    block("configText"),
+  ]) {
+    const found = resources(values);
+    const { data } = found.find(({ kind }) => kind === "ConfigMap")!;
+    const { write } = createFolder(t);
+    const volumes = found.flatMap(({ spec }) => spec?.template?.spec.volumes ?? []);
+    const { configMap } = volumes.find(({ name }) => name === "zones");
+    const zones = found.find(({ metadata }) => metadata.name === configMap.name)!;
+    for (const [key, text] of Object.entries(zones.data ?? {})) write(`zones/${key}`, text);
+    const config = parse(data["azimuth.yaml"]!);
+    // To read the database of countries takes a second, each time.
+    if (config.maps) config.maps.world = { default: "EU" };
+    assert.deepEqual(config.node.listen, ["*:53"]);
+    // Secrets come from elsewhere.
+    for (const key of Object.values<{ secretFile: string }>(config.keys ?? {})) {
+      key.secretFile = write("key", Buffer.alloc(32).toString("base64"));
+    }
+    const { faults } = await checkConfig(write("azimuth.yaml", stringify(config)));
+    const errors = faults.filter((one) => severityOf(one) === "error");
+    assert.deepEqual(errors, []);
+  }
+});
+
+test("servers follow the rate of queries", { skip: noHelm }, () => {
+  const found = resources(block("queriesPerReplica"));
+  const { spec } = found.find(({ kind }) => kind === "HorizontalPodAutoscaler")!;
+  assert.deepEqual(spec.metrics[0].pods, {
+    metric: { name: block("seriesQuery").rules.custom[0].name.as },
+    target: { type: "AverageValue", averageValue: "50000" },
+  });
+  assert.equal(found.find(({ kind }) => kind === "StatefulSet")!.spec.replicas, undefined);
+});
+
+test("in a cluster the autoscaler and the budget apply to the followers", { skip: noHelm }, () => {
+  const values = { autoscaling: { enabled: true }, disruptionBudget: { maxUnavailable: 5 } };
+  const found = resources({ cluster, ...values });
+  const specs = (wanted: string) => found.filter(({ kind }) => kind === wanted).map((o) => o.spec);
+  const role = (labels: Record<string, string>) => labels["app.kubernetes.io/component"];
+  assert.equal(specs("HorizontalPodAutoscaler")[0].scaleTargetRef.name, "azimuth-follower");
+  assert.deepEqual(
+    specs("StatefulSet").map((one) => `${role(one.template.metadata.labels)} ${one.replicas}`),
+    ["voter 3", "follower undefined"],
+  );
+  assert.deepEqual(
+    specs("PodDisruptionBudget").map((o) => `${role(o.selector.matchLabels)} ${o.maxUnavailable}`),
+    ["voter 1", "follower 5"],
+  );
+});
+
+test("only several independent servers that sign get a warning", { skip: noHelm }, () => {
+  const zones = (dnssec: unknown) => ({ zones: { "example.org": { file: "a", dnssec } } });
+  const config = zones(true);
+  const etcd = { cluster: { etcd: { endpoints: ["https://etcd:2379"] } } };
+  const cases: readonly (readonly [object, boolean])[] = [
+    [{ config }, true],
+    [{ config: zones("strict") }, true],
+    [{ configText: "zoneDefaults: { dnssec: on }" }, true],
+    [{ config, replicas: 1, autoscaling: { enabled: true } }, true],
+    [{}, false],
+    [{ config: zones("off") }, false],
+    [{ config: zones(false) }, false],
+    [{ config, replicas: 1 }, false],
+    [{ config, cluster }, false],
+    [{ config: { ...config, node: etcd } }, false],
+  ];
+  for (const [values, isWarned] of cases) {
+    const { yaml, error } = render(values);
+    assert.equal(error, "");
+    assert.equal(yaml.includes("# WARNING"), isWarned, JSON.stringify(values));
+  }
+});
+
+test("the Service has the ports of DNS over TLS and HTTPS", { skip: noHelm }, () => {
+  const tls = { listen: ["0.0.0.0:853", "[::]:853", "127.0.0.1:8853"], listenHttps: ["*:443"] };
+  const { spec } = resources({ config: { node: { tls } } }).find(({ kind }) => kind === "Service")!;
+  assert.deepEqual(spec.ports.slice(2), [
+    { name: "doh-443", port: 443, targetPort: 443, protocol: "TCP" },
+    { name: "dot-853", port: 853, targetPort: 853, protocol: "TCP" },
+  ]);
+});
+
+test("values without the section cluster, as --reuse-values gives them", { skip: noHelm }, () => {
+  assert.deepEqual(resources({ cluster: null }), resources({}));
+  const found = resources({ cluster: { enabled: true, followers: null, secretName: null } });
+  assert.equal(found.findLast(({ kind }) => kind === "StatefulSet")!.spec.replicas, 2);
+});
+
+test("wrong values are refused by name", { skip: noHelm }, () => {
+  const cases: readonly (readonly [unknown, RegExp])[] = [
+    [{ replicaCount: 3 }, /'replicaCount' not allowed/],
+    [{ configText: "node: {}" }, /node belongs in config/],
+    [{ replicas: 0 }, /'\/replicas': minimum: got 0, want 1/],
+    [{ config: { node: { listen: ["*:5353"] } } }, /'\/config\/node\/listen'/],
+    [{ autoscaling: { enabled: true, minReplicas: 20 } }, /minReplicas is greater than/],
+    [{ cluster, persistence: { enabled: false } }, /set persistence.enabled=true/],
+    [{ cluster: { ...cluster, voterSecretName: "a" } }, /set both cluster.voterSecretName and/],
+    [{ cluster, secretName: "azimuth-cluster" }, /followers would get the Secret azimuth-cluster/],
+    [
+      { cluster: { ...cluster, voterSecretName: "a", followerSecretName: "a" } },
+      /followers would get the Secret a /,
+    ],
+    [{ cluster, config: { node: { name: "ns1" } } }, /decides config.node.name: remove it/],
+    [{ cluster, config: { node: { signing: { secretFile: "a" } } } }, /node.signing.secretFile/],
+  ];
+  for (const [values, wanted] of cases) assert.match(render(values).error, wanted);
+});
+
+test("a new zone does not change the pods", { skip: noHelm }, () => {
+  const pods = (zoneFiles: object) =>
+    resources({ zoneFiles }).find(({ kind }) => kind === "StatefulSet")!.spec.template;
+  assert.deepEqual(pods({ "example.org": "a", "example.net": "b" }), pods({}));
+});
+
+test("configText keeps its order and its words", { skip: noHelm }, () => {
+  const configText =
+    "zones:\n  cat.example: { catalog: { groups: { vip: {}, basic: {} } } }\npops: { osl: { country: NO } }\n";
+  const { data } = resources({ configText }).find(({ kind }) => kind === "ConfigMap")!;
+  const { zones, pops } = parse(data["azimuth.yaml"]!);
+  assert.deepEqual(Object.keys(zones["cat.example"].catalog.groups), ["vip", "basic"]);
+  assert.equal(pops.osl.country, "NO");
+});
+
+test("the job of Prometheus has the name that the alerts use", { skip: noHelm }, () => {
+  const found = resources({ serviceMonitor: { enabled: true } });
+  const { jobLabel } = found.find(({ kind }) => kind === "ServiceMonitor")!.spec;
+  const service = found.find(({ metadata }) => metadata.name === "azimuth-servers")!;
+  assert.equal(service.metadata.labels[jobLabel], "azimuth");
+});
+
+/** Updates `zones/` as the kubelet does: a new folder, a switch of `..data`, and a link for each key. */
+function project(site: Site, turn: number, files: Readonly<Record<string, string>>): void {
+  const at = (name: string): string => site.path(`zones/${name}`);
+  for (const [key, text] of Object.entries(files)) site.write(`zones/..${turn}/${key}`, text);
+  symlinkSync(`..${turn}`, at("..data_tmp"));
+  renameSync(at("..data_tmp"), at("..data"));
+  const linked = readdirSync(at("")).filter((name) => !name.startsWith(".."));
+  for (const key of Object.keys(files)) {
+    if (!linked.includes(key)) symlinkSync(`..data/${key}`, at(key));
+  }
+  for (const key of linked) if (!(key in files)) rmSync(at(key));
+  rmSync(at(`..${turn - 1}`), { recursive: true, force: true });
+}
+
+test("a server follows the volume of the zones, also if its configuration comes first", async (t) => {
+  const site = createSite(t, { zoneFolders: ["zones"] });
+  const zone = (serial: number): string => zoneText(serial, `www A 192.0.2.${serial}`);
+  project(site, 1, { "a.example.zone": zone(1) });
+  const server = await startTestDaemon(site);
+  const serves = (name: string, address: string | undefined) =>
+    until(`${name} is ${address}`, async () => (await ask(server.v4, name))[0] === address);
+  await serves("www.a.example", "192.0.2.1");
+  project(site, 2, { "a.example.zone": zone(2) });
+  await serves("www.a.example", "192.0.2.2");
+  site.configure({ zoneFolders: ["zones"], zones: { "c.example": { file: "zones/c.zone" } } });
+  await server.api("/api/v1/reload", "POST");
+  project(site, 3, { "b.example.zone": zone(3), "c.zone": zone(4) });
+  await serves("www.b.example", "192.0.2.3");
+  await serves("www.c.example", "192.0.2.4");
+  await serves("www.a.example", undefined);
+});

@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The last release and this program run the same scripts on the same configurations, each with its own command
+ * line. Exit codes, questions, JSON and answers are the same, except for the wrong results that are listed here.
+ */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { type TestContext, test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+import { recordToText } from "../../../src/dns/text.ts";
+import { makeSelfSigned } from "../../../src/net/self-signed.ts";
+import type { BoundAddress } from "../../../src/system/address.ts";
+import { createSite, httpRequest, type Site, until } from "../../support/daemon.ts";
+import { ask, askUdp } from "../../support/daemon-client.ts";
+import {
+  earlierProgram,
+  lacksCommit,
+  loadEarlierCommandLine,
+  RELEASES,
+  startEarlier,
+} from "../../support/packages/earlier-version.ts";
+import {
+  CLIENTS,
+  listScripts,
+  type Script,
+  WORLD_MAP,
+} from "../../support/packages/release-scripts.ts";
+import { freePort } from "../../support/ports.ts";
+import { commandLine, LAUNCHER } from "../../support/program.ts";
+import { runVerbAt } from "../../support/verbs.ts";
+import { startAliasResolver } from "../../support/zones/alias-resolver.ts";
+
+const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
+
+const UNASKED = {
+  why: "a script that was started from a terminal stopped at a question",
+  wrong: { code: 1, questions: 1 },
+  right: { code: 0, questions: 0 },
+};
+
+const WIDE_SCOPES = {
+  why: "the policy of `steer add` lost all cache hits with a second machine; it has `picker: random` now",
+  difference: /^[^\n]*\.etag was [^\n]*$/,
+};
+
+/** Both whole results, or a pattern for their only difference. */
+type Correction = { why: string } & ({ wrong: unknown; right: unknown } | { difference: RegExp });
+
+/** By script and line. Only a result that was wrong may be listed: any other difference breaks somebody. */
+const CORRECTED: Readonly<Record<string, Correction>> = {
+  "a single server: terminal record remove a.test old A": UNASKED,
+  "a single server: terminal zone remove b.test": UNASKED,
+  "a single server: steer add video.a.test 192.0.2.21@fra 192.0.2.22@iad --yes": WIDE_SCOPES,
+  "a single server: resource changes": WIDE_SCOPES,
+  "a single server: undo --yes": {
+    why: "the list of changes named nobody as the author of a local command",
+    difference: /^[^\n]*\.by was "", and is "local user [^\n]*$/,
+  },
+  "a single server: zone remove sub.signed.test": {
+    why: "the reply said nothing about the DS of the removed zone",
+    difference: /^[^\n]*\.warnings was [^\n]*the DS that Azimuth added[^\n]*$/,
+  },
+  "a single server: count sub.signed.test DS": {
+    why: "the DS outlived its zone, so validators rejected that zone at its next provider",
+    wrong: 1,
+    right: 0,
+  },
+};
+
+/** Fields that differ between two runs of the same program. Only their types are compared. */
+const VOLATILE = [
+  // Times, and what is drawn by chance.
+  /\.(at|atMs|since|\w+(At|AtMs|Since)|sinceMs|untilMs|request)$/,
+  // They depend on the order in which the server has done its own work.
+  /\.(epoch|planRow|term|servedSerial|change)$|^undo .*\.id$/,
+  // A server reports only now and then, and its store contains times.
+  /^fleet: .*\.(report|store\.\w+)$/,
+];
+
+interface Server {
+  readonly site: Site;
+  readonly address: BoundAddress;
+  readonly load: typeof commandLine;
+}
+
+test(`this program does what ${RELEASE} does`, { skip: lacksCommit(COMMIT) }, async (t) => {
+  const resolver = await startAliasResolver(t, { "edge.cdn.test.": ["127.0.0.1"] });
+  const shared = createSite(t, {});
+  shared.write("world.mmdb", WORLD_MAP);
+  const scripts = listScripts(await startWeb(t), shared.path("world.mmdb"));
+
+  const titles = scripts.flatMap(({ name, lines }) => lines.map((line) => `${name}: ${line}`));
+  for (const title of Object.keys(CORRECTED)) assert.ok(titles.includes(title), title);
+
+  for (const script of scripts) {
+    await t.test(script.name, async (t) => {
+      const [released, present] = await Promise.all(
+        [earlierProgram(COMMIT), LAUNCHER].map((launcher) =>
+          startServer(t, script, launcher, resolver.address),
+        ),
+      );
+      const differences: string[] = [];
+      for (const line of script.lines)
+        differences.push(...(await compareLine(script, line, released!, present!)));
+      assert.deepEqual(differences, []);
+    });
+  }
+});
+
+async function compareLine(
+  { name }: Script,
+  line: string,
+  released: Server,
+  present: Server,
+): Promise<string[]> {
+  const [before, after] = await Promise.all([runLine(released, line), runLine(present, line)]);
+  const corrected = CORRECTED[`${name}: ${line}`];
+  const differences = listDifferences(before, after, `${line}: `).take(20).toArray();
+  if (corrected === undefined) return differences;
+
+  if ("difference" in corrected) {
+    assert.match(differences.join("\n"), corrected.difference);
+    return [];
+  }
+
+  assert.deepEqual(before, corrected.wrong, `${line}: ${corrected.why}`);
+  // Answers may follow a moment after the command that changes them.
+  if (line.startsWith("count"))
+    await until(line, async () => (await runLine(present, line)) === corrected.right);
+  else assert.deepEqual(after, corrected.right, line);
+  return [];
+}
+
+/** A new field is no difference, since it breaks no script. */
+function* listDifferences(before: unknown, after: unknown, path: string): Generator<string> {
+  if (isDeepStrictEqual(before, after)) return;
+  if (VOLATILE.some((pattern) => pattern.test(path)) && typeof before === typeof after) return;
+
+  const countItems = (value: object) => (Array.isArray(value) ? value.length : null);
+  if (
+    before instanceof Object &&
+    after instanceof Object &&
+    countItems(before) === countItems(after)
+  ) {
+    for (const [key, value] of Object.entries(before))
+      yield* listDifferences(value, Reflect.get(after, key), `${path}.${key}`);
+  } else yield `${path} was ${JSON.stringify(before)}, and is ${JSON.stringify(after)}`;
+}
+
+async function runLine(server: Server, line: string): Promise<unknown> {
+  const { site, address, load } = server;
+  const [verb = "", ...words] = line.split(" ");
+  const [first = "", rest] = [words[0], words.slice(1).join(" ")];
+
+  switch (verb) {
+    case "await":
+      return until(line, async () => JSON.stringify(await runLine(server, rest)).includes(first));
+    case "clients":
+      return askAllClients(address, words);
+    case "dig":
+      return describeAnswer(address, first, rest);
+    case "count":
+      return (await ask(address, first, rest)).length;
+    case "terminal": {
+      const questions: string[] = [];
+      const refuse = async (question: string) => (questions.push(question) ? "no" : "");
+      const { code } = await runVerbAt(site, { ask: refuse, errIsTerminal: true }, words, load);
+      return { code, questions: questions.length };
+    }
+    case "GET":
+    case "PUT":
+    case "POST":
+    case "DELETE": {
+      const body = rest === "" ? undefined : JSON.parse(rest);
+      const { status, text } = await httpRequest(
+        `http://localhost/api/v1${first}`,
+        verb,
+        site.socket,
+        body,
+      );
+      return { status, json: parseOutput(site, text) };
+    }
+    default: {
+      const { code, out, err } = await runVerbAt(site, {}, [verb, ...words, "--json"], load);
+      assert.equal(code === 2, verb === "no-such-command", `the script is wrong: ${line}: ${err}`);
+      return { code, json: parseOutput(site, out) };
+    }
+  }
+}
+
+/** A command may print several documents. */
+function parseOutput({ folder }: Site, text: string): unknown[] {
+  const portable = text.replaceAll(folder, "").replaceAll(/(?<=127\.0\.0\.1):\d+/g, "");
+  return portable
+    .split(/^(?=[[{])/m)
+    .filter(Boolean)
+    .map((document) => JSON.parse(document));
+}
+
+async function describeAnswer(
+  address: BoundAddress,
+  name: string,
+  type: string,
+  ecs?: string,
+): Promise<string> {
+  const { rcode, answers, edns } = (await askUdp(address, { name, type, ...(ecs && { ecs }) }))
+    .message;
+  // They have the scope for which resolvers keep the answer.
+  const options = edns?.options.map(({ data }) => Buffer.from(data).toString("hex"));
+  return `${rcode} ${answers.map((record) => recordToText(record)).sort()} ${options}`;
+}
+
+async function askAllClients(address: BoundAddress, labels: readonly string[]) {
+  const answers: Record<string, string> = {};
+  for (const label of labels) {
+    for (const [i, client] of CLIENTS.entries()) {
+      const type = i % 3 === 2 ? "AAAA" : "A";
+      answers[`${label} ${client}`] = await describeAnswer(
+        address,
+        `${label}.a.test`,
+        type,
+        client,
+      );
+    }
+    assert.match(answers[`${label} ${CLIENTS[0]}`]!, /\sIN\s/, `${label} has records`);
+  }
+  return answers;
+}
+
+async function startServer(
+  t: TestContext,
+  { sections, files, isCluster }: Script,
+  launcher: string,
+  resolver: string,
+): Promise<Server> {
+  const servers = { test: `127.0.0.1:${await freePort()}` };
+  const cluster = { servers, certificate: "test.pem", key: "test.key", ca: "test.pem" };
+  const common = { resolvers: [resolver], keepPriorities: true };
+  const node = { ...sections.node, ...common, ...(isCluster && { cluster }) };
+  const site = createSite(t, { ...sections, node });
+  const { certificate, key } = makeSelfSigned(["test"]);
+  for (const [name, content] of Object.entries({
+    ...files,
+    "test.pem": certificate,
+    "test.key": key,
+  }))
+    site.write(name, content);
+
+  const load = launcher === LAUNCHER ? commandLine : () => loadEarlierCommandLine(COMMIT);
+  return { site, address: await startEarlier(launcher, site), load };
+}
+
+async function startWeb(t: TestContext): Promise<number> {
+  const web = createServer(({ url, headers }, reply) => {
+    reply.writeHead(url === "/" && headers.host?.startsWith("www.a.test") ? 200 : 503).end();
+  });
+  t.after(() => web.close().closeAllConnections());
+  await once(web.listen(0, "127.0.0.1"), "listening");
+  return (web.address() as AddressInfo).port;
+}

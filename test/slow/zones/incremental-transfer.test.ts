@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A large secondary zone that follows its primary by differences: kills, damage, and a rollback. */
+import assert from "node:assert/strict";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { appendFileSync, readFileSync, rmSync, statSync, truncateSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { SAVED_TABLE_NAME } from "../../../src/dataplane/saved/saved-name.ts";
+import { fetchZone } from "../../../src/net/zone-client.ts";
+import { recordKey } from "../../../src/transfer/difference.ts";
+import type { TransferRecord } from "../../../src/transfer/receive.ts";
+import { soaSerial } from "../../../src/zone/serial.ts";
+import { createSite, httpRequest, launcherEnv, startProcess, until } from "../../support/daemon.ts";
+import { askUdp } from "../../support/daemon-client.ts";
+import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
+import { freePort } from "../../support/ports.ts";
+import {
+  hostsOf,
+  recordsOfLines,
+  type Signing,
+  stepOfLines,
+  versionLines,
+} from "../../support/zones/changing-zone.ts";
+import { startStepPrimary } from "../../support/zones/step-primary.ts";
+import { APEX } from "../../support/zones/transfers.ts";
+
+const RELEASE = "9f1ebea6";
+const noPrlimit = spawnSync("prlimit", ["--version"]).status !== 0 && "needs prlimit";
+
+async function createStory(t: TestContext, signing: Signing) {
+  const owners = hostsOf(signing === "unsigned" ? 3000 : 700);
+  /** By serial. */
+  const versions = [[], versionLines(1, owners, signing)];
+  const primary = await startStepPrimary(recordsOfLines(versions[1]!));
+  primary.whole = () => recordsOfLines(versions.at(-1)!);
+  t.after(() => primary.close());
+  const port = await freePort();
+  const site = createSite(t, {
+    node: { listen: [`127.0.0.1:${port}`], log: { level: "info" } },
+    remotes: { p: { addresses: [`127.0.0.1:${primary.port}`] } },
+    zones: { "example.org": { primaries: ["p"], allowTransfer: ["127.0.0.1"] } },
+  });
+  const fetch = (have: TransferRecord | null, onRecord: (one: TransferRecord) => void) => {
+    const addresses = [{ host: "127.0.0.1", port }];
+    const remote = { id: "s", addresses, key: null, source: null, tls: null };
+    return fetchZone({ remote, key: null }, APEX, have, onRecord);
+  };
+  /** Waits for a version, and compares all records that are served with it. */
+  const serves = async (serial = versions.length - 1): Promise<void> => {
+    await until(`serial ${serial} is served`, async () => {
+      const { message } = await askUdp({ host: "127.0.0.1", port }, { name: APEX, type: "SOA" });
+      return soaSerial(message.answers[0]!.rdata) === serial;
+    });
+    const got = new Set<string>();
+    // The release listens for TCP later than it answers over UDP.
+    await until("the zone is transferred", async () => {
+      return (await fetch(null, (one) => got.add(recordKey(one)))).kind === "whole";
+    });
+    const wanted = new Set(recordsOfLines(versions[serial]!).map(recordKey));
+    assert.deepEqual([...got.symmetricDifference(wanted)].slice(0, 5), []);
+  };
+  /** A new version on the primary; an owner without records goes. */
+  const publish = (owner: string, ...records: string[]): void => {
+    if (records.length === 0) owners.delete(owner);
+    else owners.set(owner, records);
+    versions.push(versionLines(versions.length, owners, signing));
+    primary.steps.push(stepOfLines(versions.at(-2)!, versions.at(-1)!));
+  };
+  const change = async (owner: string, ...records: string[]): Promise<void> => {
+    publish(owner, ...records);
+    await primary.notify(port);
+    await serves();
+  };
+  const file = site.path("state/zones/example.org.zone");
+  const story = {
+    ...{ primary, port, site, file, fetch, serves, publish, change },
+    server: await startProcess(site),
+    differences: () => readFileSync(file, "utf8").match(/^;;end /gm)?.length ?? 0,
+    wholeTransfers: () => primary.asked.filter((type) => type === "AXFR").length,
+    status: async () => (await httpRequest(`${story.server.url}/api/v1/zones/example.org`)).body,
+    /** With nothing but the received zone and its timers left. */
+    async kill(): Promise<void> {
+      story.server.child.kill("SIGKILL");
+      await story.server.ended;
+      rmSync(site.path(`state/${SAVED_TABLE_NAME}`), { force: true });
+    },
+    async start(): Promise<void> {
+      story.server = await startProcess(site);
+    },
+  };
+  await serves();
+  return story;
+}
+
+test("differences of a signed zone are served, passed on and kept", async (t) => {
+  const story = await createStory(t, "nsec3");
+  const { primary, file, change, serves, differences } = story;
+
+  await t.test("nothing is compiled, and further secondaries get the same steps", async () => {
+    await change("new", "A 192.0.2.1");
+    await change("h5");
+    await change("cut", "NS ns.invalid.", "DS 1 13 2 00ff");
+    assert.equal(differences(), 3);
+    assert.equal(story.server.stderr().match(/"reason":"updated"/g)?.length, 3);
+    const last = primary.steps.at(-1)!;
+    const receipt = await story.fetch(last.from, () => {});
+    assert.ok(receipt.kind === "steps");
+    const keys = (records: readonly TransferRecord[]) => records.map(recordKey).sort();
+    assert.deepEqual(keys(receipt.steps[0]!.added), keys(last.added));
+    assert.deepEqual(keys(receipt.steps[0]!.removed), keys(last.removed));
+  });
+
+  await t.test("after a kill they are served without a primary, and more follow", async () => {
+    await story.kill();
+    primary.isDown = true;
+    await story.start();
+    await serves();
+    primary.isDown = false;
+    await change("new", "A 192.0.2.2");
+    assert.deepEqual([differences(), story.wholeTransfers()], [4, 1]);
+  });
+
+  await t.test("half a difference is ignored, and the next version is written whole", async () => {
+    await story.kill();
+    appendFileSync(file, `;;IXFR-difference at ${statSync(file).size} from 5 to 6\n;= h1.exa`);
+    await story.start();
+    await serves();
+    await change("h6");
+    assert.deepEqual([differences(), story.wholeTransfers()], [0, 1]);
+  });
+
+  await t.test("a file that lacks its last difference is fetched again", async () => {
+    await change("h7");
+    const { size } = statSync(file);
+    await change("h8");
+    await story.kill();
+    truncateSync(file, size);
+    await story.start();
+    await serves();
+  });
+
+  await t.test("a disk that takes a part of a difference", { skip: noPrlimit }, async () => {
+    const limit = (size: number | string) =>
+      execFileSync("prlimit", [`--pid=${story.server.child.pid}`, `--fsize=${size}:`]);
+    await change("h10");
+    limit(statSync(file).size + 100);
+    await change(
+      "big",
+      ...[..."abcdefghijklmnopqrstuvwxyz"].map((one) => `TXT ${one.repeat(250)}`),
+    );
+    assert.match(story.server.stderr(), /the zone cannot be saved/);
+    await change("h11");
+    limit("unlimited");
+    await until("it is saved", () => story.server.stderr().includes("the zone is saved again"));
+    await change("h12");
+    assert.equal(differences(), 1);
+    await story.kill();
+    primary.isDown = true;
+    await story.start();
+    await serves();
+    primary.isDown = false;
+  });
+
+  await t.test("other NSEC3 parameters are fetched with the whole zone", async () => {
+    const before = story.wholeTransfers();
+    story.publish("h9");
+    primary.steps.at(-1)!.added.push(...recordsOfLines(["@ 300 NSEC3PARAM 1 0 0 ff"]));
+    await primary.notify(story.port);
+    await serves();
+    assert.equal(story.wholeTransfers(), before + 1);
+  });
+});
+
+test("differences that bring findings, or do not fit", async (t) => {
+  const story = await createStory(t, "unsigned");
+  const { primary, change, differences } = story;
+
+  await change("new", "A 192.0.2.1");
+  await change("cut", "NS ns.cut");
+  assert.equal(differences(), 0);
+  assert.match(JSON.stringify((await story.status()).faults), /ns\.cut\.example\.org/);
+  await change("ns.cut", "A 192.0.2.53");
+  assert.deepEqual([(await story.status()).faults, story.wholeTransfers()], [[], 1]);
+
+  story.publish("h1");
+  primary.steps.at(-1)!.removed.push(...recordsOfLines(["never 300 TXT there"]));
+  await primary.notify(story.port);
+  await story.serves();
+  assert.equal(story.wholeTransfers(), 2);
+
+  story.publish("h2", "A 10.0.0.2", "CNAME h3");
+  await primary.notify(story.port);
+  // The status may still have the error of the step before.
+  const errorOf = async () => (await story.status()).secondary.error;
+  await until("it is refused", async () => /ZONE_CNAME_NOT_ALONE/.test(await errorOf()));
+  await story.serves(5);
+  assert.equal(differences(), 0);
+});
+
+test("a rollback, and the upgrade after it", { skip: lacksCommit(RELEASE) }, async (t) => {
+  const story = await createStory(t, "unsigned");
+  const { primary, site, change, serves, differences } = story;
+  await change("new", "A 192.0.2.1");
+  await change("h5");
+  await story.kill();
+  primary.isDown = true;
+  const launcher = earlierProgram(RELEASE);
+  const options = { stdio: "ignore", env: launcherEnv() } as const;
+  const old = spawn(process.execPath, [launcher, "serve", site.configFile], options);
+  t.after(() => old.kill("SIGKILL"));
+  await serves(1);
+  primary.isDown = false;
+  await primary.notify(story.port);
+  await serves();
+  old.kill("SIGKILL");
+  await once(old, "exit");
+
+  await story.start();
+  await change("h6");
+  await change("h7");
+  assert.deepEqual([differences(), story.wholeTransfers()], [1, 1]);
+});

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Plays the scenes of replay-scenes.ts to a server. Run as a program, it plays them to each release and
+ * writes what they answered into test/released: `node test/support/packages/replay.ts [release]`.
+ */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { rcodeText, Type } from "../../../src/dns/iana.ts";
+import type { ResourceRecord } from "../../../src/dns/message.ts";
+import { recordToText } from "../../../src/dns/text.ts";
+import type { BoundAddress } from "../../../src/system/address.ts";
+import { createSite, httpRequest, type Site, until } from "../daemon.ts";
+import { askUdp } from "../daemon-client.ts";
+import { earlierProgram, RELEASES, startEarlier } from "./earlier-version.ts";
+import { SCENES, type Scene } from "./replay-scenes.ts";
+
+/** A release runs from its sources, which takes minutes on a very busy machine. */
+const START_MS = 600_000;
+
+export interface Result {
+  /** Of the request, if the step has one. */
+  readonly status?: number;
+  readonly answers: readonly string[];
+}
+
+/** By scene, then by the title of the step. */
+export type Recording = Readonly<Record<string, Readonly<Record<string, Result>>>>;
+
+export const recordingFile = (commit: string): string =>
+  join(import.meta.dirname, "../../released", commit, "answers.json");
+
+export function siteOf(t: TestContext, { sections, files }: Scene): Site {
+  const site = createSite(t, sections);
+  for (const [name, text] of Object.entries(files)) site.write(name, text);
+  return site;
+}
+
+export async function play(
+  { steps }: Scene,
+  site: Site,
+  server: BoundAddress,
+): Promise<Record<string, Result>> {
+  const api = (path: string, method = "GET", body?: object) =>
+    httpRequest(`http://localhost${path}`, method, site.socket, body);
+  await until("it is ready", async () => (await api("/readyz")).status === 200, START_MS);
+  await until("it steers", async () => /^NOERROR/.test(await answerTo(server, "www.a.test A")));
+  const results: Record<string, Result> = {};
+  for (const { title, request, questions } of steps) {
+    const reply = request && (await api(request.path, request.method, request.body));
+    const answers = await Promise.all(questions.map((one) => answerTo(server, one)));
+    results[title] = { ...(reply && { status: reply.status }), answers };
+  }
+  return results;
+}
+
+/** Without the serial of a negative answer, which depends on how many changes were accepted. */
+async function answerTo(server: BoundAddress, question: string): Promise<string> {
+  const [name, type, ecs] = question.split(" ") as [string, string, string?];
+  const { message } = await askUdp(server, { name, type, ...(ecs && { ecs }) });
+  const lines = (records: readonly ResourceRecord[]) =>
+    records.map((one) => recordToText(one).replaceAll(/\s+/g, " ")).sort();
+  const authorities = message.authorities.filter((one) => one.type !== Type.SOA);
+  const head = `${rcodeText(message.rcode)}${message.aa ? " aa" : ""}`;
+  return [head, ...lines(message.answers), ...lines(authorities)].join(" | ");
+}
+
+if (import.meta.filename === process.argv[1]) {
+  test("the releases are recorded", async (t) => {
+    const record = async (version: string, commit: string): Promise<void> => {
+      const launcher = earlierProgram(commit);
+      const versions = Object.keys(RELEASES);
+      const scenes = SCENES.filter(
+        ({ since }) => versions.indexOf(since) <= versions.indexOf(version),
+      );
+      const played = scenes.map(async (scene) => {
+        const site = siteOf(t, scene);
+        return [scene.name, await play(scene, site, await startEarlier(launcher, site))];
+      });
+      const recording = Object.fromEntries(await Promise.all(played));
+      writeFileSync(recordingFile(commit), `${JSON.stringify(recording, null, 1)}\n`);
+    };
+    const [only] = process.argv.slice(2);
+    const releases = Object.entries(RELEASES).filter(([version]) => version === (only ?? version));
+    await Promise.all(releases.map(([version, commit]) => record(version, commit)));
+  });
+}
