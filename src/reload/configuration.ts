@@ -318,7 +318,7 @@ function createNotes({ log, transitions }: ConfigurationOptions) {
         record(
           "refused",
           "loaded",
-          isChanged ? what : "it is the same again as before the refusal",
+          isChanged ? what : "the refused edit was taken back, so the files are those in force",
         );
       else if (isConfigured && isChanged) record("changed", "loaded", what);
       refusal = null;

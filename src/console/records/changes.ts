@@ -114,7 +114,7 @@ function savedIn(error: unknown): Sent {
   if (tags !== undefined) return { tags, lacking: ` T${message.slice(1)}` };
   // An existing error in the zone file would otherwise seem to be about what was typed.
   if (status === 503) {
-    const detail = "The zone cannot be changed at the moment. Your input is not the cause:";
+    const detail = "The change was not confirmed. Your input is not the cause:";
     throw new Refusal({ status, detail, reasons: [message] });
   }
   throw error;

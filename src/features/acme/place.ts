@@ -89,7 +89,7 @@ function placeIn(views: TableViews, zone: ZonePlace, owner: Uint8Array): Challen
   if (wildcard.steered.length > 0) {
     const hidden = nameToText(missing.at(-1)!);
     return refuse(
-      `a challenge below ${hidden} would stop that name from matching the steered wildcard ${nameToText(source)}: add ${hidden} as a steered name of its own`,
+      `a challenge below ${hidden} would stop that name from matching the steered wildcard ${nameToText(source)}: get a wildcard certificate instead`,
     );
   }
   const names = missing.flatMap((name) => [name, starOf(name)]);

@@ -256,7 +256,7 @@ function warningsOf({ host, sharing, keeper, faulted }: Ring): string[] {
   for (const [apex, reason] of keeper.failures) {
     // Faults are reported with their zones.
     if (faulted.has(apex) || reason === trouble) continue;
-    return [...warnings, `a copy of the keys of ${apex} could not be made: ${reason}`];
+    return [...warnings, `the key files of ${apex} could not be updated or shared: ${reason}`];
   }
   return warnings;
 }

@@ -135,7 +135,7 @@ export const RELEASE_CHANGES: readonly ReleaseChange[] = [
   {
     since: "0.5.0",
     change:
-      "a POP without `country` gets the country of the cities around it, so it may get other clients",
+      "a POP now belongs to the same part of the world as the cities around it, so it may get other clients",
     concernsPolicy: ({ map, order }, pools, { state, listRegions }) =>
       order === "nearest" &&
       listRegions(map).some(({ isRouted }) => isRouted) &&

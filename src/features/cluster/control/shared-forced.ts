@@ -295,7 +295,7 @@ function endAlone(
   }
   if (meant.length === 0 && trouble !== "") {
     return refuse(
-      `${name} has no such state, and cannot check whether the cluster has it: ${trouble}`,
+      `${name} has no such drain or forced state to end, and cannot check whether the cluster has one: ${trouble}`,
     );
   }
   if (meant.length > 0) forced.replace(plan.states, `ended by ${request.author}`);

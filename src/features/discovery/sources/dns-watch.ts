@@ -52,7 +52,7 @@ export function recordsFrom(last: LookupFacts | null | undefined): Records {
   return { fullTtlSecs: last?.ttlSecs ?? 0, ttls: [], missingSince };
 }
 
-const DOUBTED = "the name does not exist; its endpoints are removed if that lasts five minutes";
+const DOUBTED = "the name does not exist; if that lasts five minutes, it counts as an empty answer";
 
 /** The answer if it is to be believed, else why not. */
 export function believe(

@@ -152,7 +152,7 @@ test("F2: a server that lags ends a common drain, or fails", async (t) => {
   for (const one of [wish("undrain", "fra"), wish("auto", "", { subject: null })]) {
     assert.match(
       refusalOf(await ns2.order(one)),
-      /cannot check whether the cluster has it: no majority/,
+      /cannot check whether the cluster has one: no majority/,
     );
   }
   cluster.trouble = "";
