@@ -246,7 +246,7 @@ const hosts = {
     hidden: ["catalog.example", "member.example"] as readonly string[],
     updates: false,
     told: [/nsd\.conf:4: server: username is not mapped/],
-    lost: /zones\.conf:18: zone empty\.example: every provide-xfr is left out: one is BLOCKED/,
+    lost: /zones\.conf:18: zone empty\.example: every provide-xfr is left out, because one is BLOCKED/,
   },
   bind: {
     daemon: "named",

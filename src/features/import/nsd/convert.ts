@@ -375,7 +375,7 @@ function accessOf(
     note(
       draft,
       blocked.at,
-      `zone ${apex}: every ${blocked.key} is left out: one is BLOCKED, and access lists of Azimuth have no exceptions`,
+      `zone ${apex}: every ${blocked.key} is left out, because one is BLOCKED, and access lists of Azimuth have no exceptions`,
     );
     return [];
   }

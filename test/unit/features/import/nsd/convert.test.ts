@@ -92,7 +92,7 @@ test("zones, keys, servers and rules of an nsd.conf", (t) => {
     "7 server: verbosity",
     "9 key old is left out: hmac-sha224",
     "14 zone closed.example: multi-master-check",
-    "13 zone closed.example: every provide-xfr is left out: one is BLOCKED, and access lists of Azimuth have no exceptions",
+    "13 zone closed.example: every provide-xfr is left out, because one is BLOCKED, and access lists of Azimuth have no exceptions",
     "17 server 192.0.2.9 is left out: key old does not exist",
     "15 zone sha224.example is left out",
     "21 zone ranges.example: provide-xfr 192.0.2.1-192.0.2.9 is left out",
