@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What the load generator counts with, without a socket: latencies, files, times of processes, the
-// command line. Over sockets it is test/e2e/bench-load.test.ts.
+// command line. Over sockets it is test/long/bench/load.test.ts.
 #include <unistd.h>
 
 #include <cmath>

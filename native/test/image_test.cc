@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The opener over the golden images, the sound and the bad ones; and its verdicts on changed images,
-// for test/fuzz/native-image.test.ts, which compares them with those of the reference.
+// for test/long/native-image.test.ts, which compares them with those of the reference.
 //
 //   image_test <folder of golden tables>     the tests
 //   image_test - < lines                     a verdict for each line: fault, segment, offset

@@ -4,7 +4,7 @@
  *
  * There is no socket, disk, clock or randomness here. The input is messages and times, and
  * `takeReady` returns what must be sent, written and applied. So a test can simulate years of
- * faults in whole clusters within seconds (test/unit/raft/cluster.test.ts), and a server runs the
+ * faults in whole clusters within seconds (test/unit/raft/raft.test.ts), and a server runs the
  * same code with real I/O (src/cluster).
  *
  * After Ongaro, "Consensus: Bridging Theory and Practice" (2014): §3 elections and log, §3.10 transfer,
