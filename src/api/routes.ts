@@ -147,7 +147,7 @@ export const routes: readonly RouteRow[] = [
           done.reasons,
         );
       const detail = done.inForce
-        ? "The configuration is in force, but some of its files cannot be used. Their previous versions stay in service."
+        ? "The configuration is in force, but some of its files cannot be used. Their previous versions, if any, stay in service."
         : "The configuration was refused. The previous one stays in service.";
       const warnings = (done.warnings ?? []).map((one) => `warning: ${one}`);
       return problemReply(422, detail, [...done.reasons, ...warnings]);

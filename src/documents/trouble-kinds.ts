@@ -419,7 +419,8 @@ const warning = {
   databases: {
     title: "A geographic database is not up to date",
     effect: "Some clients may be placed in the wrong region.",
-    advice: "See `azimuth database list`, and run `azimuth database update`.",
+    advice:
+      "Replace the file. For a database of `node.databases`, see `azimuth database list` and run `azimuth database update`.",
   },
   catalogs: {
     title: "A catalog zone is not fully in force",

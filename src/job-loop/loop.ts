@@ -339,13 +339,17 @@ function carryOut(s: LoopState, effect: ControlEffect): void {
 
 async function compileMap(s: LoopState, job: MapJob): Promise<void> {
   s.tracer?.()?.compiling(`map ${job.map.id}`);
+  const isBare = s.core.maps.get(job.map.id)?.bare === true;
   const result = await s.compilers.map(job);
   if (result === null || s.isClosed) return;
   const { id, built, regions, latencies, faults, files } = result;
   s.last.compilations += 1;
-  const readBefore = s.filesRead.maps.get(id) ?? [];
-  s.filesRead.maps.set(id, files);
-  s.onFiles(files, readBefore);
+  // A map that is compiled without its unusable databases must still notice their repair.
+  if (!isBare) {
+    const readBefore = s.filesRead.maps.get(id) ?? [];
+    s.filesRead.maps.set(id, files);
+    s.onFiles(files, readBefore);
+  }
   logFaults(s.log, `map ${id}`, faults);
   s.tracer?.()?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
   feed(s, { kind: "map-compiled", now: s.now(), id, built, regions, latencies, faults });

@@ -258,7 +258,7 @@ function onChange(
     .values()
     .filter(({ zone }) => changed.has(zone.file))
     .map(({ zone }) => zone.apex);
-  const ownMaps = state.loaded.state.maps
+  const ownMaps = loop.core.desired.maps
     .filter((map) => mapFiles(map).some(hasChanged))
     .map(({ id }) => id);
 

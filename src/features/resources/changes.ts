@@ -23,7 +23,7 @@ import type { RRset } from "../../zone/records.ts";
 import { service as impact } from "../impact/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
 import { setsInTheWay } from "./fit.ts";
-import { listFailures, NOT_COMBINED } from "./lags.ts";
+import { listFailures, NOT_COMBINED, readMapFailure } from "./lags.ts";
 import { type Checked, type Present, prepareChange } from "./prepare.ts";
 import { tryProbes } from "./probe-trial.ts";
 import { listOrphans } from "./prune.ts";
@@ -82,8 +82,12 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     const history = isKept ? [pendingEntry(entry)] : [];
     return {
       ...checked,
-      // With `replacesRecords` the same transaction may give a name records.
-      warnings: [...checked.warnings, ...(options.replacesRecords ? [] : stranded(host, checked))],
+      warnings: [
+        ...checked.warnings,
+        ...warnOfFailedMaps(host, checked),
+        // With `replacesRecords` the same transaction may give a name records.
+        ...(options.replacesRecords ? [] : stranded(host, checked)),
+      ],
       writes: [...checked.writes, ...history],
       base: store.head().version,
       ...revision,
@@ -180,6 +184,21 @@ async function withLostNames<T extends Pick<Changed, "resources" | "warnings">>(
     );
   }
   return { ...made, warnings };
+}
+
+/** Such a policy is served, but a map that has never had its database puts all clients into one region. */
+function warnOfFailedMaps({ loop }: Host, { resources, states: [, after] }: Checked): string[] {
+  const changed = (kind: string) =>
+    new Set(resources.filter((one) => one.kind === kind).map(({ id }) => id));
+  const [policies, maps] = [changed("policies"), changed("maps")];
+
+  return after.policies.flatMap(({ id, map }) => {
+    // The same change may repair the map.
+    if (!policies.has(id) || maps.has(map)) return [];
+    const reason = readMapFailure(loop.serving.ofMap(map));
+    if (reason === null) return [];
+    return `the policy ${id} uses the map ${map}, so clients may get a distant POP until this is corrected: ${reason}`;
+  });
 }
 
 function stranded(host: Host, { states: [before], steered: changed }: Checked): string[] {

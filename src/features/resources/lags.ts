@@ -13,6 +13,7 @@
 import type { Merged } from "../../merge/steering/merge.ts";
 import type { Serving, ServingView } from "../../reconcile/serving.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
+import { faultText } from "../../runtime-config/unserved-text.ts";
 import { failureOfOneChange, type Lag, STEERING_WAIT_MS } from "../../store/progress.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import type { Row } from "../../store/transaction.ts";
@@ -212,12 +213,18 @@ function judgeRows(
 
     isLate ||= own?.kind === "pending";
     const reason =
-      merged.suspended.get(key)?.reason ?? readReason(own, `the zone ${parent} has no data`);
+      merged.suspended.get(key)?.reason ??
+      (kind === "maps" ? readMapFailure(own) : readReason(own, `the zone ${parent} has no data`));
     if (reason !== null) reasons.set(key, reason);
   }
 
   const reasonForAll = readReason(steering, "a map could not be built, see `azimuth status`");
   return { reasons, reasonForAll, isLate };
+}
+
+/** Null unless the map has failed. With the file, since a map can have several. */
+export function readMapFailure(serving: Serving | null): string | null {
+  return serving?.kind === "failed" ? faultText(serving.faults[0]!) : null;
 }
 
 /** Null unless it has failed. */

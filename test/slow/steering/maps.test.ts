@@ -204,3 +204,42 @@ test("the built-in map", async (t) => {
     await until("it is used", async () => (await popOf(STANFORD)) === "iad");
   });
 });
+
+for (const [watch, staysInFiles] of [
+  [true, true],
+  [false, true],
+  [true, false],
+]) {
+  test(`a map of the API gets a restored database (watch ${watch}, in the files ${staysInFiles})`, async (t) => {
+    const database = named([[STANFORD, "California", "-121"]]);
+    const configure = (world: object) => ({
+      ...sections({ node: { watch }, maps: { world } }),
+      policies: { web: { pool: "web", map: "world" } },
+    });
+    const site = createSite(t, configure({ city: "states.mmdb", default: "EU" }));
+    site.write("zone", zoneText(1));
+    site.write("states.mmdb", database);
+    const server = await startTestDaemon(site);
+    const isNearby = async () =>
+      (await ask(server.v4, "www.example.org.", "A", STANFORD))[0] === "192.0.2.1";
+
+    site.replace("states.mmdb", "no database");
+    const map = ["late", "city=states.mmdb", "granularity=subdivision", "default=EU"];
+    const added = await runVerb(site, "resource", "add", "maps", ...map);
+    assert.equal(added.code, 1);
+    assert.match(added.err, /states\.mmdb: it has no metadata/);
+
+    const moved = await runVerb(site, "policy", "set", "web", "map=late");
+    assert.match(moved.out, /Warning: the policy web uses the map late.*states\.mmdb: it has no/);
+    assert.equal(await isNearby(), false);
+
+    if (!staysInFiles) {
+      site.configure(configure({ database: "builtin" }));
+      await runVerb(site, "reload");
+    }
+    site.replace("states.mmdb", database);
+    if (watch) await until("the database is used", isNearby);
+    assert.equal((await runVerb(site, "reload")).code, 0);
+    assert.equal(await isNearby(), true);
+  });
+}

@@ -287,7 +287,7 @@ function addRecords(
 ): Reply | Promise<Reply> {
   const { type } = set;
   if (SINGLE_TYPES.has(typeNumber(type))) {
-    const detail = `A name has only one ${type} record. Replace it with \`azimuth record set\` (API: PUT).`;
+    const detail = `A name has only one ${type} record. Create or replace it with \`azimuth record set\` (API: PUT).`;
     return fieldReply("type", detail);
   }
 
