@@ -86,7 +86,7 @@ function explainMissingSocket(folder: string): string {
   const hasFailed = typeof failure !== "string" && serverIn(folder) !== null;
   return hasFailed
     ? `the server is not participating in the cluster: ${textOf(failure)}`
-    : "no server with node.cluster runs there; start the server, or reload it if you have just added node.cluster";
+    : "no server with node.cluster runs there; start the server, or turn a single server into a cluster with `azimuth invite`";
 }
 
 /** Reads the configuration without its section `node`, and the zone files and geofeeds that it names. */
