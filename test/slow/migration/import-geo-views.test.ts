@@ -147,6 +147,7 @@ async function compareDrawnLists(t: TestContext): Promise<void> {
     const { out, err } = await runVerb(site, "import", "bind", "named.conf");
     site.write("imported.yaml", out);
     const ask = createAsker(site.path("imported.yaml"));
+    const isContradictory = err.includes("and then excludes it");
     const shut = [...err.matchAll(/view (v\d) is not mapped/g)].map(([, name]) => `"${name}"`);
 
     for (const source of SOURCES) {
@@ -155,7 +156,8 @@ async function compareDrawnLists(t: TestContext): Promise<void> {
       const [ours = ""] = rdataOf(ask(source, "www.example.org.", "TXT").answers);
       const context = `from ${source}:\n${views.join("")}${err}${out}`;
       assert.ok(!shut.includes(ours), context);
-      if (reply.rcode !== REFUSED && !shut.includes(theirs)) assert.equal(ours, theirs, context);
+      if (reply.rcode === REFUSED || shut.includes(theirs) || isContradictory) continue;
+      assert.equal(ours, theirs, context);
     }
     if (out.includes("policies:")) steeredCount += 1;
     await stopDaemon(bind);
@@ -163,9 +165,26 @@ async function compareDrawnLists(t: TestContext): Promise<void> {
   assert.ok(steeredCount >= draws.length / 3, `${steeredCount} draws were steered`);
 }
 
+async function compareContradiction(t: TestContext): Promise<void> {
+  const site = createSite(t, {});
+  writeDatabase(site);
+  const views = ["12/6; !{ 12/6; };", "any;"].map((list, i) =>
+    writeView(site, `v${i}`, list, `www TXT v${i}`),
+  );
+  const bind = await startBind(site, views.join(""));
+  const reply = await askFrom("12.0.0.1", PORT, "www.example.org.", "TXT");
+  await stopDaemon(bind);
+  assert.deepEqual(rdataOf(reply.answers), ['"v1"']);
+
+  const { err } = await runVerb(site, "import", "bind", "named.conf");
+  assert.match(err, /view v0: match-clients accepts 12\.0\.0\.0\/6 and then excludes it/);
+  assert.match(err, /Zones: 0 exact, 1 not exact/);
+}
+
 if (isAlone) {
   test("geographic views answer as in BIND", compareWithServer);
   test("drawn lists choose the view that BIND chooses", compareDrawnLists);
+  test("a list that BIND does not decide by its first match is reported", compareContradiction);
 } else {
   const skip = netnsReason() || (findDaemon("named") === null && "no BIND here");
   test("the views of a real BIND", { skip }, async (t) => {

@@ -2,7 +2,7 @@
 /** Finds the views that are for a part of the world, and the map that tells their clients apart. */
 import { type Draft, note } from "../draft.ts";
 import { type Audiences, findGuard, refusesSome } from "./audiences.ts";
-import { findAccepting, isTooLong, listLeaves } from "./match.ts";
+import { findAccepting, findContradiction, isTooLong, listLeaves } from "./match.ts";
 import { readPlaces } from "./places.ts";
 import { type Statement, wordOf } from "./text.ts";
 import { buildViewMap, type ViewMap } from "./view-map.ts";
@@ -68,6 +68,7 @@ export function sortViews(draft: Draft, audiences: Audiences, folder: string): S
   const differences = [
     ...places.differences,
     ...open.flatMap((i) => noteOpaque(draft, audiences, i)),
+    ...open.flatMap((i) => describeContradiction(audiences, i)),
   ];
   return { geo: { views: ordered.map((i) => views[i]!), map, differences }, guards };
 }
@@ -88,4 +89,13 @@ function noteOpaque(draft: Draft, { views, lists }: Audiences, index: number): r
       return describe("an IPv6 network longer than /64");
     return leaf.kind === "unknown" ? describe(leaf.text) : [];
   });
+}
+
+function describeContradiction({ views, lists }: Audiences, index: number): readonly string[] {
+  const network = findContradiction(lists[index]!);
+  if (network === null) return [];
+  return [
+    `view ${wordOf(views[index]!.parts[1])}: match-clients accepts ${network} and then excludes it in a nested list. ` +
+      "BIND excludes it, but the import accepts it. Remove one of the two, and import again",
+  ];
 }

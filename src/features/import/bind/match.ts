@@ -8,7 +8,7 @@
  */
 import { countries } from "../../../base/countries.ts";
 import { getOrCompute } from "../../../base/remembered.ts";
-import { type Prefix, parseNetwork } from "../../../geo/prefix.ts";
+import { type Prefix, parseNetwork, printPrefix } from "../../../geo/prefix.ts";
 import type { GeoRecord } from "../../../geo/types.ts";
 import { V6_LENGTH_MAX } from "../steering/maps.ts";
 import { type BindLists, mayEnter, wholePrefix } from "./lists.ts";
@@ -162,4 +162,32 @@ export function listLeaves(list: MatchList, onlyAdmitting = false): readonly Lea
   };
   visit(list, false);
   return [...leaves];
+}
+
+/**
+ * A network that a list accepts, and that a later negated list names again, as in `11/8; !{ 11/8; };`. BIND keeps
+ * one entry for both and rejects the network, although the first element should decide. Null if there is none.
+ */
+export function findContradiction(list: MatchList, seen = new Set<MatchList>()): string | null {
+  if (seen.has(list)) return null;
+  seen.add(list);
+
+  for (const [index, { isNegated, test }] of list.elements.entries()) {
+    if (test.kind !== "list") continue;
+    const inner = findContradiction(test, seen);
+    if (inner !== null) return inner;
+    if (!isNegated) continue;
+
+    const accepted = new Set(listAccepted({ ...list, elements: list.elements.slice(0, index) }));
+    const repeated = listAccepted(test).find((network) => accepted.has(network));
+    if (repeated !== undefined) return repeated;
+  }
+  return null;
+}
+
+function listAccepted(list: MatchList): readonly string[] {
+  return listLeaves(list, true).flatMap((leaf) => {
+    if (leaf.kind === "any") return ["0.0.0.0/0", "::/0"];
+    return leaf.kind === "networks" ? leaf.prefixes.map(printPrefix) : [];
+  });
 }
