@@ -112,6 +112,12 @@ test("0.2.0 and back", { skip }, async (t) => {
   await change("PUT", "/zones/a.test/records/new.a.test/A", { ttl: 60, data: ["192.0.2.8"] });
   await change("DELETE", "/zones/a.test/records/old.a.test/A");
   await until("it fails over", async () => String(await ask(at, "www.a.test")) === "192.0.2.1");
+  // Release 0.2.0 saves what is down once a second, and not when it hands over.
+  const health = site.path("state/health.json");
+  await until(
+    "that is saved",
+    () => existsSync(health) && readFileSync(health, "utf8").includes('"down": true'),
+  );
   const load = startLoad(at, {
     clients: 1,
     query: { name: "www.a.test", type: "A" },
