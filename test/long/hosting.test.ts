@@ -94,7 +94,7 @@ test("many zones are served, edited, added and removed, across restarts", async 
       await server.serves(13, 7);
       assert.equal(await server.address(12), "192.0.2.1");
       assert.match(server.log(), /the last good one stays in use/);
-      assert.match((await server.command("reload")).text, /z12\.example\. is in/);
+      assert.match((await server.command("reload")).text, /z12\.example\. has two zone files/);
     },
   );
 });
