@@ -90,8 +90,17 @@ export function createSite(t: TestContext, sections: Sections): Site {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-e2e-"));
   const cleanUps: (() => Promise<unknown>)[] = [];
   t.after(async () => {
-    for (const cleanUp of cleanUps.toReversed()) await cleanUp();
+    // If one fails, the others must still run: a server that is left over keeps the runner from ending.
+    const errors: unknown[] = [];
+    for (const cleanUp of cleanUps.toReversed()) {
+      try {
+        await cleanUp();
+      } catch (error) {
+        errors.push(error);
+      }
+    }
     rmSync(folder, { recursive: true, force: true });
+    if (errors.length > 0) throw errors[0];
   });
   const path = (name: string): string => join(folder, name);
   const write = (name: string, content: string | Uint8Array): void => {
