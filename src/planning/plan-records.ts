@@ -18,8 +18,12 @@ import type { PlannedWith, PolicyRecord } from "./state.ts";
 /** What is different of a group: anything, or even in which families and ways it lives. */
 const CHANGED = 1;
 const LIVES_OTHERWISE = 2;
+/** It has fallen below `minUpRatio`. That also concerns plans which have looked at only one POP of the pool. */
+const BECAME_THIN = 4;
 
 export function classifyChange(old: Strength, next: Strength): number {
+  if (next.thin && !old.thin) return CHANGED | LIVES_OTHERWISE | BECAME_THIN;
+
   const livesAlike =
     next.thin === old.thin &&
     next.steady === old.steady &&
@@ -79,9 +83,14 @@ export function createRecordUpdater(
     return nextChangeAt <= now;
   };
 
+  const hasNewThinPool = ({ lines }: PolicyStructure): boolean =>
+    lines.some(({ own, others }) =>
+      [...own, ...others].some(({ whole }) => (changed![whole]! & BECAME_THIN) !== 0),
+    );
+
   const updatePlans = (structure: PolicyStructure, old: Plans | undefined): Plans => {
     const plan = createPlanner(structure);
-    if (old === undefined || changed === null)
+    if (old === undefined || changed === null || hasNewThinPool(structure))
       return structure.regions.map((_, region) => plan(region));
     return old.some(isDue) ? old.map((kept, region) => (isDue(kept) ? plan(region) : kept)) : old;
   };

@@ -26,8 +26,9 @@
  *
  * Invariants
  *   W1  If any group of the row is live in a family, the plan contains a group that is live in it.
- *   W2  Equal arguments give equal results, and the result stays the same until `nextChangeAt`, or
- *       until the strength of a group in `considered` or the ways to live of one in `gates` change.
+ *   W2  Equal arguments give equal results, and the result stays the same until `nextChangeAt`,
+ *       until the strength of a group in `considered` or the ways to live of one in `gates` change,
+ *       or until one of its pools becomes thin.
  */
 
 import { mixHash } from "../base/hash.ts";

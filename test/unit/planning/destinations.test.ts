@@ -92,6 +92,24 @@ test("the POP or pool that a reason names is also given as a cause", (t) => {
   assert.deepEqual(listCauses(thin)[0], { kind: "pool", id: "web", state: "passed-over" });
 });
 
+test("a pool that falls below minUpRatio also loses the clients of its healthy POPs", (t) => {
+  const text = CONFIG.replace("    probes: [web]\n", "    minUpRatio: 0.9\n")
+    .replace("pool: web,", "pools: [web, far],")
+    .replace("maps:", "  far: { endpoints: { a: { pop: iad, v4: 192.0.2.9 } } }\nmaps:");
+  const core = created(t, text);
+  const listPops = () =>
+    destinationsOf(core, "nearest")!.flatMap(({ regions, pops }) =>
+      regions.some(({ region }) => region === "default") ? pops.map(({ pop }) => pop) : [],
+    );
+  assert.deepEqual(listPops(), ["fra"]);
+
+  const distant = core.endpoints.endpoints.find(
+    ({ id, endpoint }) => id.startsWith("web/") && endpoint.pop === "iad",
+  );
+  force(core, "down", distant!.id);
+  assert.deepEqual(listPops(), ["iad"]);
+});
+
 test("a destination is marked if shares decide", (t) => {
   const text = CONFIG.replace("pool: web,", "shares: { web: 90, far: 10 },")
     .replace("    probes: [web]\n", "")
