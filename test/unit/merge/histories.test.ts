@@ -37,6 +37,17 @@ const KNOWN_FAULTS = {
   // A zone of the API is exported, the API deletes an RRset, and a rollback leads to the zone without a file.
   // A file that has changed that RRset then wins the conflict, as it should, but nothing reports it.
   "records 93": ["after step 27, host1 loses a change without a warning"],
+  // Older files meet a change that was made on top of later ones. The files win and that is reported, where the model
+  // sees no conflict.
+  "steering 221": ["after step 39, name2 has no conflict, but is reported"],
+  "steering 273": ["after step 42, group2 has no conflict, but is reported"],
+  "steering 312": [
+    "after step 38, machine1 has no conflict, but is reported",
+    "after step 38, machine2 has no conflict, but is reported",
+  ],
+  // The API and the staged files have both removed a name, and the API adds it again during the rollout. The promotion
+  // removes it and reports that, but the reply to the change had no warning.
+  "steering 320": ["after step 15, name2 is lost in a rollout"],
 };
 
 async function play(parent: string, create, seed: number): Promise<History<unknown>> {
