@@ -155,6 +155,7 @@ export function generate(s: ScanState, t: Tokeniser): void {
         t,
         "ZONE_GENERATE",
         bad + 2,
+        // biome-ignore lint/suspicious/noTemplateCurlyInString: the syntax of $GENERATE
         "the modifier is not of the form ${offset,width,base}",
       );
       return;
