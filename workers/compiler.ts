@@ -94,6 +94,10 @@ export function zones({ jobs, port, link }: ZoneBatch): void {
       size += one;
       if (one >= MOVE_SIZE_MIN || done.length >= REPORT_COUNT_MAX) report();
     }
+  } catch (error) {
+    // The zone may have been refused for a lack of memory, which is then needed at once.
+    collectGarbage();
+    throw error;
   } finally {
     report();
     if (link !== null) leave(link, dismiss);

@@ -15,6 +15,7 @@
  *   H3  A broken invariant is answered with 500 and then thrown uncaught, so that the supervisor
  *       restarts the thread. Any other failure of a route is logged and answered.
  */
+
 import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import type { TLSSocket, TlsOptions } from "node:tls";
@@ -35,7 +36,7 @@ import {
   SOCKET_OWNER,
 } from "./access.ts";
 import { auditEntry } from "./audit.ts";
-import { type Passer, passOnOrCarryOut } from "./carry-out.ts";
+import { carryOut, type Passer, passOnOrCarryOut, refuseCaller } from "./carry-out.ts";
 import { boundConnections } from "./connections.ts";
 import {
   BODY_MAX,
@@ -48,10 +49,12 @@ import {
 } from "./gate.ts";
 import { createGrpcServer, type GrpcServer } from "./grpc/server.ts";
 import { isLoopbackAddress } from "./guard.ts";
+import { awaitBodyTurn, hasLargeBody, takeTurn } from "./large-bodies.ts";
 import { openApiDocument } from "./openapi.ts";
 import { createPace, plainAddress } from "./pace.ts";
 import { pageReply, pageRows } from "./page.ts";
 import { sendPieces } from "./pieces.ts";
+import { replyToRefusal } from "./request-budget.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
 import { CALLBACK_PATH, OIDC_PATH, SIGN_IN_PATH, signInReply } from "./sign-in.ts";
@@ -350,7 +353,7 @@ function addRoute(
   callers: WeakMap<FastifyRequest, Caller>,
 ): void {
   const { body, upload } = row;
-  const serve = (request: FastifyRequest, reply: FastifyReply): void => {
+  const serve = (request: FastifyRequest, reply: FastifyReply, refusal?: Reply): void => {
     const { headers } = request;
     const document = body === null ? {} : readJson(request.body);
     if (typeof document === "string") {
@@ -370,20 +373,38 @@ function addRoute(
       isGone: () => request.raw.socket.destroyed,
       ...document,
       ...(upload === undefined ? {} : { upload: uploadOf(request, reply) }),
+      ...(refusal && { refusal }),
     };
-    const failed = (error: unknown): void => void reply.send(error);
+    const endTurn = takeTurn(request.raw);
+    const failed = (error: unknown): void => {
+      endTurn();
+      reply.send(error);
+    };
     const broken = (err: unknown): void =>
       recorder.log.error({ err, path: request.url }, "API request failed");
     const hasProxy = Boolean(recorder.access?.rules().publicOrigin);
-    const answer = (outcome: Reply): void =>
-      void send(reply, hasProxy ? withRelativeLink(outcome, row.path) : outcome, broken);
-    passOnOrCarryOut(row, recorder, ask, request.headers, answer, failed);
+    const answer = (outcome: Reply): void => {
+      endTurn();
+      send(reply, hasProxy ? withRelativeLink(outcome, row.path) : outcome, broken);
+    };
+    if (refusal === undefined)
+      passOnOrCarryOut(row, recorder, ask, request.headers, answer, failed);
+    else carryOut(row, recorder, ask, answer, failed);
+  };
+  const bodyMax = body === null ? (row.bodyMax ?? 0) : jsonMaxOf(row);
+  const onRequest = (request: FastifyRequest, reply: FastifyReply, done: () => void): void => {
+    if (!hasLargeBody(request.raw, bodyMax)) return void done();
+    admitLargeBody(row, callers.get(request) ?? SOCKET_OWNER, reply).then(
+      (refusal) => (refusal === null ? done() : serve(request, reply, refusal)),
+      (error) => request.raw.socket.destroyed || reply.send(error),
+    );
   };
   app.route({
     method: row.method,
     url: row.path,
     config: { ...row },
     ...(body === null ? {} : { bodyLimit: jsonMaxOf(row) }),
+    onRequest,
     // Without a promise: most routes wait for nothing.
     handler: (request, reply) => {
       const isTaken = queueWork(row.id, () => {
@@ -395,8 +416,35 @@ function addRoute(
   });
 }
 
-/** Connections on which a file comes, which takes longer than other requests may. */
+/** Connections on which a file comes, or whose body waits for its turn. That takes longer than other requests may. */
 const uploading = new WeakSet<Socket>();
+
+/** Resolves with the refusal, or with null when the body may be read. A caller without the right waits for nothing. */
+async function admitLargeBody(
+  row: RouteRow,
+  caller: Caller,
+  reply: FastifyReply,
+): Promise<Reply | null> {
+  const { raw } = reply.request;
+  const params = reply.request.params as Params;
+  const forbidden = refuseCaller(row, caller, params);
+  if (forbidden !== null) return forbidden;
+
+  uploading.add(raw.socket);
+  const refusal = await awaitBodyTurn(row, params, reply.raw).then(() => null, replyToRefusal);
+
+  // The time for the body counts from its turn. A route that takes a file has its own limits.
+  const onTimeout = (): void => {
+    if (!raw.complete && row.upload === undefined)
+      raw.socket.end(rawReply(408, NOT_HTTP), () => raw.socket.destroy());
+  };
+  const timer = setTimeout(onTimeout, REQUEST_TIMEOUT_MS).unref();
+  reply.raw.once("close", () => {
+    clearTimeout(timer);
+    uploading.delete(raw.socket);
+  });
+  return refusal;
+}
 
 function uploadOf({ raw, body }: FastifyRequest, reply: FastifyReply): Readable {
   const { socket } = raw;
@@ -494,8 +542,10 @@ function answerGarbage(error: Error & { code?: string }, socket: Socket): void {
     return;
   }
   const status = CLIENT_ERRORS[error.code ?? ""] ?? 400;
-  socket.end(rawReply(status, "The request is not valid HTTP."));
+  socket.end(rawReply(status, NOT_HTTP));
 }
+
+const NOT_HTTP = "The request is not valid HTTP.";
 
 const CLIENT_ERRORS: Readonly<Record<string, number>> = {
   HPE_HEADER_OVERFLOW: 431,

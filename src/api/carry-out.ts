@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Handles one request, over any protocol, and logs what it changed. */
+
 import type { AuditDocument } from "../documents/documents.ts";
 import { handleIf } from "../http/condition.ts";
 import { problemReply, type Reply } from "../http/problem.ts";
@@ -9,6 +10,7 @@ import type { ControlView } from "../http/view.ts";
 import { type Caller, type Credentials, tokenIn } from "./access.ts";
 import { auditEntry, readClaimedUser } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
+import { replyToRefusal } from "./request-budget.ts";
 
 export interface Recorder {
   readonly view: ControlView;
@@ -22,6 +24,8 @@ export interface Ask extends Omit<RouteRequest, "caller" | "role" | "rights" | "
   readonly caller: Caller;
   /** What the client calls its user; undefined without a word of it. */
   readonly user: string | undefined;
+  /** The budget of memory has refused the request before its body was read. */
+  readonly refusal?: Reply;
 }
 
 /**
@@ -87,9 +91,25 @@ function handle(row: RouteRow, { view }: Recorder, ask: Ask): Reply | Promise<Re
   const { name, role, rights, session } = ask.caller;
   const user = row.method === "GET" ? undefined : readClaimedUser(ask);
   const asked = { ...ask, caller: name, user, role, rights, session };
-  const zone = ask.params["zone"] ?? "";
+  const refusal = refuseCaller(row, ask.caller, ask.params) ?? ask.refusal;
+  if (refusal !== undefined) return refusal;
+
+  try {
+    const reply = handleIf(row, view, asked);
+    return reply instanceof Promise ? reply.catch(replyToRefusal) : reply;
+  } catch (error) {
+    return replyToRefusal(error);
+  }
+}
+
+/** The refusal of a caller that lacks the route's right in the zone of its path. Null if it has it. */
+export function refuseCaller(
+  row: RouteRow,
+  { name, rights }: Caller,
+  params: Ask["params"],
+): Reply | null {
   const refuse = { read: refuseRead, manage: refuseManage, own: null }[row.rights ?? "own"];
-  return refuse?.(asked, zone) ?? handleIf(row, view, asked);
+  return refuse?.({ caller: name, rights }, params["zone"] ?? "") ?? null;
 }
 
 async function change(row: RouteRow, recorder: Recorder, ask: Ask): Promise<Reply> {

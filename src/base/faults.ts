@@ -35,6 +35,14 @@ export const faults = {
     severity: "error",
     text: "the compiler thread stopped before it finished; the previous version is still served",
   },
+  MEMORY_SHORT: {
+    severity: "error",
+    text: "the server has too little memory for this; the previous version is still served",
+  },
+  SET_ASIDE: {
+    severity: "error",
+    text: "the server failed twice during this work, and does not repeat it; the previous version is still served",
+  },
 
   // The configuration, and the keys, secrets and certificates that it names
   CONFIG_YAML: {

@@ -9,6 +9,7 @@
 
 import { isPrimary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
+import { PACK_NEED } from "../system/budget/estimates.ts";
 import { PackedZone } from "../table/packed-zone.ts";
 import { viewsOf } from "../table/reader.ts";
 import type { Build } from "./batches.ts";
@@ -47,9 +48,10 @@ export function buildPacks(
     const pack = plain.splice(0, PACK_ZONES_MAX);
     const apexes = pack.map(({ zone }) => zone.apex);
     const job: PackJob = { ...common, apexes, files: pack.map(({ zone }) => zone.file) };
-    const packed = pools.run({}, (pool): Promise<PackedZones> => {
+    const packed = pools.run({ need: PACK_NEED }, (pool, running): Promise<PackedZones> => {
       if (backlog >= GROW_ZONES_MIN) growPool(pool);
-      return pool.run(job, { name: "packed", signal: AbortSignal.timeout(jobMs) });
+      const signal = AbortSignal.any([running.signal, AbortSignal.timeout(jobMs)]);
+      return pool.run(job, { name: "packed", signal });
     });
     void packed.catch(() => null).then((done) => onOthers(done ? unpack(pack, done) : pack));
   }

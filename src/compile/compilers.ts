@@ -12,6 +12,7 @@
  *                  to begin. What turns out to take long is given to the pool.
  */
 
+import { hash } from "node:crypto";
 import { MessageChannel } from "node:worker_threads";
 import type { Piscina } from "piscina";
 import { Breach } from "../base/assert.ts";
@@ -19,19 +20,35 @@ import { type Fault, fault } from "../base/faults.ts";
 import type { Result } from "../base/result.ts";
 import { trimMemory } from "../dataplane/spare-memory.ts";
 import type { Zone } from "../resource/types.ts";
+import { estimateJob, estimateMap, estimateObjects } from "../system/budget/estimates.ts";
+import { type WorkName } from "../system/budget/ledger.ts";
+import { findRefusal } from "../system/budget/room.ts";
+import { listSetbacks } from "../system/budget/setbacks.ts";
+import { type RunningWork } from "../system/budget/work.ts";
+import { sizeOf } from "../system/file.ts";
 import { collectIfLarge } from "../system/garbage.ts";
 import type { BuiltZone } from "../table/build/build-zone.ts";
-import { type Batch, type Build, batches, isMuch, type Wanted } from "./batches.ts";
+import { type Batch, type Build, batches, isMuch, textOf, type Wanted } from "./batches.ts";
 import { buildPacks, type PackOptions } from "./bulk.ts";
 import { isQuickMap } from "./folded-file.ts";
 import type { MapJob, MapResult } from "./map.ts";
-import { callHelper, createPools, growLater, growPool, type Pools, THREADS } from "./pool.ts";
+import {
+  callHelper,
+  createPools,
+  followSignal,
+  growLater,
+  growPool,
+  type Pools,
+  type Task,
+  THREADS,
+} from "./pool.ts";
 import type { RowEdit, RowsJob } from "./row-edit.ts";
 import { createWorkLinks } from "./shared-work.ts";
 import type { SignJob } from "./sign-job.ts";
-import { isLargeSigning, type OnProgress, signInPool } from "./sign-pool.ts";
+import { describeSigning, type OnProgress, signInPool } from "./sign-pool.ts";
 import {
   compileQuick,
+  type FileStamp,
   stampOf,
   workSize,
   type ZoneBatch,
@@ -109,13 +126,16 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
     },
     map: (job) => runMap(s, job),
     async editRows(job, isUrgent) {
-      const edit = await pools.run({ isUrgent }, (pool) => pool.run(job, { name: "rows" }));
+      const need = estimateObjects({ records: job.rows.size, octets: 0 });
+      const edit = await pools.run({ isUrgent, need }, (pool, { signal }) =>
+        pool.run(job, { name: "rows", signal }),
+      );
       collectIfLarge(workSize(edit?.built ?? null), trimMemory);
       return edit;
     },
     sign: (job, isUrgent, onProgress, abort) =>
-      pools.run({ isUrgent, isLarge: isLargeSigning(job) }, (pool) =>
-        signInPool(pool, job, onProgress, abort),
+      pools.run({ ...describeSigning(job), isUrgent, signal: abort?.signal }, (pool, { signal }) =>
+        signInPool(pool, job, onProgress, signal),
       ),
     expectLarge: pools.warmUp,
     isBusy: () => pools.isBusy() || s.maps.size > 0,
@@ -128,7 +148,15 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
 
 function buildBatches(s: State, builds: readonly Build[], options: BuildOptions): void {
   if (s.isClosed) return;
-  const all = [...batches(builds)];
+  // A zone with a setback is built by itself, so that a failure is blamed on the right one.
+  const troubled = new Set(listSetbacks().map(({ subject }) => subject));
+  const { usual = [], alone = [] } = Object.groupBy(builds, ({ zone }) =>
+    troubled.has(zone.apex) ? "alone" : "usual",
+  );
+  for (const build of alone)
+    for (const batch of batches([build])) void buildInPool(s, batch, options, false);
+
+  const all = [...batches(usual)];
   const grows = isMuch(all, builds.length);
   for (const batch of all) {
     const isOwn =
@@ -156,16 +184,18 @@ async function buildInPool(s: State, batch: Batch, options: BuildOptions, grows:
   const abort = new AbortController();
   const run: Run = { left: [...builds], deadlineMs, patience: new Map(), abort, begunAt: null };
   for (const { zone } of builds) s.runs.set(zone.apex, run);
-  let reason = "the compiler thread returned no result";
+  let failure = new Error("the compiler thread returned no result");
   try {
-    const jobs = builds.map(({ zone }) => options.jobOf(zone));
-    await s.pools.run({ isLarge, isUrgent: options.isUrgent }, (pool) => {
+    const name = builds.length === 1 ? nameBuild(builds[0]!.zone) : undefined;
+    const task = { name, need: estimateJob(size), isLarge, isUrgent: options.isUrgent };
+    await s.pools.run({ ...task, signal: abort.signal }, (pool, work) => {
       if (grows) growPool(pool);
-      return runBatch(s, pool, run, jobs, isLarge);
+      const jobs = run.left.map(({ zone }) => options.jobOf(zone));
+      return runBatch(s, { pool, work, run, jobs, isLarge });
     });
   } catch (error) {
     if (error instanceof Breach) throw error;
-    reason = (error as Error).message;
+    failure = error as Error;
   }
   clearTimeout(run.timer);
   for (const { zone } of run.left) s.runs.delete(zone.apex);
@@ -174,14 +204,31 @@ async function buildInPool(s: State, batch: Batch, options: BuildOptions, grows:
   // lost-thread: the first is at fault, unless the thread was ended for one that has just finished.
   if (run.ended === undefined || run.ended === run.left[0]) {
     const { zone, done } = run.left.shift()!;
-    if (run.ended !== undefined) reason = `it took longer than ${deadlineMs} ms`;
+    if (run.ended !== undefined) failure = new Error(`it took longer than ${deadlineMs} ms`);
     const isInterrupted = run.ended && (run.patience.get(zone.apex) ?? deadlineMs) < deadlineMs;
-    done(isInterrupted ? null : failedZone(zone, reason));
+    done(isInterrupted ? null : failedZone(zone, failure));
   }
   buildBatches(s, run.left, options);
 }
 
-async function runBatch(s: State, pool: Piscina, run: Run, jobs: ZoneJob[], isLarge: boolean) {
+/** A received text is in a new file each time, so its size stands for it. */
+function nameBuild(zone: Wanted): WorkName {
+  const text = textOf(zone);
+  const name = { kind: "the build of", subject: zone.apex };
+  if (typeof text !== "string") return { ...name, input: String(text.length) };
+  return { ...name, input: zone.check ? String(sizeOf(text)) : stampOf(text) };
+}
+
+/** One attempt at the zones that are left of a run. */
+interface BatchAttempt {
+  readonly pool: Piscina;
+  readonly work: RunningWork;
+  readonly run: Run;
+  readonly jobs: ZoneJob[];
+  readonly isLarge: boolean;
+}
+
+async function runBatch(s: State, { pool, work, run, jobs, isLarge }: BatchAttempt) {
   const { port1, port2 } = new MessageChannel();
   const drained = new Promise<void>((resolve) => port1.once("close", resolve));
   port1.on("message", (results: readonly ZoneResult[]) => {
@@ -197,19 +244,23 @@ async function runBatch(s: State, pool: Piscina, run: Run, jobs: ZoneJob[], isLa
       done(withSteered(result, zone.steered), job);
     }
     arm(run);
+    if (run.left[0] !== undefined) work.rename(nameBuild(run.left[0].zone));
   });
   try {
     const links = THREADS > 1 && isLarge ? createWorkLinks() : null;
     const link = links?.leader ?? null;
     const task: ZoneBatch = { jobs, port: port2, link };
     const transferList = link === null ? [port2] : [port2, link.port];
-    const led = pool.run(task, { name: "zones", transferList, signal: run.abort.signal });
-    if (links !== null) callHelper(pool, links.helper, run.abort);
+    const abort = followSignal(work.signal);
+    const led = pool.run(task, { name: "zones", transferList, signal: abort.signal });
+    if (links !== null) callHelper(pool, links.helper, abort);
     await led;
   } finally {
     // If no thread ever had it, it must be closed here.
     port2.close();
     await drained;
+    clearTimeout(run.timer);
+    run.begunAt = null;
   }
 }
 
@@ -233,20 +284,34 @@ async function runMap({ pools, maps, jobMs }: State, job: MapJob): Promise<MapRe
   maps.set(id, abort);
   // It counts from now, and so the time that jobs before it may take is added.
   const timer = setTimeout(() => abort.abort(), 3 * jobMs);
-  const compile = (pool: Piscina): Promise<MapResult> => {
+  const compile = (pool: Piscina, { signal }: RunningWork): Promise<MapResult> => {
     growPool(pool);
-    return pool.run(job, { name: "map", signal: abort.signal });
+    return pool.run(job, { name: "map", signal });
   };
   // small-at-once. Otherwise it is urgent, since all changes of steering wait for it.
   const compiling = isQuickMap(job.map)
     ? compileMapHere(job)
-    : pools.run({ isUrgent: true }, compile);
-  const result = await compiling.catch(({ message }: Error) => {
-    const faults = [compilerFault(id, message)];
-    return { id, built: null, regions: [], latencies: [], faults, files: [], networkCount: 0 };
+    : pools.run({ ...describeMap(job), isUrgent: true, signal: abort.signal }, compile);
+  const result = await compiling.catch((error: Error) => {
+    const [faults, files] = [[compilerFault(id, error)], stampMapFiles(job)];
+    return { id, built: null, regions: [], latencies: [], faults, files, networkCount: 0 };
   });
   clearTimeout(timer);
   return maps.get(id) === abort && maps.delete(id) ? result : null;
+}
+
+function describeMap(job: MapJob): Task {
+  const files = stampMapFiles(job);
+  const input = hash("sha1", JSON.stringify([job.map, files]));
+  const size = files.reduce((sum, { file }) => sum + sizeOf(file), 0);
+  const name = { kind: "the build of the map", subject: job.map.id, input };
+  return { name, need: estimateMap(size) };
+}
+
+function stampMapFiles({ map }: MapJob): FileStamp[] {
+  const { cityFile, countryFile, asnFile, latencyFile, resolverFile, feedFiles = [] } = map;
+  const files = [cityFile, countryFile, asnFile, latencyFile, resolverFile, ...feedFiles];
+  return files.flatMap((file) => (file ? { file, stamp: stampOf(file) } : []));
 }
 
 async function compileMapHere(job: MapJob): Promise<MapResult> {
@@ -255,13 +320,20 @@ async function compileMapHere(job: MapJob): Promise<MapResult> {
 }
 
 /** A compiler that died, out of memory for instance, is a fault of this input and of nothing else. */
-function failedZone(zone: Zone, reason: string): ZoneResult {
-  const faults = [compilerFault(zone.file, reason)];
+function failedZone(zone: Zone, error: Error): ZoneResult {
+  const faults = [compilerFault(zone.file, error)];
   // Its repair is a change of what was there.
   const files = zone.isFromStore ? [] : [{ file: zone.file, stamp: stampOf(zone.file) }];
   return { apex: zone.apex, built: null, faults, files, recordCount: 0, source: null };
 }
 
-function compilerFault(file: string, reason: string): Fault {
-  return fault("COMPILER_FAILED", { file, line: 0, column: 0 }, reason);
+function compilerFault(file: string, error: Error): Fault {
+  const keys = {
+    shortage: "MEMORY_SHORT",
+    busy: "MEMORY_SHORT",
+    "set-aside": "SET_ASIDE",
+  } as const;
+  const refusal = findRefusal(error);
+  const key = refusal === null ? "COMPILER_FAILED" : keys[refusal.kind];
+  return fault(key, { file, line: 0, column: 0 }, error.message);
 }

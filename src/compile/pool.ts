@@ -14,10 +14,17 @@
  * pool, and sends an empty job to apply them. Its version is pinned: the tests of this file fail
  * when a new one ignores these changes.
  */
+
 import { createRequire } from "node:module";
 import { availableParallelism } from "node:os";
 import type { Piscina } from "piscina";
 import { FINGERPRINT } from "../layout/gen/enums.ts";
+import {
+  orderComparison,
+  type RunningWork,
+  runStoppable,
+  type WorkOrder,
+} from "../system/budget/work.ts";
 import { isMemoryTight, sizeHeap } from "../system/heap.ts";
 import type { WorkLink } from "./shared-work.ts";
 
@@ -59,14 +66,15 @@ export function begunPool(entry: URL): Piscina | null {
   return pool;
 }
 
-export interface Task {
+export interface Task extends Pick<WorkOrder, "name" | "need" | "needMin" | "signal"> {
   /** It takes long, and has use for all threads. */
   readonly isLarge?: boolean;
   readonly isUrgent?: boolean;
 }
 
 export interface Pools {
-  run<T>(task: Task, work: (pool: Piscina) => Promise<T>): Promise<T>;
+  /** `work` must end at the signal that it gets, and is called again after a lack of memory. */
+  run<T>(task: Task, work: (pool: Piscina, running: RunningWork) => Promise<T>): Promise<T>;
   /** Starts the threads for a large zone ahead of its job. */
   warmUp(): void;
   isBusy(): boolean;
@@ -86,16 +94,20 @@ export function createPools(entry: URL): Pools {
   const main: Slot = { pool: begunPool(entry), tasks: new Set() };
   const spare: Slot = { pool: null, tasks: new Set() };
   const isOccupied = () => main.tasks.values().some((one) => one.longFrom <= performance.now());
-  const run: Pools["run"] = async ({ isLarge = false, isUrgent = false }, work) => {
+  const run: Pools["run"] = async ({ isLarge = false, ...order }, work) => {
+    const { isUrgent = false } = order;
     const slot = isUrgent && !isLarge && isOccupied() ? spare : main;
     const pool = (slot.pool ??= createPool(entry));
     const task = { longFrom: isLarge ? 0 : performance.now() + GROW_AFTER_MS };
     slot.tasks.add(task);
     try {
-      wakePool(pool, isLarge);
-      const result = work(pool);
-      if (isUrgent) growLater(pool);
-      return await result;
+      return await runStoppable({ ...order, stage: "job" }, (running) => {
+        if (slot.pool !== pool) throw new Error("the server is stopping");
+        wakePool(pool, isLarge);
+        const result = work(pool, running);
+        if (isUrgent) growLater(pool);
+        return result;
+      });
     } finally {
       slot.tasks.delete(task);
       if (slot.tasks.size === 0) restPool(slot.pool);
@@ -106,7 +118,9 @@ export function createPools(entry: URL): Pools {
     isOccupied,
     warmUp() {
       for (const _ of ["leader", "helper"])
-        run({ isLarge: true }, (pool) => pool.run(null, { name: "nothing" })).catch(() => {});
+        run({ isLarge: true, need: 0 }, (pool) => pool.run(null, { name: "nothing" })).catch(
+          () => {},
+        );
     },
     isBusy: () => main.tasks.size + spare.tasks.size > 0,
     hasThreads: () => (main.pool?.threads.length ?? 0) > 0,
@@ -142,6 +156,16 @@ export function createPool(
   return pool;
 }
 
+/** Runs an export of workers/compiler.ts within the budget of memory. `subject` says in words what it does. */
+export function runInPool<T>(
+  pool: Piscina,
+  name: string,
+  job: unknown,
+  subject: string,
+): Promise<T> {
+  return runStoppable(orderComparison(subject), ({ signal }) => pool.run(job, { name, signal }));
+}
+
 /**
  * Jobs are about to come: a thread that is lost with one is replaced for the others. `isLarge`: one of
  * them has use for all threads.
@@ -156,6 +180,14 @@ export function growPool(pool: Piscina): void {
   if (pool.options.maxThreads === THREADS) return;
   pool.options.maxThreads = THREADS;
   if (pool.queueSize > 0) nudge(pool);
+}
+
+/** A controller for leader and helper together, which `signal` aborts too. */
+export function followSignal(signal: AbortSignal): AbortController {
+  const abort = new AbortController();
+  if (signal.aborted) abort.abort();
+  else signal.addEventListener("abort", () => abort.abort(), { once: true });
+  return abort;
 }
 
 /** Neither leader nor helper may wait for the other for ever (shared-work.ts W4). */

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Has a zone signed in the pool, a large one by two threads. Nothing of the signer is loaded here. */
+
 import type { Piscina } from "piscina";
 import type { Fault } from "../base/faults.ts";
 import type { Result } from "../base/result.ts";
 import { trimMemory } from "../dataplane/spare-memory.ts";
+import { nameToText } from "../dns/names.ts";
+import { estimateSigning } from "../system/budget/estimates.ts";
 import { collectIfLarge } from "../system/garbage.ts";
 import type { BuiltZone } from "../table/build/build-zone.ts";
 import { keptZone } from "../table/kept-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
 import { sourceOf } from "../table/table-image.ts";
-import { callHelper, growLater, THREADS } from "./pool.ts";
+import { callHelper, followSignal, growLater, type Task, THREADS } from "./pool.ts";
 import { createWorkLinks, type WorkLink } from "./shared-work.ts";
 import type { Progress, SignJob } from "./sign-job.ts";
 
@@ -39,8 +42,9 @@ export async function signInPool(
   pool: Piscina,
   job: SignJob,
   onProgress: OnProgress,
-  abort = new AbortController(),
+  signal: AbortSignal,
 ): Promise<Result<BuiltZone>> {
+  const abort = followSignal(signal);
   const { inForce } = job;
   const source = job.source ?? keptZone({ ...inForce!, header: sourceOf(inForce!.header) });
   const links = THREADS > 1 && isLargeSigning(job) ? createWorkLinks() : null;
@@ -66,6 +70,12 @@ export async function signInPool(
   } finally {
     clearInterval(timer);
   }
+}
+
+export function describeSigning(job: SignJob): Task {
+  const { apex, ownerCount, serial } = job.source ?? sourceOf(job.inForce!.header);
+  const name = { kind: "the signing of", subject: nameToText(apex), input: String(serial) };
+  return { name, need: estimateSigning(ownerCount), isLarge: isLargeSigning(job) };
 }
 
 export function isLargeSigning({ inForce, source }: SignJob): boolean {

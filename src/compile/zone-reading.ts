@@ -8,6 +8,8 @@ import { type BigIntStats, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
+import { estimateScan } from "../system/budget/estimates.ts";
+import { requireRoom } from "../system/budget/room.ts";
 import { sha256 } from "../system/digest.ts";
 import { FILE_SIZE_MAX, readRegular, sizeOf } from "../system/file.ts";
 import { lookAhead } from "../zone/ahead.ts";
@@ -85,6 +87,10 @@ export function openReading(
   const path = job.text ?? job.file;
   const first = { file: job.file, stamp: link === null ? "" : stampOf(path) };
   files.push(first);
+
+  // A text that fits no table has its own finding below.
+  const size = sizeOf(path);
+  if (size <= FILE_SIZE_MAX) requireRoom(estimateScan(size));
 
   const shared = link === null || job.octets !== undefined ? null : readShared(path);
   if (shared !== null) {

@@ -7,6 +7,8 @@
 import { dirname, isAbsolute, join } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { STORE_FILE } from "../store/database.ts";
+import { estimateBuild, type Volume } from "../system/budget/estimates.ts";
+import { requireRoom } from "../system/budget/room.ts";
 import { sha256 } from "../system/digest.ts";
 import { withDifferences } from "../zone/appended.ts";
 import { cutZone, hashOwners, joinChunks, pushPieces } from "../zone/chunks.ts";
@@ -100,7 +102,9 @@ function scanWhole({ job, apex, text, files, read }: Reading, isShared: boolean)
   };
 
   const sizeMax = zoneSizeMax(job);
-  const scanner = createScanner({ apex, file: job.file, open, sizeHint: text.length, sizeMax });
+  const onGrowth = (scanned: Volume): void => requireRoom(estimateBuild(scanned));
+  const sizeHint = text.length;
+  const scanner = createScanner({ apex, file: job.file, open, sizeHint, sizeMax, onGrowth });
   const checkpoints = pushPieces(scanner, text, 0, text.length);
   const { value, faults } = scanner.end();
 

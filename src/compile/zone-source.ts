@@ -18,6 +18,7 @@ import { sameValue } from "../base/same-value.ts";
 import { nameFromText } from "../dns/names.ts";
 import { changedNames, isPacked, policiesIn } from "../resource/steered-names.ts";
 import type { SteeredNames } from "../resource/types.ts";
+import { requireRoom } from "../system/budget/room.ts";
 import { sha256 } from "../system/digest.ts";
 import { openRegular } from "../system/file.ts";
 import type { BuiltZone } from "../table/build/build-zone.ts";
@@ -234,6 +235,7 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
   try {
     const { size } = fstatSync(fd);
     if (memory.length <= size && size > SOURCE_SIZE_MAX) return null;
+    if (memory.length <= size) requireRoom(size);
     const into = memory.length > size ? memory : new Uint8Array(size + SLACK_SIZE);
     let at = 0;
     for (;;) {

@@ -14,6 +14,8 @@ import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import { type ZoneExport, zoneExportOf } from "../merge/records/export-line.ts";
 import { STORE_FILE } from "../store/database.ts";
 import { NO_FILE } from "../store/zone-rows.ts";
+import { estimateBuild } from "../system/budget/estimates.ts";
+import { requireRoom } from "../system/budget/room.ts";
 import { sha256 } from "../system/digest.ts";
 import { readRegular } from "../system/file.ts";
 import { buildDenial } from "../table/build/build-denial.ts";
@@ -94,8 +96,9 @@ export function workSize(built: BuiltZone | null): number {
 }
 
 /**
- * Scans, checks and builds one zone. Never throws because of the file's content. `link`: the channel to a
- * thread that helps with a large zone. `onSlow` is called before anything is done that may take long.
+ * Scans, checks and builds one zone. Never throws because of the file's content, unless a server lacks the memory
+ * for it. `link`: the channel to a thread that helps with a large zone.
+ * `onSlow` is called before anything is done that may take long.
  */
 export function compileZone(
   job: ZoneJob,
@@ -125,6 +128,9 @@ export function compileZone(
   const scanned = scanWithChanges(reading, changes, link, onSlow);
   if ("key" in scanned) return failed([scanned]);
   const { checkpoints, standing } = scanned;
+  requireRoom(
+    estimateBuild({ records: scanned.zone.recordCount, octets: scanned.zone.octets.length }),
+  );
 
   const isShared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
   const { steered, ...aliased } = withAliases(scanned, reading);

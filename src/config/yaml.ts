@@ -19,6 +19,7 @@
  * YAML 1.2 core schema: `no` is a text. Merge keys (`<<`) are understood, since operators share
  * settings with them.
  */
+
 import {
   type Alias,
   type Document,
@@ -34,6 +35,8 @@ import { type Fault, type FaultKey, fault, type Place } from "../base/faults.ts"
 import { type Encoding, encodingOf, textOf } from "../base/text.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { commaSlip, keySlip, type Slip, slipIn } from "../resource/slips.ts";
+import { estimateConfiguration, estimateYamlTree } from "../system/budget/estimates.ts";
+import { explainShortage } from "../system/budget/room.ts";
 import { PARSED_SIZE_MAX } from "./read-text.ts";
 import { readEvents } from "./yaml-events.ts";
 import { keyOf, MERGE_KEY, parseText, placesIn, placesOf, startOf } from "./yaml-places.ts";
@@ -72,6 +75,9 @@ export function parseYaml(file: string, octets: Uint8Array): Parsed {
       `the YAML text has ${octets.length} bytes, but the maximum is ${PARSED_SIZE_MAX}`,
     );
   }
+  const shortage = explainShortage(estimateConfiguration(octets.length));
+  if (shortage !== null) return none("MEMORY_SHORT", shortage);
+
   const text = textOf(octets);
   const encoding = encodingOf(octets);
   const badAt = brokenAt(text, octets, encoding);
@@ -89,7 +95,14 @@ export function parseYaml(file: string, octets: Uint8Array): Parsed {
   }
 
   const read = readEvents(file, text, { nodesMax: NODES_MAX, depthMax: DEPTH_MAX });
-  return read === null ? readTree(file, text) : { ...read, faults: [] };
+  if (read !== null) return { ...read, faults: [] };
+
+  const treeShortage = explainShortage(estimateYamlTree(octets.length));
+  if (treeShortage === null) return readTree(file, text);
+  return none(
+    "MEMORY_SHORT",
+    `the text has an error or unusual YAML, and to look at that ${treeShortage}; \`azimuth check\` does it outside the server`,
+  );
 }
 
 /** Reads any text, and finds all its faults. */

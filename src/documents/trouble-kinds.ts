@@ -454,6 +454,27 @@ const warning = {
     advice: "Raise `node.limits.tableMiB`, and restart the server.",
     afterSecs: 60,
   },
+  "set-aside": {
+    title: "Work is set aside, because the server failed twice while it ran",
+    effect: "What it would have changed is not served. Everything else is.",
+    advice: "Change its input, or give the server more memory. `azimuth reload` tries it again.",
+  },
+  "memory-full": {
+    title: "The server has almost no memory left",
+    effect: "Builds, transfers and changes may be refused. Queries are answered as before.",
+    advice: "Give the server more memory, or remove zones or policies.",
+    afterSecs: 60,
+  },
+  "memory-low": {
+    title: "Memory ran out in the last hour, and threads were restarted",
+    effect: "Their work was interrupted. Queries were answered as before.",
+    advice: "Give the server more memory, or take back the last large change.",
+  },
+  "unclean-end": {
+    title: "The last server did not stop cleanly",
+    effect: "Its work was interrupted.",
+    advice: "Look for a kill, a crash or a loss of power in the log of the machine.",
+  },
   "thread-restarted": {
     title: "A thread was restarted in the last hour",
     effect: "Its work was interrupted.",

@@ -12,6 +12,7 @@ export const features = [
   "webhooks",
   "opentelemetry",
   "status",
+  "memory",
   "overload",
   "impact",
   "drain",

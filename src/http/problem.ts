@@ -43,7 +43,8 @@ export type ProblemCode =
   | "already-steered"
   | "place-required"
   | "too-many-records"
-  | "has-signatures";
+  | "has-signatures"
+  | "memory-short";
 
 export interface Problem {
   readonly type: "about:blank";

@@ -65,6 +65,9 @@ export interface Builds {
 
 /** How long a first build may run before a change ends it. Milliseconds. */
 const PATIENCE_MS = 3000;
+/** Memory may have become free. Until then the budget refuses a repetition at once. Milliseconds. */
+export const MEMORY_RETRY_MS = 60_000;
+export const lacksMemory = ({ key }: Fault): boolean => key === "MEMORY_SHORT";
 /** A zone whose settings change all the time must not hold back new steering for ever. */
 const SUPERSEDED_MAX = 3;
 
@@ -235,6 +238,8 @@ function findBlockage({ now }: RowParts, { blocked }: Work, result: CompiledZone
   const lack = lackOf(result);
   // A file that could not be read for a lack of descriptors does not change, so the watcher reports nothing.
   const isTemporary = result.faults.some(({ detail }) => isTransient(detail));
+  if (result.faults.some(lacksMemory)) return { by: "system", retryAt: now() + MEMORY_RETRY_MS };
+
   const retryAt = isTemporary ? now() + TRANSIENT_RETRY_MS : NEVER;
   if (lack === "revision") return { by: lack, retryAt };
   if (lack !== "store") return isTemporary ? { by: "system", retryAt } : null;

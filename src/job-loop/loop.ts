@@ -40,7 +40,7 @@ import type { TransitionRing } from "../telemetry/transitions.ts";
 import type { ReceivedValue } from "../zone/received.ts";
 import { type Adviser, createAdviser } from "./advice.ts";
 import { createBases } from "./bases.ts";
-import { type Builds, createBuilds } from "./builds.ts";
+import { type Builds, createBuilds, lacksMemory, MEMORY_RETRY_MS } from "./builds.ts";
 import { createEdits, type Edits } from "./edits.ts";
 import { createFilesRead } from "./files-read.ts";
 import { logFaults } from "./log-faults.ts";
@@ -354,9 +354,11 @@ async function compileMap(s: LoopState, job: MapJob): Promise<void> {
   s.tracer?.()?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
   feed(s, { kind: "map-compiled", now: s.now(), id, built, regions, latencies, faults });
   // The watcher does not report a file again that met, say, a lack of descriptors.
-  if (s.retriedMaps.has(id) || !faults.some(({ detail }) => isTransient(detail))) return;
+  const isShort = faults.some(lacksMemory);
+  if (s.retriedMaps.has(id) || !(isShort || faults.some(({ detail }) => isTransient(detail))))
+    return;
   s.retriedMaps.add(id);
-  await pause(TRANSIENT_RETRY_MS, null, { ref: false });
+  await pause(isShort ? MEMORY_RETRY_MS : TRANSIENT_RETRY_MS, null, { ref: false });
   s.retriedMaps.delete(id);
   feed(s, { kind: "files-changed", now: s.now(), zones: [], maps: [id] });
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compares zone files with the table in a thread of its own, so that no build waits for it. */
-import { createPool } from "../compile/pool.ts";
+import { createPool, runInPool } from "../compile/pool.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { releaseHold, takeHold } from "../dataplane/publisher.ts";
 import type { Loop } from "../job-loop/loop.ts";
@@ -21,7 +21,8 @@ export function reviewInThread<T>(
 ): Promise<T> {
   const [pool, hold] = [createPool(entries.compiler), takeHold(loop.publisher)];
   const served = { views: memory.table, root: currentRoot(memory.control) };
-  return pool.run({ ...job, stateFolder, served }, { name }).finally(() => {
+  const task = { ...job, stateFolder, served };
+  return runInPool<T>(pool, name, task, "the review of changed zones").finally(() => {
     releaseHold(loop.publisher, hold);
     void pool.destroy();
   });

@@ -11,9 +11,11 @@
  *   H2  Each request has its own connection, unless it is given a pool.
  *   H3  node:http and node:https are loaded with the first request: most servers send none.
  */
+
 import type { Agent, IncomingMessage } from "node:http";
 import type { RequestOptions } from "node:https";
 import type { SecureContext } from "node:tls";
+import { requireRoom } from "../system/budget/room.ts";
 
 export interface HttpRequest extends Omit<RequestOptions, "agent" | "timeout"> {
   /** In place of `protocol`, `host`, `port` and `path`. */
@@ -60,6 +62,8 @@ export async function readBody(
   for await (const piece of response as AsyncIterable<Buffer>) {
     size += piece.length;
     if (size > sizeMax) throw new Error(tooLarge);
+    // Joining the pieces will take as much again.
+    requireRoom(size);
     pieces.push(piece);
   }
   return Buffer.concat(pieces);

@@ -14,6 +14,7 @@ import { get32 } from "../dns/sink.ts";
 import {
   createReceiver,
   type Receipt,
+  type Receiver,
   type TransferRecord,
   takeMessage,
 } from "../transfer/receive.ts";
@@ -23,6 +24,8 @@ import { type Deadlines, exchange, type ZoneServer } from "./exchange.ts";
 export interface ClientLimits extends Deadlines {
   readonly recordsMax: number;
   readonly octetsMax: number;
+  /** Called after each message of a transfer that goes on. It may throw to end the transfer. */
+  readonly onProgress?: (receiver: Readonly<Receiver>) => void;
 }
 
 export const CLIENT_LIMITS: ClientLimits = {
@@ -160,6 +163,7 @@ async function fetchOnce(
     limits,
     (octets) => {
       receipt = takeMessage(receiver, octets);
+      if (receipt.kind === "more") limits.onProgress?.(receiver);
       return receipt.kind === "failed" ? "unwanted" : receipt.kind !== "more";
     },
   );

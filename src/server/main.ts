@@ -9,6 +9,7 @@ import { stopIdleCollections } from "../system/garbage.ts";
 import { guardThread } from "../telemetry/guard.ts";
 import { createSpares, threadEntries } from "../threads/entries.ts";
 import type { Early } from "./early.ts";
+import { startMemoryGuard } from "./memory-guard.ts";
 import type { Daemon } from "./supervisor.ts";
 
 /** Starts the server of `configFile`; rejects with a reason that people can read. */
@@ -26,6 +27,7 @@ export async function main(args: readonly string[]): Promise<number | undefined>
     return (await import("../agent/main.ts")).runAgent(rest[0]);
   }
   stopIdleCollections();
+  if (verb === "serve") startMemoryGuard();
   // A server that takes over reads the table when the one before has saved it.
   const isEarly = verb === "serve" && process.env["AZIMUTH_HANDOVER"] === undefined;
   const early = isEarly ? await begin(rest) : null;

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The lock of a running server on its state folder (M4 and M5 of supervisor.ts). */
 
-import { TRANSIENT_RETRY_MS } from "../base/reason.ts";
+import { reasonOf, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
 import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
+import { findLedger } from "../system/budget/ledger.ts";
+import { readRecord, writeRecord } from "../system/budget/record.ts";
+import type { Log } from "../telemetry/log.ts";
 import { claimFolder, Unwritable } from "../threads/claim.ts";
 import type { DaemonOptions } from "./options.ts";
 
@@ -22,9 +25,11 @@ export interface Claim {
 export function createClaim({ node: { stateFolder }, log }: DaemonOptions): Claim {
   let release: (() => void) | null = null;
   let retry: NodeJS.Timeout | undefined;
+  const markRunning = createRunningMark(stateFolder, log);
   const takeLater = (): void => {
     const again = async (): Promise<void> => {
       release = await claimFolder(stateFolder, null);
+      markRunning(true);
       log.info("the state folder can be written again");
       if (retry === undefined) giveBack();
     };
@@ -34,6 +39,7 @@ export function createClaim({ node: { stateFolder }, log }: DaemonOptions): Clai
   const giveBack = (): void => {
     clearTimeout(retry);
     retry = undefined;
+    if (release !== null) markRunning(false);
     release?.();
     release = null;
   };
@@ -42,6 +48,7 @@ export function createClaim({ node: { stateFolder }, log }: DaemonOptions): Clai
     async take() {
       try {
         release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
+        markRunning(true);
       } catch (error) {
         if (!(error instanceof Unwritable && hasSavedTable(stateFolder))) throw error;
         log.error(`${error.message}; the saved table is served, and changes will not be saved`);
@@ -49,5 +56,25 @@ export function createClaim({ node: { stateFolder }, log }: DaemonOptions): Clai
       }
     },
     giveBack,
+  };
+}
+
+/** Returns a function that notes in the state folder whether this server runs. Its first call reads the last note. */
+function createRunningMark(stateFolder: string, log: Log): (isRunning: boolean) => void {
+  const ledger = findLedger();
+  let hasRead = false;
+
+  return (isRunning) => {
+    if (ledger === null) return;
+    const incident = hasRead ? null : readRecord(ledger, stateFolder);
+    hasRead = true;
+    if (incident !== null)
+      log.warn({ running: incident.running }, "the last server did not stop cleanly");
+
+    try {
+      writeRecord(ledger, stateFolder, isRunning);
+    } catch (error) {
+      log.warn({ reason: reasonOf(error) }, "the record of running work cannot be written");
+    }
   };
 }

@@ -16,6 +16,7 @@ import { connectionsWithin, descriptorLimit } from "./descriptor-limit.ts";
 import { createListenerWatch } from "./listener-watch.ts";
 import type { Listeners } from "./listeners.ts";
 import { beginLoading } from "./loading.ts";
+import { guardThreads } from "./memory-guard.ts";
 import type { DaemonOptions } from "./options.ts";
 import type { Claim } from "./state-claim.ts";
 import { createRaftThread } from "./threads/cluster.ts";
@@ -97,6 +98,7 @@ function createThreads(
   const supervised = createSupervisedThreads(log, (threads) =>
     control.send({ kind: "threads", threads }),
   );
+  guardThreads(supervised.threads, log);
   const transfer = createTransferThread(entries.transfer, node, memory, supervised);
   const control: ControlThread = createControlThread(entries, supervised, log, {
     onServing,

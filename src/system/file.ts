@@ -6,6 +6,7 @@
  * ends, and either would block the thread for good. So a file is opened without blocking, its type
  * is checked, and it is read up to a size limit.
  */
+
 import {
   type BigIntStats,
   closeSync,
@@ -16,6 +17,7 @@ import {
   statSync,
 } from "node:fs";
 import { reasonOf } from "../base/reason.ts";
+import { requireRoom } from "./budget/room.ts";
 import { locateCredential } from "./credentials.ts";
 
 /**
@@ -68,6 +70,7 @@ export function tryReadRegular(
   }
   try {
     if (size > sizeMax) return { reason: `it has ${size} bytes, but the maximum is ${sizeMax}` };
+    requireRoom(size);
     // One octet more than it had shows whether it has grown meanwhile.
     let octets = new Uint8Array(size + 1);
     let at = 0;

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs a thread that gets one job, sends one message, and ends. */
+
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { reasonOf } from "../base/reason.ts";
+import { orderComparison, runStoppable } from "../system/budget/work.ts";
 import { sizeHeap } from "../system/heap.ts";
 
 export async function runOnce<T>(
@@ -11,15 +13,28 @@ export async function runOnce<T>(
   job: unknown,
   signal: AbortSignal,
 ): Promise<{ readonly value: T } | { readonly error: string }> {
-  let worker: Worker | undefined;
   try {
-    worker = new Worker(entry, { name, workerData: job, resourceLimits: sizeHeap("job") });
-    worker.on("error", () => {});
-    const [value] = await once(worker, "message", { signal });
-    return { value };
+    const order = { ...orderComparison(`a dry run (${name})`), signal };
+    return {
+      value: await runStoppable(order, (running) => runThread<T>(entry, name, job, running.signal)),
+    };
   } catch (error) {
     return { error: reasonOf(error) };
+  }
+}
+
+async function runThread<T>(
+  entry: URL,
+  name: string,
+  job: unknown,
+  signal: AbortSignal,
+): Promise<T> {
+  const worker = new Worker(entry, { name, workerData: job, resourceLimits: sizeHeap("job") });
+  worker.on("error", () => {});
+  try {
+    const [value] = await once(worker, "message", { signal });
+    return value;
   } finally {
-    await worker?.terminate();
+    await worker.terminate();
   }
 }

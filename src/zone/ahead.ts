@@ -11,6 +11,8 @@
 export interface Ahead {
   /** Records that $GENERATE makes. */
   readonly records: number;
+  /** Octets of their text, about. */
+  readonly generatedOctets: number;
   /** Octets of the files that $INCLUDE names; what these include themselves does not count. */
   readonly octets: number;
 }
@@ -18,6 +20,7 @@ export interface Ahead {
 /** `sizeOf` gives the octets of an included file, 0 for none. */
 export function lookAhead(text: Uint8Array, sizeOf: (path: string) => number): Ahead {
   let records = 0;
+  let generatedOctets = 0;
   let octets = 0;
   for (let at = text.indexOf(DOLLAR); at >= 0; at = text.indexOf(DOLLAR, at + 1)) {
     if (at > 0 && text[at - 1] !== NEWLINE) continue;
@@ -26,10 +29,15 @@ export function lookAhead(text: Uint8Array, sizeOf: (path: string) => number): A
     if (letter !== LETTER_G && letter !== LETTER_I) continue;
     const line = String.fromCharCode(...text.subarray(at, at + LINE_SIZE_MAX)).split("\n", 1)[0]!;
     const [word = "", argument = ""] = line.split(/[ \t]+/, 2);
-    if (word.toUpperCase() === "$GENERATE") records += stepsOf(argument);
+    if (word.toUpperCase() === "$GENERATE") {
+      const end = text.indexOf(NEWLINE, at);
+      const templateSize = (end < 0 ? text.length : end) - at - word.length - argument.length;
+      records += stepsOf(argument);
+      generatedOctets += stepsOf(argument) * templateSize;
+    }
     if (word.toUpperCase() === "$INCLUDE") octets += sizeOf(argument.replaceAll('"', ""));
   }
-  return { records, octets };
+  return { records, generatedOctets, octets };
 }
 
 const DOLLAR = 0x24;

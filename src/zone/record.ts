@@ -20,6 +20,7 @@ import { checkLetters, hasLetters } from "./letters.ts";
 import { CLASS_FLAG, mnemonicCode } from "./mnemonics.ts";
 import {
   addFault,
+  mayGrow,
   OWNER_NONE,
   OWNER_OUTSIDE,
   OWNER_REFUSED,
@@ -222,7 +223,7 @@ function appendRecord(
   size: number,
   line: number,
 ): boolean {
-  if (s.recordCount >= s.recordsMax || sizeWith(s, 1) > s.sizeMax) {
+  if (s.recordCount >= s.recordsMax || (sizeWith(s, 1) > s.sizeAllowed && !mayGrow(s))) {
     stopTooLarge(s, t);
     return false;
   }

@@ -65,6 +65,8 @@ export interface ScanOptions {
   readonly recordsMax?: number;
   /** Octets that names, data and records may take while they are read; POOL_SIZE_MAX unless given. */
   readonly sizeMax?: number;
+  /** Called whenever the records have grown by some mebibytes. It may throw to end the scan. */
+  readonly onGrowth?: (scanned: { readonly records: number; readonly octets: number }) => void;
   /** Memory to begin with instead of own one, of zeros. What does not fit moves to own memory. */
   readonly memory?: ScanMemory;
 }
@@ -100,6 +102,8 @@ export interface ScanState extends FaultList {
   recordCount: number;
   readonly recordsMax: number;
   readonly sizeMax: number;
+  /** Up to this size, records are added without a call of `mayGrow`. */
+  sizeAllowed: number;
   readonly files: string[];
   /** Index in `files` of the file at hand. */
   file: number;
@@ -153,6 +157,7 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
     recordCount: 0,
     recordsMax: Math.min(options.recordsMax ?? RECORDS_MAX, RECORDS_MAX),
     sizeMax: Math.min(options.sizeMax ?? POOL_SIZE_MAX, POOL_SIZE_MAX),
+    sizeAllowed: 0,
     files: [options.file],
     ...createFaultList(),
     file: 0,
@@ -171,6 +176,19 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
 /** Octets that the zone takes so far, with `more` records that have at least a name's end each. */
 export function sizeWith(s: ScanState, more: number): number {
   return s.sink.at + (s.recordCount + more) * RECORD_WORDS * 4 + more;
+}
+
+/** Octets between two calls of `onGrowth`. */
+const GROWTH_STEP = 2 * 1024 * 1024;
+
+/** Whether there is room for one more record. */
+export function mayGrow(s: ScanState): boolean {
+  const size = sizeWith(s, 1);
+  if (size > s.sizeMax) return false;
+
+  if (size > GROWTH_STEP) s.options.onGrowth?.({ records: s.recordCount, octets: s.sink.at });
+  s.sizeAllowed = Math.min(s.sizeMax, size + GROWTH_STEP);
+  return true;
 }
 
 /** Reports that the zone is too large, and reads no more of it. */

@@ -15,6 +15,7 @@ import { createPublisher } from "../../src/dataplane/publisher.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import type { ReloadResult } from "../../src/documents/documents.ts";
 import { eventOfReport } from "../../src/failover/runner.ts";
+import { retrySetbacks } from "../../src/features/memory/retry.ts";
 import { service as telemetryService } from "../../src/features/opentelemetry/service.ts";
 import { readHistory } from "../../src/features/overview/saved-history.ts";
 import { service as probeService } from "../../src/features/probes/service.ts";
@@ -410,6 +411,7 @@ function findServedSerial(image: TableImage, apex: string): number | undefined {
 
 /** An operator's reload confirms that catalogs remove most zones, also catalogs that it has just read. */
 async function reloadConfirming(host: ControlHost): Promise<ReloadResult> {
+  retrySetbacks(host);
   const result = await host.reloadFiles();
   host.checkCatalogs();
   host.catalogs.confirm();

@@ -16,6 +16,7 @@ import { TICK_MS } from "../../src/failover/runner.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { defineService, type Host, type ThreadEntries } from "../../src/service-host/service.ts";
 import { reloadAll } from "../../src/service-host/settled.ts";
+import { collectOnDemand } from "../../src/system/budget/collect.ts";
 import { collectAfterBursts, collectWhenCalm } from "../../src/system/garbage.ts";
 import { engineGivesWay, giveWay, NICE_CONTROL, ownTask } from "../../src/system/priority.ts";
 import type { ControlCommand, ControlData, KnownHealth } from "../../src/threads/messages.ts";
@@ -84,6 +85,7 @@ export async function runControl(
   // The start leaves some 50 MiB of garbage, which a process that is busy with queries would never return.
   void host.firstTable.then(() => collectWhenCalm(releaseMemory));
   collectAfterBursts(releaseMemory);
+  collectOnDemand(trimMemory);
 
   await new Promise<void>((stop) => {
     takeCommands((command) => {

@@ -3,7 +3,10 @@
  * Thread transfer: handles requests that need more than the table. Its work is in
  * workers/transfer/run.ts.
  */
+
 import { parentPort, workerData } from "node:worker_threads";
+import { trimMemory } from "../../src/dataplane/spare-memory.ts";
+import { collectOnDemand } from "../../src/system/budget/collect.ts";
 import { collectAfterBursts, collectAfterStart } from "../../src/system/garbage.ts";
 import { giveWay, NICE_TRANSFER } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
@@ -16,6 +19,7 @@ const port = parentPort!;
 giveWay(NICE_TRANSFER);
 collectAfterStart();
 collectAfterBursts();
+collectOnDemand(trimMemory);
 await runTransfer(
   workerData as TransferData,
   (message) => port.postMessage(message),

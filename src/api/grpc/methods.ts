@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The methods of gRPC: one for each route, Watch, health and reflection. */
+
 import { PROBLEM_MEDIA, problemReply, type Reply } from "../../http/problem.ts";
 import type { RouteRow } from "../../http/route.ts";
 import { passOnOrCarryOut } from "../carry-out.ts";
+import { awaitRequestTurn, LARGE_BODY_SIZE, replyToRefusal } from "../request-budget.ts";
 import type { Call, GrpcMethod, GrpcOptions } from "./call.ts";
 import {
   PROTO_PACKAGE,
@@ -21,7 +23,10 @@ export function createMethods(options: GrpcOptions): ReadonlyMap<string, GrpcMet
   const methods = new Map<string, GrpcMethod>();
   const own = `/${PROTO_PACKAGE}.${PROTO_SERVICE}`;
   for (const method of proto.methods) {
-    const handle = (call: Call, octets: Buffer): void => run(options, method, call, octets);
+    const handle = (call: Call, octets: Buffer): void => {
+      if (octets.length <= LARGE_BODY_SIZE) run(options, method, call, octets);
+      else runInTurn(options, method, call, octets).catch(call.fail);
+    };
     methods.set(`${own}/${method.name}`, { row: method.row, handle });
   }
   methods.set(`${own}/Watch`, { row: proto.watch.row, handle: watchMethod(options, proto.watch) });
@@ -63,6 +68,17 @@ function reflectionMethod(reflect: (octets: Buffer) => Buffer | null): GrpcMetho
 
 const notA = ({ name }: ProtoMessage): Reply =>
   problemReply(400, `The message is not a valid ${name}.`);
+
+/** A large message is decoded only when it has its turn in the budget of memory. */
+async function runInTurn(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buffer) {
+  const request = { row: method.row, params: {}, size: octets.length };
+  const turn = await awaitRequestTurn(request).catch(replyToRefusal);
+  if (typeof turn !== "function") return call.refuse(turn);
+
+  if (call.replies.destroyed) return turn();
+  call.replies.once("close", turn);
+  run(options, method, call, octets);
+}
 
 function run(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buffer): void {
   const { row, input } = method;

@@ -13,7 +13,7 @@ import type { LoadExchange } from "../../cluster/load/control.ts";
 import { openSignedZones } from "../../cluster/signed/control.ts";
 import { openSurveys } from "../../cluster/survey/control.ts";
 import type { Earlier } from "../../cluster/thread/earlier-servers.ts";
-import { createPool } from "../../compile/pool.ts";
+import { createPool, runInPool } from "../../compile/pool.ts";
 import { type Symptom, warned } from "../../documents/symptom.ts";
 import { watchCertificates } from "../../reload/expiries.ts";
 import type { ClusterReply, PromotionDocument } from "../../revision/documents.ts";
@@ -84,7 +84,8 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   let pool: ReturnType<typeof createPool> | undefined;
   const compare: ClusterAccess["compare"] = (kind, job) => {
     pool ??= createPool(host.entries.compiler);
-    return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
+    const task: RevisionTask = { kind, stateFolder, job };
+    return runInPool(pool, "revisions", task, "a comparison of revisions");
   };
   const earlier = () => cluster.ask({ kind: "earlier-servers" }).then(readEarlierServers);
   const repair = createExportRepair({ ...host, ask: cluster.ask, compare, earlier });

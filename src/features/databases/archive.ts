@@ -5,13 +5,17 @@
  *
  * File names are ignored: the first member that is a database is used, whatever its folder is called.
  */
-import { gunzipSync } from "node:zlib";
+
+import { createGunzip } from "node:zlib";
 import { reasonOf } from "../../base/reason.ts";
 import { metadataStart } from "../../mmdb/guard.ts";
+import { requireRoom } from "../../system/budget/room.ts";
 import { FILE_SIZE_MAX } from "../../system/file.ts";
 
 /** Where a tar archive has the word `ustar`. */
 const MAGIC_AT = 257;
+/** Octets that are unpacked at once. */
+const PIECE_SIZE = 1024 * 1024;
 
 /** The octets of the database, or why there is none. `sizeMax`: octets after unpacking. */
 export async function databaseIn(
@@ -20,17 +24,33 @@ export async function databaseIn(
 ): Promise<Uint8Array | string> {
   let plain = octets;
   if (octets[0] === 0x1f && octets[1] === 0x8b) {
-    try {
-      plain = gunzipSync(octets, { maxOutputLength: sizeMax });
-    } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
-      if (code === "ERR_BUFFER_TOO_LARGE") return `it has more than ${sizeMax} bytes when unpacked`;
-      return `it cannot be unpacked: ${reasonOf(error)}`;
-    }
+    const unpacked = await unpack(octets, sizeMax).catch(
+      (error) => `it cannot be unpacked: ${reasonOf(error)}`,
+    );
+    if (typeof unpacked === "string") return unpacked;
+    plain = unpacked;
   }
   const magic = Buffer.from(plain.subarray(MAGIC_AT, MAGIC_AT + 5)).toString("latin1");
   if (magic === "ustar") return memberOf(plain);
   return metadataStart(plain) < 0 ? "it is not a MaxMind database (MMDB)" : plain;
+}
+
+/** The first pass only counts, since a small file can unpack to more than the memory of the server. */
+async function unpack(packed: Uint8Array, sizeMax: number): Promise<Uint8Array | string> {
+  const readPieces = (): AsyncIterable<Buffer> =>
+    createGunzip({ chunkSize: PIECE_SIZE }).end(packed);
+
+  let size = 0;
+  for await (const piece of readPieces()) {
+    size += piece.length;
+    if (size > sizeMax) return `it has more than ${sizeMax} bytes when unpacked`;
+    requireRoom(size);
+  }
+
+  const plain = Buffer.allocUnsafeSlow(size);
+  let at = 0;
+  for await (const piece of readPieces()) at += piece.copy(plain, at);
+  return plain;
 }
 
 async function memberOf(archive: Uint8Array): Promise<Uint8Array | string> {

@@ -3,10 +3,14 @@
  * The thread that works on one geographic database: how it is started, and its messages to and from
  * the control thread. It ends after each job, which frees all memory that a comparison needs.
  */
+
 import { Worker } from "node:worker_threads";
 import { reasonOf } from "../../base/reason.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
 import type { DatabaseOutcome } from "../../documents/databases.ts";
+import { estimateMap } from "../../system/budget/estimates.ts";
+import { type RunningWork, runStoppable, type WorkOrder } from "../../system/budget/work.ts";
+import { sizeOf } from "../../system/file.ts";
 import { sizeHeap } from "../../system/heap.ts";
 import { noteFailure } from "./files.ts";
 
@@ -55,11 +59,42 @@ export interface DatabaseThread {
 /** Half an hour for the download, and as much for unpacking and comparing. Milliseconds. */
 const DEADLINE_MS = 3_600_000;
 
+/** The thread starts when the budget of memory allows it. */
 export function startDatabaseThread(
   entry: URL,
   job: DatabaseJob,
   deadlineMs = DEADLINE_MS,
 ): DatabaseThread {
+  const stopped = new AbortController();
+  const run = async ({ signal }: RunningWork): Promise<DatabaseOutcome | null> => {
+    const thread = startThread(entry, job, deadlineMs);
+    signal.addEventListener("abort", () => void thread.stop());
+    const outcome = await thread.outcome;
+    if (outcome === null) signal.throwIfAborted();
+    return outcome;
+  };
+
+  const outcome = runStoppable({ ...orderJob(job), signal: stopped.signal }, run).catch((error) =>
+    stopped.signal.aborted ? null : failure(job, reasonOf(error)),
+  );
+  return {
+    outcome,
+    stop() {
+      stopped.abort();
+      return outcome;
+    },
+  };
+}
+
+/** Only the updates that the server begins by itself can repeat a failure. Their input counts as new each day. */
+function orderJob({ database, order }: DatabaseJob): WorkOrder {
+  const isUnasked = order.kind === "update" && !order.force && !order.dryRun;
+  const input = isUnasked ? new Date().toDateString() : String(Date.now());
+  const name = { kind: "the update of the database", subject: database.id, input };
+  return { name, stage: "job", need: estimateMap(sizeOf(database.file)) };
+}
+
+function startThread(entry: URL, job: DatabaseJob, deadlineMs: number): DatabaseThread {
   const worker = new Worker(entry, {
     name: "database",
     workerData: job,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs exports for the API, one at a time: each holds all zone files in memory. */
-import { createPool } from "../../compile/pool.ts";
+import { createPool, runInPool } from "../../compile/pool.ts";
 import { createTurns } from "../../http/turns.ts";
 import { defineService, type Service } from "../../service-host/service.ts";
 import type { ExportReply } from "./job.ts";
@@ -17,7 +17,7 @@ export const service = defineService("export", ({ data, entries }): ExportServic
     buildReply: () =>
       inTurn("export", () => {
         pool ??= createPool(entries.compiler);
-        return pool.run(data.configFile, { name: "exportReply" });
+        return runInPool(pool, "exportReply", data.configFile, "an export");
       }),
     close: async () => pool?.destroy(),
   };

@@ -2,6 +2,7 @@
 import { service as webhooks_service } from "../webhooks/service.ts";
 import { service as opentelemetry_service } from "../opentelemetry/service.ts";
 import { service as status_service } from "../status/service.ts";
+import { service as memory_service } from "../memory/service.ts";
 import { service as overload_service } from "../overload/service.ts";
 import { service as impact_service } from "../impact/service.ts";
 import { service as drain_service } from "../drain/service.ts";
@@ -38,6 +39,7 @@ export const services = [
   webhooks_service,
   opentelemetry_service,
   status_service,
+  memory_service,
   overload_service,
   impact_service,
   drain_service,

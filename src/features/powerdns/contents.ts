@@ -5,9 +5,12 @@
  * Tools that own a zone delete what they do not know. So steered names and the records of ACME
  * challenges are left out; only a dynamic record of octoDNS is shown, as it was sent.
  */
+
 import { typeText } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { Host } from "../../service-host/service.ts";
+import { measureZone } from "../../system/budget/estimates.ts";
+import { requireRoom } from "../../system/budget/room.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone, zoneNode } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
@@ -49,6 +52,7 @@ export async function readContents(
   const header = sourceZone(table, currentRoot(control), nameFromText(apex)!);
   if (header === null) return { serial: null, rrsets: [], release: reserveNames(0) };
   const hidden = temporaryRecords(host, apex);
+  if (owner === null) requireRoom(measureZone(table, header).octets);
   const release = reserveNames(owner === null ? header.ownerCount : 1);
   const served = owner === null ? copiedRRsets(table, header) : rrsetsAt(host, apex, owner);
   function* documents(): Generator<RRsetDocument | null> {

@@ -3,8 +3,10 @@
  * The routes of the PowerDNS API. They pass the same gate and audit log as all others, but are no part
  * of OpenAPI and gRPC, so they are not in a routes.ts. Their handlers are loaded by the first request.
  */
+
 import { PROBLEM_MEDIA, type Problem, type Reply } from "../../http/problem.ts";
 import { noQuery, type RouteRow } from "../../http/route.ts";
+import { BODY_MAX } from "./body.ts";
 import type { Operation } from "./operations.ts";
 import { DIALECT_MEDIA, ROUTES, SERVERS } from "./protocol.ts";
 
@@ -26,7 +28,7 @@ export const dialectRows: readonly RouteRow[] = table.map(([method, path, operat
   query: noQuery,
   body: null,
   // Some clients send a body with every request, and some with a wrong media type.
-  ...(method === "GET" ? {} : { upload: "JSON" }),
+  ...(method === "GET" ? {} : { upload: "JSON", bodyMax: BODY_MAX }),
   replies: [],
   handle: async (view, request) => (await import("./operations.ts")).run(operation, view, request),
 }));

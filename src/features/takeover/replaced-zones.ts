@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones of a replaced store: those that the cluster lacks are copied, and the others get the RRsets that fit. */
 import { setImmediate as turn } from "node:timers/promises";
-import { createPool } from "../../compile/pool.ts";
+import { createPool, runInPool } from "../../compile/pool.ts";
 import type { ReplacedRows, ReplacedRowsJob } from "../../compile/replaced-rows.ts";
 import { laterSerial } from "../../merge/records/judge.ts";
 import { zoneAt } from "../../resource/changes.ts";
@@ -51,7 +51,11 @@ export async function takeZones(m: Merge, state: DesiredState): Promise<void> {
       }
       const { stateFolder } = host;
       const job: ReplacedRowsJob = { stateFolder, name, zone, revision: loaded.revision ?? 0 };
-      await takeRecords(m, apex, await pool.run(job, { name: "replacedRows" }));
+      await takeRecords(
+        m,
+        apex,
+        await runInPool(pool, "replacedRows", job, `the merge of ${apex}`),
+      );
       host.joining.progressed();
     }
   } finally {

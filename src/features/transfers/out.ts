@@ -20,6 +20,7 @@
 
 import { addressFromText } from "../../base/address.ts";
 import { lookUp, withEntries } from "../../base/packed-map.ts";
+import { reasonOf } from "../../base/reason.ts";
 import { nativePacker } from "../../dataplane/native-packer.ts";
 import type { AliasRecords, SentTransfer, WantedZone } from "../../dataplane/transfer-link.ts";
 import { EdnsOption, Rcode, Type } from "../../dns/iana.ts";
@@ -36,6 +37,7 @@ import {
   COUNTER_TRANSFER_SOA,
 } from "../../layout/gen/counters.ts";
 import { TRANSPORT_UDP } from "../../layout/gen/enums.ts";
+import { findRefusal } from "../../system/budget/room.ts";
 import { aliasOwners, aliasPolicies } from "../../table/alias-nodes.ts";
 import { hasOwnSignatures, isWholeInTable } from "../../table/flattened.ts";
 import type { ZoneCopy } from "../../table/zone-copy.ts";
@@ -150,13 +152,24 @@ export function createOutgoing(
   const expireOf = (soa: TransferRecord): number =>
     expireLeft(nameToText(soa.owner)) ?? get32(soa.rdata, soa.rdata.length - 8);
 
+  /** Null if the zone has no data, or its copy does not fit into memory. */
+  const takeCopy = (zone: string, apex: Uint8Array) => {
+    try {
+      return watch.read((root) => {
+        const taken = copies.take(root, apex);
+        return (
+          taken && { ...taken, ids: aliasPolicies(memory.table, root, taken.copy.zone.policies) }
+        );
+      });
+    } catch (error) {
+      if (findRefusal(error) === null) throw error;
+      log.warn({ zone, reason: reasonOf(error) }, "a transfer to another server was refused");
+      return null;
+    }
+  };
+
   const sendWhole = async (asked: Asked, zone: WantedZone): Promise<void> => {
-    const held = watch.read((root) => {
-      const taken = copies.take(root, lowerName(asked.message.questions[0]!.name));
-      return (
-        taken && { ...taken, ids: aliasPolicies(memory.table, root, taken.copy.zone.policies) }
-      );
-    });
+    const held = takeCopy(zone.apex, lowerName(asked.message.questions[0]!.name));
     if (held === null) return refuse(asked, Rcode.SERVFAIL, EDE_NOT_READY);
     try {
       const whole = wholeOf(held.copy, () =>

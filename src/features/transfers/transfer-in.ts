@@ -25,13 +25,16 @@ import { get32 } from "../../dns/sink.ts";
 import { ZONE_FLAG_NSEC3 } from "../../layout/gen/enums.ts";
 import type { ZoneServer } from "../../net/exchange.ts";
 import { CLIENT_LIMITS, fetchZone } from "../../net/zone-client.ts";
+import { estimateNewZone, estimateTransfer } from "../../system/budget/estimates.ts";
+import { findRefusal } from "../../system/budget/room.ts";
+import { type RunningWork, runStoppable } from "../../system/budget/work.ts";
 import { sha256 } from "../../system/digest.ts";
 import type { Children } from "../../table/edit/edit-tree.ts";
 import type { TableViews } from "../../table/reader.ts";
 import type { ZoneHeader } from "../../table/table-image.ts";
 import { sourceZone, zoneRRsets } from "../../table/zone-records.ts";
 import type { TransferContext } from "../../threads/transfer/context.ts";
-import type { TransferRecord, TransferStep } from "../../transfer/receive.ts";
+import type { Receiver, TransferRecord, TransferStep } from "../../transfer/receive.ts";
 import type { SecondaryReport, SoaTimes } from "../../transfer/secondary.ts";
 import { editByDiff } from "../../transfer/step-edit.ts";
 import { diffOfSteps, patchRRsets } from "../../transfer/steps.ts";
@@ -81,23 +84,49 @@ export async function transferIn(
   context: TransferContext,
   job: IncomingTransfer,
 ): Promise<TransferEnd> {
-  const draft = job.isUnsaved ? draftInMemory() : draftOnDisk(job.zone.file);
-  const whole = beginWholeZone(context, job.zone, draft);
-  let again: IncomingTransfer;
+  const attempt = async (work: RunningWork) => {
+    const draft = job.isUnsaved ? draftInMemory() : draftOnDisk(job.zone.file);
+    const whole = beginWholeZone(context, job.zone, draft);
+    try {
+      return await receive(context, job, { draft, whole, work });
+    } finally {
+      draft.discard();
+      whole.release();
+    }
+  };
+
   try {
-    const end = await receive(context, job, draft, whole);
+    const end = await runStoppable(
+      { stage: "intake", need: 0, signal: job.server.signal },
+      attempt,
+    );
     if (end.kind !== "cut-short") return end;
     // T5
-    again = { ...job, server: { ...job.server, needsNewConnection: true } };
+    return transferIn(context, { ...job, server: { ...job.server, needsNewConnection: true } });
   } catch (error) {
-    if (!(error instanceof DiskError)) return failed(reasonOf(error));
     // T3
-    again = { ...job, isUnsaved: true };
-  } finally {
-    draft.discard();
-    whole.release();
+    if (error instanceof DiskError) return transferIn(context, { ...job, isUnsaved: true });
+    return failed(
+      findRefusal(error) ? `the transfer was given up: ${reasonOf(error)}` : reasonOf(error),
+    );
   }
-  return transferIn(context, again);
+}
+
+/** Returns the function that tells the budget of memory how large the transfer has become. */
+function createProgress(apex: string, work: RunningWork): (receiver: Readonly<Receiver>) => void {
+  let isNamed = false;
+
+  return (receiver) => {
+    if (!isNamed && receiver.newest !== null) {
+      const input = String(soaSerial(receiver.newest.rdata));
+      const name = { kind: "the transfer of", subject: apex, input };
+      work.check(name);
+      work.rename(name);
+      isNamed = true;
+    }
+    // Differences are kept as objects, and take far more memory than the records of a whole zone.
+    work.grow(receiver.steps.length > 0 ? estimateNewZone(receiver) : estimateTransfer(receiver));
+  };
 }
 
 function failed(reason: string): TransferEnd {
@@ -107,8 +136,7 @@ function failed(reason: string): TransferEnd {
 async function receive(
   context: TransferContext,
   job: IncomingTransfer,
-  draft: ZoneDraft,
-  whole: WholeZone,
+  { draft, whole, work }: { draft: ZoneDraft; whole: WholeZone; work: RunningWork },
 ): Promise<TransferEnd | { readonly kind: "cut-short" }> {
   const { server, zone, have } = job;
   const apex = nameFromText(zone.apex)!;
@@ -123,8 +151,9 @@ async function receive(
   };
   // More than the table holds is never served: a message has hardly more than its records take there.
   const octetsMax = Math.min(CLIENT_LIMITS.octetsMax, 2 * context.memory.table.u8.length);
-  const receipt = await fetchZone(server, apex, have, take, { ...CLIENT_LIMITS, octetsMax });
-  server.signal?.throwIfAborted();
+  const limits = { ...CLIENT_LIMITS, octetsMax, onProgress: createProgress(zone.apex, work) };
+  const receipt = await fetchZone({ ...server, signal: work.signal }, apex, have, take, limits);
+  work.signal.throwIfAborted();
   if (receipt.kind === "failed")
     return receipt.isCutShort ? { kind: "cut-short" } : failed(receipt.reason);
   if (receipt.kind === "more") return failed("the transfer ended early");

@@ -4,7 +4,10 @@
  * secondaries is copied once. After a NOTIFY they arrive one after the other, so the last copy is
  * kept for a moment: making one is a fifth of the work of a transfer.
  */
+
 import { nameToText } from "../../dns/names.ts";
+import { measureZone } from "../../system/budget/estimates.ts";
+import { requireRoom } from "../../system/budget/room.ts";
 import { findZoneHeader } from "../../table/find-zone.ts";
 import { segmentDigestAt, type TableViews } from "../../table/reader.ts";
 import { readZoneHeader } from "../../table/table-image.ts";
@@ -19,7 +22,7 @@ export interface HeldCopy {
 }
 
 export interface Copies {
-  /** The zone as the table of `root` has it; null if it is not there, or has no data. */
+  /** The zone as the table of `root` has it; null if it is not there, or has no data. Throws if a copy does not fit. */
   take(root: number, apex: Uint8Array): HeldCopy | null;
   /** Copies that there are. */
   readonly size: number;
@@ -42,6 +45,7 @@ export function createCopies(views: TableViews, keepMs = KEEP_MS): Copies {
       if (ref === 0 || readZoneHeader(views, ref).negativeSoa.length === 0) return null;
       const digest = Buffer.from(segmentDigestAt(views, ref)).toString("hex");
       const key = `${nameToText(apex)} ${digest}`;
+      if (!held.has(key)) requireRoom(measureZone(views, readZoneHeader(views, ref)).octets);
       const known = held.get(key) ?? { copy: copyZone(views, ref), users: 0 };
       known.users += 1;
       held.set(key, known);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Commands for a single zone: reload, refresh, retransfer, notify, flush. */
+
 import { realpathSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
@@ -13,6 +14,7 @@ import { isInside, SHARED_FOLDER } from "../../revision/revision.ts";
 import type { ControlTransfer } from "../../runtime-config/transfer.ts";
 import { faultLine, keylessLines, STILL_COMPILING } from "../../runtime-config/unserved-text.ts";
 import { ORDER_WAIT_MS, waitUntil } from "../../service-host/settled.ts";
+import { forgetSetbacks } from "../../system/budget/setbacks.ts";
 
 export interface ZoneActions {
   /** See ZoneService.zoneAction. */
@@ -76,6 +78,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     async order(apex, action) {
       const zone = zoneAt(desired(), apex);
       if (zone === undefined) return null;
+      if (action !== "flush" && action !== "notify") forgetSetbacks(apex);
       if (action === "reload") {
         const edited = await editedCopy(options, zone);
         return edited === null ? reload(apex) : refuse(`${edited} ${NOT_APPLIED}`);

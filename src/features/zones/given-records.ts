@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The records that a request brings for a whole zone, as RRsets or as the text of a zone file. */
+
 import { type Fault, severityOf } from "../../base/faults.ts";
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { Type, typeText } from "../../dns/iana.ts";
 import { isSubdomain, nameToText } from "../../dns/names.ts";
 import { type RecordNote, UNKNOWN } from "../../formats/records.ts";
 import type { FieldError, ProblemCode } from "../../http/problem.ts";
+import { estimateObjects, measureVolume, type Volume } from "../../system/budget/estimates.ts";
+import { requireRoom } from "../../system/budget/room.ts";
+import { lookAhead } from "../../zone/ahead.ts";
 import { readSpelling } from "../../zone/aliases.ts";
 import { checkRecords } from "../../zone/check-records.ts";
 import { withNewlines } from "../../zone/encoding.ts";
@@ -42,6 +46,22 @@ export interface GivenRecords {
   /** The details of all findings about the text. A later check finds most of them again, without their lines. */
   readonly reported: ReadonlySet<string>;
   readonly notes: readonly RecordNote[];
+}
+
+/** About how much a request brings, before its text is scanned. */
+export function measureGiven({ sets = [], text }: Given): Volume {
+  if (text === undefined) return measureVolume(sets);
+
+  const octets = Buffer.from(text);
+  const generated = lookAhead(octets, () => 0);
+  const lineCount = text.match(/^[ \t]*[^\s;]/gm)?.length ?? 0;
+
+  // The scan ends at the limit of records.
+  const scannedShare = Math.min(1, NEW_RECORDS_MAX / generated.records);
+  return {
+    records: Math.min(NEW_RECORDS_MAX, lineCount + generated.records),
+    octets: octets.length + scannedShare * generated.generatedOctets,
+  };
 }
 
 /** Yields between its passes over the records. */
@@ -134,7 +154,9 @@ function refuseUnknown(faults: readonly Fault[], request: Given): ZoneFailure | 
 
 /** Checked as it is, because only here its faults have lines. */
 function* readText(apex: Uint8Array, text: string, isUnsigned: boolean) {
-  const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX };
+  // `measureGiven` misses what the modifiers of $GENERATE add.
+  const onGrowth = (scanned: Volume): void => requireRoom(estimateObjects(scanned));
+  const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX, onGrowth };
   const octets = withNewlines(new TextEncoder().encode(text));
   const { value, faults } = scanZone(octets, options);
   yield;

@@ -19,6 +19,9 @@ import { namesAt } from "../../resource/steered-names.ts";
 import { givesAddress } from "../../review/records.ts";
 import type { Host } from "../../service-host/service.ts";
 import { baseOf } from "../../store/zone-rows.ts";
+import { estimateObjects, measureZone } from "../../system/budget/estimates.ts";
+import { requireRoom } from "../../system/budget/room.ts";
+import { orderChange, withWork } from "../../system/budget/work.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
 import { isSteeredAway } from "../../zone/exclusion.ts";
@@ -26,7 +29,13 @@ import { equalRecords, type RRset, rrsetKey } from "../../zone/records.ts";
 import { typesOfKind } from "../../zone/steered.ts";
 import { withoutChallenges } from "../acme/challenge.ts";
 import { convertExport, importedOf } from "./exports.ts";
-import { type GivenRecords, givenRecords, noteOn, SIGNER_TYPES } from "./given-records.ts";
+import {
+  type GivenRecords,
+  givenRecords,
+  measureGiven,
+  noteOn,
+  SIGNER_TYPES,
+} from "./given-records.ts";
 import { DEFAULT_TEMPLATE, withNameservers } from "./new-records.ts";
 import { refused, type ZoneFailure } from "./resource.ts";
 import type { Imported } from "./schemas.ts";
@@ -41,6 +50,8 @@ export interface ImportPlan extends Pick<GivenRecords, "warnings" | "reported"> 
   readonly serial: number;
   /** As they are to be; one without records goes. */
   readonly sets: readonly RRset[];
+  /** Those of `sets` that the zone does not have yet. */
+  readonly added: readonly RRset[];
   readonly imported: Imported;
 }
 
@@ -56,7 +67,10 @@ export async function readImport(host: Host, zone: string, request: ImportReques
   if ("outcome" in converted) return converted;
   const { dropSignatures } = request;
   const file = { text: converted.text, converted, dropSignatures };
-  const given = await finishInSlices(givenRecords(nameFromText(zone)!, file, false));
+  const order = orderChange(zone, estimateObjects(measureGiven(file)));
+  const given = await withWork(order, () =>
+    finishInSlices(givenRecords(nameFromText(zone)!, file, false)),
+  );
   if ("outcome" in given) return given;
   if (given.sets.length === 0) return refused(given.warnings[0] ?? "The file has no records");
   return async (): Promise<ImportPlan | ZoneFailure> => {
@@ -67,7 +81,7 @@ export async function readImport(host: Host, zone: string, request: ImportReques
   };
 }
 
-interface Compared extends Pick<ImportPlan, "serial" | "sets"> {
+interface Compared extends Pick<ImportPlan, "serial" | "sets" | "added"> {
   readonly notes: readonly RecordNote[];
 }
 
@@ -88,6 +102,8 @@ function* compare(
   if (header === null) return refused(`The zone ${zone} has no data`);
   if (header.ownerCount > OWNERS_MAX)
     return refused(`The zone has more than ${OWNERS_MAX} names, which is too many for an import`);
+  requireRoom(estimateObjects(measureZone(memory.table, header)));
+
   const lasting = withoutChallenges(store.reader);
   const served = new Map<string, RRset>();
   for (const set of copiedRRsets(memory.table, header)) {
@@ -124,7 +140,8 @@ function* compare(
       notes.push(noteOn(GLUE, old));
     else if (next.ttl !== old.ttl || !equalRecords(next, old)) sets.push(next);
   }
-  return { serial: header.serial, sets: [...sets, ...wanted.values()], notes };
+  const added = [...wanted.values()];
+  return { serial: header.serial, sets: [...sets, ...added], added, notes };
 }
 
 /** `next` with the records that `old` has and `lasting` lacks. */

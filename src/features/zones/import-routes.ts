@@ -64,6 +64,8 @@ async function importInto(
 ): Promise<Reply> {
   const required = serialOf(request.ifMatch);
   if (typeof required === "object") return required;
+  const forbiddenEarly = await refuseGenerated(zones, apex, request, body);
+  if (forbiddenEarly !== null) return forbiddenEarly;
   const compare = await zones.readImport(apex, body);
   if ("outcome" in compare) return failureReply(compare);
   const dryRun = query.dryRun === "true";
@@ -103,4 +105,21 @@ async function importInto(
     503,
     "The import kept conflicting with other changes to the zone. Try again.",
   );
+}
+
+/** Checks the caller's rights on the first record of each $GENERATE, before the others are made. */
+async function refuseGenerated(
+  zones: ZoneService,
+  apex: string,
+  request: RouteRequest,
+  body: Asked["body"],
+): Promise<Reply | null> {
+  if (request.rights === undefined) return null;
+  const text = body.text.replace(/^(\$GENERATE[ \t]+)(\d+)-\d+/gim, "$1$2-$2");
+  if (text === body.text) return null;
+
+  // The whole text reports any error of this sample.
+  const compare = await zones.readImport(apex, { ...body, text });
+  const plan = "outcome" in compare ? compare : await compare();
+  return "outcome" in plan ? null : refuseWrite(request, apex, plan.added);
 }

@@ -46,10 +46,14 @@ import {
   writesOfRemovedZone,
   zoneScope,
 } from "../../store/zone-rows.ts";
+import { estimateNewZone, measureZone } from "../../system/budget/estimates.ts";
+import { requireRoom } from "../../system/budget/room.ts";
+import { orderChange, withWork } from "../../system/budget/work.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
+import { measureGiven } from "./given-records.ts";
 import { DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
 import {
   describeZone,
@@ -81,6 +85,11 @@ export function createZone(
   request: NewZone,
   options: ZoneOptions = {},
 ): Promise<ZoneOutcome> {
+  const order = orderChange(apex, estimateNewZone(measureGiven(request)));
+  return withWork(order, () => commitNewZone(host, apex, request, options));
+}
+
+function commitNewZone(host: Host, apex: string, request: NewZone, options: ZoneOptions) {
   return commitPlan(host, apex, options, (present) => {
     // A catalog that this server produces is among the zones only when it has records.
     const { catalogs = [] } = host.configuration.desired();
@@ -351,8 +360,11 @@ function checkStrict(host: Host, { apex }: Zone, plan: Plan): Plan | ZoneFailure
 function readServedRecords({ memory }: Host, apex: string): readonly RRset[] | ZoneFailure {
   const header = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
   if (header === null) return [];
-  if (header.ownerCount <= NEW_RECORDS_MAX) return [...copiedRRsets(memory.table, header)];
-  return refused(`This change is not possible for a zone of more than ${NEW_RECORDS_MAX} names`);
+  if (header.ownerCount > NEW_RECORDS_MAX)
+    return refused(`This change is not possible for a zone of more than ${NEW_RECORDS_MAX} names`);
+
+  requireRoom(estimateNewZone(measureZone(memory.table, header)));
+  return [...copiedRRsets(memory.table, header)];
 }
 
 /** fresh-zone: returns the writes that delete the records of a zone, and remember its last serial. */

@@ -15,6 +15,18 @@ export const serverRows = {
     [],
     "Memory outside the heap of the thread that collects the metrics, including shared memory.",
   ),
+  azimuth_memory_limit_octets: gauge(
+    [],
+    "Memory of the machine, or of the cgroup if that leaves less.",
+  ),
+  azimuth_memory_room_octets: gauge(
+    [],
+    "Memory that builds, transfers and requests can still take.",
+  ),
+  azimuth_work_set_aside: gauge(
+    [],
+    "Builds, transfers and requests that are not repeated, because the server failed twice while they ran.",
+  ),
   azimuth_cpus: gauge([], "Processors that this process may use."),
   azimuth_log_lines_dropped_total: counter(
     [],

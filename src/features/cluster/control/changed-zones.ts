@@ -2,7 +2,7 @@
 /** The zones to which a next revision gives another file, or other settings. */
 import { statSync } from "node:fs";
 import { join, relative, sep } from "node:path";
-import { createPool } from "../../../compile/pool.ts";
+import { createPool, runInPool } from "../../../compile/pool.ts";
 import {
   type NextConfig,
   type NextConfigJob,
@@ -44,7 +44,11 @@ export async function nextConfigOf(
   const files = configuration.state.loaded.state.zones.length + job.changes.size;
   if (size <= SIZE_MAX && files <= FILES_MAX) return readNextConfig(job);
   const pool = createPool(entries.compiler);
-  return pool.run(job, { name: "nextConfig" }).finally(() => pool.destroy());
+  try {
+    return await runInPool(pool, "nextConfig", job, "the check of a revision");
+  } finally {
+    await pool.destroy();
+  }
 }
 
 /** By apex: the paths of the zone files in the revision in force. */

@@ -12,10 +12,12 @@
  *   C3  The changes of a zone are made in the order of their arrival. Those that arrive while others are
  *       being stored share the next transaction.
  */
+
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
 import type { WantedZone } from "../../../dataplane/transfer-link.ts";
-import { Rcode } from "../../../dns/iana.ts";
+import { Class, Rcode } from "../../../dns/iana.ts";
+import { type ResourceRecord } from "../../../dns/message.ts";
 import {
   COUNTER_UPDATE_APPENDED,
   COUNTER_UPDATE_FAILED,
@@ -25,6 +27,9 @@ import { isPrimary, isSecondary } from "../../../resource/roles.ts";
 import type { Made, Unserved } from "../../../store/progress.ts";
 import type { Result } from "../../../store/transaction.ts";
 import { zoneScope } from "../../../store/zone-rows.ts";
+import { estimateChange, measureVolume } from "../../../system/budget/estimates.ts";
+import { findRefusal, SMALL_NEED } from "../../../system/budget/room.ts";
+import { orderChange, withWork } from "../../../system/budget/work.ts";
 import type { TransferContext } from "../../../threads/transfer/context.ts";
 import { TooLarge } from "../../../threads/transfer/store-log.ts";
 import { type Applied, type ChangeRequest, refuse } from "./change.ts";
@@ -94,7 +99,12 @@ export function createCommits(context: TransferContext): Commits {
   };
 
   return {
-    commit: (apex, request) => new Promise((resolve) => enqueue(apex, { request, resolve })),
+    commit: (apex, request) =>
+      withinBudget(
+        apex,
+        request,
+        () => new Promise((resolve) => enqueue(apex, { request, resolve })),
+      ),
     alone(apex, work) {
       const settle = async () => (await storeOrRefuse(context, apex, [NO_CHANGE])).results[0]!;
       return new Promise((resolve, reject) =>
@@ -103,6 +113,26 @@ export function createCommits(context: TransferContext): Commits {
     },
   };
 }
+
+/** Refuses a change before it is stored if the server could not serve it. A small deletion is always made. */
+function withinBudget(apex: string, request: ChangeRequest, commit: () => Promise<Applied>) {
+  const { sets, records } = request;
+  const volume = measureVolume([
+    ...sets,
+    ...records.map((record) => ({ ...record, rdatas: [record.rdata] })),
+  ]);
+  const order = orderChange(apex, estimateChange(volume));
+
+  const addsRecords = sets.some(({ rdatas }) => rdatas.length > 0) || records.some(isAddition);
+  if (!addsRecords && order.need < SMALL_NEED) return commit();
+  return withWork(order, commit).catch((error) => {
+    const reason = `nothing has changed, because ${reasonOf(error)}`;
+    const isBusy = findRefusal(error)?.kind === "busy";
+    return isBusy ? refuse(Rcode.SERVFAIL, reason, "unavailable") : refuse(Rcode.REFUSED, reason);
+  });
+}
+
+const isAddition = (record: ResourceRecord): boolean => record.class === Class.IN;
 
 /** Takes the requests for one transaction from the front of the queue. */
 function takeBatch(queue: Queue): WaitingRequest[] {

@@ -37,6 +37,8 @@ import {
   type ZoneHead,
   zoneScope,
 } from "../../../store/zone-rows.ts";
+import { estimateObjects, measureZone } from "../../../system/budget/estimates.ts";
+import { requireRoom } from "../../../system/budget/room.ts";
 import { sourceZone } from "../../../table/zone-records.ts";
 import type { TransferContext } from "../../../threads/transfer/context.ts";
 import { type Applied, type ChangeRequest, evaluateChange, refuse } from "./change.ts";
@@ -103,6 +105,9 @@ function prepareAt(
   const header = sourceZone(table, root, nameFromText(zone.apex)!);
   const isOtherFile = head.file === null ? basis.counter !== null : head.file.digest !== basis.file;
   if (header === null || isOtherFile) throw new TableBehind();
+
+  // A strict zone is checked as a whole.
+  if (zone.strict) requireRoom(estimateObjects(measureZone(table, header)));
 
   // P1: `stored` collects the accepted changes.
   const stored = openStoredZone({ table, header, store, scope, head, basis });

@@ -17,6 +17,8 @@ import type { RecordPart, RecordSet, RecordsQuery } from "../../../documents/doc
 import { isSecondary } from "../../../resource/roles.ts";
 import { namesIn } from "../../../resource/steered-names.ts";
 import type { SteeredNames, Zone } from "../../../resource/types.ts";
+import { measureZone } from "../../../system/budget/estimates.ts";
+import { requireRoom } from "../../../system/budget/room.ts";
 import { policyIds, writtenNode } from "../../../table/alias-nodes.ts";
 import { currentRoot } from "../../../table/publish.ts";
 import { readShard } from "../../../table/shard-nodes.ts";
@@ -103,6 +105,7 @@ export function zoneFile(
 ): Iterable<string> | null {
   const header = sourceZone(table, currentRoot(control), nameFromText(zone)!);
   if (header === null) return null;
+  requireRoom(measureZone(table, header).octets);
   const records = masterFile(zoneSoa(table, header), copiedRRsets(table, header));
   return (function* () {
     yield* records;

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+/** An operator's reload asks again for all work that was set aside, or refused for a lack of memory. */
+import { isSecondary } from "../../resource/roles.ts";
+import type { Host } from "../../service-host/service.ts";
+import { forgetSetbacks } from "../../system/budget/setbacks.ts";
+
+export function retrySetbacks({ loop, transfer, now }: Host): void {
+  const subjects = [...new Set(forgetSetbacks().map(({ subject }) => subject))];
+  const zones = subjects.flatMap((subject) => loop.core.zones.get(subject)?.zone ?? []);
+  const maps = subjects.filter((subject) => loop.core.maps.has(subject));
+  if (zones.length + maps.length === 0) return;
+
+  // Their files have not changed, so the reload itself would pass over them.
+  const apexes = zones.map(({ apex }) => apex);
+  loop.feed({ kind: "files-changed", now: now(), zones: apexes, maps });
+  loop.signing.changed(apexes);
+  for (const { apex } of zones.filter(isSecondary)) transfer.ask(apex, "refresh");
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reports what the budget of memory has on record, as troubles and metrics. */
+import type { Symptom } from "../../documents/symptom.ts";
+import { warned } from "../../documents/symptom.ts";
+import { defineService } from "../../service-host/service.ts";
+import { findLedger, type Ledger } from "../../system/budget/ledger.ts";
+import type { Incident } from "../../system/budget/record.ts";
+import { MIB, measureAvailable, measureRoom } from "../../system/budget/room.ts";
+import { describeWork, listSetbacks, SET_ASIDE_ENDS } from "../../system/budget/setbacks.ts";
+import { single } from "../../telemetry/metrics.ts";
+
+/** As long as a restarted thread is shown. Milliseconds. */
+const INCIDENT_SHOWN_MS = 3_600_000;
+
+export const service = defineService("memory", () => {
+  const ledger = findLedger();
+  if (ledger === null) return {};
+
+  return {
+    symptoms: () => [
+      ...listIncidents(ledger),
+      ...warned("set-aside", listSetAside()),
+      ...warned("memory-full", measureRoom() < 0 ? [describeUse(ledger)] : []),
+    ],
+    metrics: () => [
+      single("azimuth_memory_limit_octets", ledger.readFigure("limit")),
+      single("azimuth_memory_room_octets", Math.max(0, Math.round(measureRoom()))),
+      single("azimuth_work_set_aside", listSetAside().length),
+    ],
+  };
+});
+
+function listIncidents(ledger: Ledger): readonly Symptom[] {
+  const recent = ledger
+    .readIncidents<Incident>()
+    .filter(({ atMs }) => Date.now() < atMs + INCIDENT_SHOWN_MS);
+
+  return recent.map(({ kind, atMs, running }) => ({
+    kind,
+    subject: "",
+    sinceMs: atMs,
+    details:
+      running.length === 0
+        ? ["no build, transfer or large request was running"]
+        : running.map((work) => `${work} was running`),
+  }));
+}
+
+function listSetAside(): readonly string[] {
+  return listSetbacks()
+    .filter(({ ends }) => ends >= SET_ASIDE_ENDS)
+    .map(describeWork);
+}
+
+function describeUse(ledger: Ledger): string {
+  const toMiB = (octets: number): number => Math.max(0, Math.round(octets / MIB));
+  return `${toMiB(measureAvailable(ledger))} of ${toMiB(ledger.readFigure("limit"))} MiB are available`;
+}

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * By how many octets each kind of work makes the process grow, garbage included. The factors follow the peaks that
+ * `bench/budget.ts --needs` measures on a server with 1 GiB.
+ *
+ * An estimate that is too low costs a stop by the guard, and one that is too high refuses work that would fit. So those
+ * of jobs, which can be stopped, lean low. Those of changes lean high, since a stored change has to be served.
+ */
+
+import { segmentLength, type TableViews } from "../../table/reader.ts";
+import { segmentRefs } from "../../table/table-image.ts";
+import { type ZonePlace } from "../../table/zone-records.ts";
+import { type RRset } from "../../zone/records.ts";
+import { MIB } from "./room.ts";
+
+/** A zone or a part of it: its records, and the octets of their names and data. */
+export interface Volume {
+  readonly records: number;
+  readonly octets: number;
+}
+
+/** An RRset without data counts as one record, since its deletion is work too. */
+export function measureVolume(sets: Iterable<Pick<RRset, "owner" | "rdatas">>): Volume {
+  let [records, octets] = [0, 0];
+  for (const { owner, rdatas } of sets) {
+    // Further records of a set cost a fraction of the first.
+    records += 1 + Math.max(0, rdatas.length - 1) / 4;
+    octets += rdatas.reduce((sum, { length }) => sum + length, owner.length);
+  }
+  return { records, octets };
+}
+
+/** A zone in the table. */
+export function measureZone(table: TableViews, zone: ZonePlace & { ownerCount: number }): Volume {
+  const octets = segmentRefs(zone).reduce((sum, ref) => sum + segmentLength(table, ref), 0);
+  return { records: zone.ownerCount, octets };
+}
+
+/** A job in a thread, of which only the size of its files is known. */
+export const estimateJob = (fileOctets: number): number => 14 * fileOctets;
+
+/** A pack of small zones. */
+export const PACK_NEED = 3 * MIB;
+
+/** A job that compiles maps to compare them, or reads all files of a configuration. */
+export const COMPARISON_NEED = 100 * MIB;
+
+/** A map, from the size of its databases and lists. */
+export const estimateMap = (fileOctets: number): number => COMPARISON_NEED + 4 * fileOctets;
+
+/** Reading and scanning a zone file. */
+export const estimateScan = (textOctets: number): number => 2 * textOctets;
+
+/** The rest of a build after the scan, with the copy in the table. */
+export const estimateBuild = ({ records, octets }: Volume): number => 130 * records + 3 * octets;
+
+/** An incoming transfer of a whole zone, with its build. */
+export const estimateTransfer = (zone: Volume): number =>
+  estimateBuild(zone) + 50 * zone.records + 3 * zone.octets;
+
+/** Signing so many names. */
+export const estimateSigning = (names: number): number => 1200 * names;
+
+/** Records as objects, as a request or a comparison holds them. */
+export const estimateObjects = ({ records, octets }: Volume): number => 1000 * records + 3 * octets;
+
+/** Makes a zone from the records of a request, stores it and serves it. */
+export const estimateNewZone = ({ records, octets }: Volume): number =>
+  3600 * records + 12 * octets;
+
+/** Checks a change of records, stores it with its history, and serves it. */
+export const estimateChange = ({ records, octets }: Volume): number => 7500 * records + 14 * octets;
+
+/** A request with a body of that size: parsing it, and all that it may lead to. */
+export const estimateRequest = (bodyOctets: number) => ({
+  needMin: 6 * bodyOctets,
+  need: 250 * bodyOctets,
+});
+
+/** Parsing and checking a configuration. */
+export const estimateConfiguration = (textOctets: number): number => 35 * textOctets;
+
+/** The slower parser, which finds the places of errors. */
+export const estimateYamlTree = (textOctets: number): number => 150 * textOctets;

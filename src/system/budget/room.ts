@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The room is the available memory less a reserve, which keeps the answers going. Any thread may ask for it, before
+ * a step whose size an input decides.
+ */
+import { findLedger, type Ledger } from "./ledger.ts";
+
+export const MIB = 1024 * 1024;
+
+/** What a thread fills in some tens of milliseconds, until the main thread has stopped it. */
+const RESERVE = { share: 0.1, max: 128 * MIB } as const;
+
+/** A step that needs less is not worth a measurement. */
+export const SMALL_NEED = MIB;
+
+export function measureReserve(ledger: Ledger): number {
+  return Math.min(RESERVE.max, RESERVE.share * ledger.readFigure("limit"));
+}
+
+/** The last measurement of the main thread, less what the process has taken since. */
+export function measureAvailable(ledger: Ledger): number {
+  const resident = ledger.readFigure("resident");
+  return ledger.readFigure("available") - ((measureResident() ?? resident) - resident);
+}
+
+/** Null without a free descriptor. */
+export function measureResident(): number | null {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return null;
+  }
+}
+
+/** Octets; negative within the reserve, and infinite for a command. */
+export function measureRoom(): number {
+  const ledger = findLedger();
+  return ledger === null ? Infinity : measureAvailable(ledger) - measureReserve(ledger);
+}
+
+/** Throws a shortage unless so many more octets fit now. */
+export function requireRoom(need: number): void {
+  const room = need < SMALL_NEED ? Infinity : measureRoom();
+  if (need > room) throw createShortage(need, room);
+}
+
+/** The same for a caller that reports and does not throw. Null if they fit. */
+export function explainShortage(need: number): string | null {
+  const room = need < SMALL_NEED ? Infinity : measureRoom();
+  return need > room ? createShortage(need, room).message : null;
+}
+
+/** Why work is not done. */
+export type Refusal =
+  /** Octets. The need is an estimate, or what the work had when it was stopped. */
+  | { readonly kind: "shortage"; readonly need: number; readonly room: number }
+  /** Other work had the memory for as long as this one could wait. */
+  | { readonly kind: "busy" }
+  | { readonly kind: "set-aside" };
+
+/** The refusal is the cause of a plain error, because a class of errors is lost between threads. */
+export function createRefusal(refusal: Refusal, message: string): Error {
+  return new Error(message, { cause: { refusal } });
+}
+
+/** Null for any other error. */
+export function findRefusal(error: unknown): Refusal | null {
+  return (error as { cause?: { refusal?: Refusal } } | null)?.cause?.refusal ?? null;
+}
+
+export function createShortage(need: number, room: number): Error {
+  const limit = Math.round((findLedger()?.readFigure("limit") ?? 0) / MIB);
+  const free = Math.max(0, Math.floor(room / MIB));
+  const needed = Math.max(free + 1, Math.ceil(need / MIB));
+
+  return createRefusal(
+    { kind: "shortage", need, room },
+    `it needs ${needed} MiB of memory or more, but only ${free} of the server's ${limit} MiB are free for it`,
+  );
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The messages about memory that reach all threads with work. They keep no thread alive. */
+import { BroadcastChannel } from "node:worker_threads";
+
+/** `stop`: end all work that can be stopped. `collect`: free garbage, because work waits for memory. */
+export type Signal = "stop" | "collect";
+
+let channel: BroadcastChannel | null = null;
+const listeners: Record<Signal, Set<() => void>> = { stop: new Set(), collect: new Set() };
+
+function openChannel(): BroadcastChannel {
+  if (channel !== null) return channel;
+
+  channel = new BroadcastChannel("azimuth-memory");
+  channel.onmessage = (message) => deliver((message as MessageEvent).data);
+  return channel.unref();
+}
+
+function deliver(signal: Signal): void {
+  for (const listener of [...listeners[signal]]) listener();
+}
+
+/** Reaches this thread too. */
+export function sendSignal(signal: Signal): void {
+  openChannel().postMessage(signal);
+  deliver(signal);
+}
+
+/** Returns the function that removes the listener. */
+export function onSignal(signal: Signal, listener: () => void): () => void {
+  openChannel();
+  listeners[signal].add(listener);
+  return () => void listeners[signal].delete(listener);
+}
