@@ -57,6 +57,10 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its table memory left" }
+      - alert: AzimuthWorkSetAside
+        expr: azimuth_work_set_aside > 0
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} failed twice during some work, and does not repeat it: run azimuth troubles" }
       - alert: AzimuthThreadRestarted
         expr: increase(azimuth_thread_restarts_total[1h]) > 0
         labels: { severity: warning }

@@ -13,7 +13,7 @@
  */
 
 import { hash } from "node:crypto";
-import { MessageChannel } from "node:worker_threads";
+import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
 import type { Piscina } from "piscina";
 import { Breach } from "../base/assert.ts";
 import { type Fault, fault } from "../base/faults.ts";
@@ -230,8 +230,7 @@ interface BatchAttempt {
 
 async function runBatch(s: State, { pool, work, run, jobs, isLarge }: BatchAttempt) {
   const { port1, port2 } = new MessageChannel();
-  const drained = new Promise<void>((resolve) => port1.once("close", resolve));
-  port1.on("message", (results: readonly ZoneResult[]) => {
+  const takeResults = (results: readonly ZoneResult[]): void => {
     if (s.isClosed) return;
     growLater(pool);
     run.begunAt = performance.now();
@@ -245,7 +244,8 @@ async function runBatch(s: State, { pool, work, run, jobs, isLarge }: BatchAttem
     }
     arm(run);
     if (run.left[0] !== undefined) work.rename(nameBuild(run.left[0].zone));
-  });
+  };
+  port1.on("message", takeResults);
   try {
     const links = THREADS > 1 && isLarge ? createWorkLinks() : null;
     const link = links?.leader ?? null;
@@ -256,9 +256,10 @@ async function runBatch(s: State, { pool, work, run, jobs, isLarge }: BatchAttem
     if (links !== null) callHelper(pool, links.helper, abort);
     await led;
   } finally {
-    // If no thread ever had it, it must be closed here.
-    port2.close();
-    await drained;
+    // The event `close` would not come from a thread that goes idle after an error.
+    for (let got = receiveMessageOnPort(port1); got; got = receiveMessageOnPort(port1))
+      takeResults(got.message);
+    port1.close();
     clearTimeout(run.timer);
     run.begunAt = null;
   }

@@ -8,7 +8,7 @@ import { type BigIntStats, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
-import { estimateScan } from "../system/budget/estimates.ts";
+import { estimateBuild, estimateScan } from "../system/budget/estimates.ts";
 import { requireRoom } from "../system/budget/room.ts";
 import { sha256 } from "../system/digest.ts";
 import { FILE_SIZE_MAX, readRegular, sizeOf } from "../system/file.ts";
@@ -131,7 +131,7 @@ function estimateDirectives(
   const includedSizes = new Map<string, number>();
   // A Buffer is searched by memchr, a plain array octet by octet.
   const searched = Buffer.from(text.buffer, text.byteOffset, text.length);
-  const { records, octets } = lookAhead(searched, (path) => {
+  const { records, generatedOctets, octets } = lookAhead(searched, (path) => {
     const file = resolve(dirname(job.file), path);
     const size = includedSizes.get(file) ?? sizeOf(findCopy(job, file));
     includedSizes.set(file, size);
@@ -147,7 +147,10 @@ function estimateDirectives(
   }
 
   const textMax = Math.min(FILE_SIZE_MAX, TEXT_SHARE * sizeMax);
-  if (text.length + octets <= textMax) return { records, octets };
+  if (text.length + octets <= textMax) {
+    requireRoom(estimateScan(octets) + estimateBuild({ records, octets: generatedOctets }));
+    return { records, octets };
+  }
 
   // The operator may shorten any of the included files, so all of them are watched.
   const included = [...includedSizes.keys()].slice(0, FILES_MAX);

@@ -14,7 +14,7 @@ import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import { type ZoneExport, zoneExportOf } from "../merge/records/export-line.ts";
 import { STORE_FILE } from "../store/database.ts";
 import { NO_FILE } from "../store/zone-rows.ts";
-import { estimateBuild } from "../system/budget/estimates.ts";
+import { estimateBuild, measureScanned } from "../system/budget/estimates.ts";
 import { requireRoom } from "../system/budget/room.ts";
 import { sha256 } from "../system/digest.ts";
 import { readRegular } from "../system/file.ts";
@@ -128,9 +128,7 @@ export function compileZone(
   const scanned = scanWithChanges(reading, changes, link, onSlow);
   if ("key" in scanned) return failed([scanned]);
   const { checkpoints, standing } = scanned;
-  requireRoom(
-    estimateBuild({ records: scanned.zone.recordCount, octets: scanned.zone.octets.length }),
-  );
+  requireRoom(estimateBuild(measureScanned(scanned.zone)));
 
   const isShared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
   const { steered, ...aliased } = withAliases(scanned, reading);

@@ -9,6 +9,9 @@ import { isGeneric, validRdata, writeRdata } from "./rdata.ts";
 import { createSink } from "./sink.ts";
 import { createTokeniser, createTokenList, Entry, nextEntry, type TokenList } from "./tokens.ts";
 
+/** A sink needs room for the longest data. New room for each record of a request would take 20 KiB a record. */
+let scratch: Uint8Array = new Uint8Array(0);
+
 /** One whole RDATA from its text, as it stands in a zone file: `10 mail.example.org.`. */
 export function rdataFromText(
   type: number,
@@ -17,8 +20,9 @@ export function rdataFromText(
 ): { rdata: Uint8Array } | { error: string; token: number } {
   const tokens = tokensFromText(text);
   if (tokens === null) return { error: "unbalanced quotes or parentheses", token: 0 };
-  const sink = createSink(origin, 0);
+  const sink = { ...createSink(origin, 0), octets: scratch };
   const size = writeRdata(type, tokens, 0, sink);
+  scratch = sink.octets;
   if (size < 0) return { error: sink.error, token: sink.errorToken };
   const rdata = sink.octets.slice(0, size);
   if (isGeneric(tokens, 0) && !validRdata(type, rdata)) {

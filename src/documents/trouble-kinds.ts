@@ -462,7 +462,7 @@ const warning = {
   "memory-full": {
     title: "The server has almost no memory left",
     effect: "Builds, transfers and changes may be refused. Queries are answered as before.",
-    advice: "Give the server more memory, or remove zones or policies.",
+    advice: "Give the server more memory, or remove zones or policies and restart it.",
     afterSecs: 60,
   },
   "memory-low": {

@@ -11,6 +11,7 @@
  *                   its own repair. Each restart doubles the time allowed (3, 6, 12 s, ...), so a large zone
  *                   that changes often is built in the end.
  */
+
 import type { Fault } from "../base/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { CompiledZone } from "../compile/batches.ts";
@@ -30,6 +31,7 @@ import { type Blocked, NEVER } from "../reconcile/zone-work.ts";
 import { isPrimary, isSecondary } from "../resource/roles.ts";
 import { uncompiledText } from "../runtime-config/unserved-text.ts";
 import { updatesFinder } from "../state-files/updates-file.ts";
+import { lacksMemory } from "../system/budget/room.ts";
 import { PackedZone, type ReadyZone, unpackZone } from "../table/packed-zone.ts";
 import { currentRoot } from "../table/publish.ts";
 import { sourceOf } from "../table/table-image.ts";
@@ -67,7 +69,6 @@ export interface Builds {
 const PATIENCE_MS = 3000;
 /** Memory may have become free. Until then the budget refuses a repetition at once. Milliseconds. */
 export const MEMORY_RETRY_MS = 60_000;
-export const lacksMemory = ({ key }: Fault): boolean => key === "MEMORY_SHORT";
 /** A zone whose settings change all the time must not hold back new steering for ever. */
 const SUPERSEDED_MAX = 3;
 

@@ -8,6 +8,7 @@
  *   revision-is-whole  The zone files of a revision wait for its configuration. A secondary would otherwise get the
  *       new serial with the old addresses of steered names, and keep those.
  */
+
 import { existsSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import type { Fault } from "../base/faults.ts";
@@ -23,6 +24,7 @@ import { SHARED_FOLDER, SHARED_INCOMPLETE, SHARED_LOADED } from "../revision/rev
 import { readRegular } from "../system/file.ts";
 import type { LastGood } from "../threads/messages.ts";
 import type { Configuration } from "./configuration.ts";
+import { reloadAfterShortage } from "./configuration.ts";
 import type { Members } from "./folder-events.ts";
 import { changedMembers, hasLargeFolders } from "./large-folders.ts";
 import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
@@ -249,6 +251,8 @@ function onChange(
   const needsListing = needsReload && members === null && hasLargeFolders(state.loaded);
   if (needsListing) void listed.request();
   const isReloaded = needsReload && !needsListing && reload(false, members);
+  if (needsReload && !needsListing && !isReloaded)
+    void reloadAfterShortage({ state, reload }, false);
 
   // Even if the new configuration is refused, the one in force needs its renewed certificates.
   if (!isReloaded && credentialFiles(state.loaded).some(hasChanged)) refresh();

@@ -4,12 +4,13 @@
  * with the changes of the API and of catalogs, and passes it to `onApply`.
  *
  * The previous configuration stays in force in three cases:
- * - The new one has an error.
+ * - The new one has an error, or its plans do not fit into memory.
  * - It removes most of the zones, and no operator has requested the reload. A truncated file looks the same.
  * - A server of a cluster has lost its revisions. It serves what it has until it gets a revision again.
  */
+
 import { resolve } from "node:path";
-import { errorsOf, type Fault } from "../base/faults.ts";
+import { errorsOf, type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { Loaded } from "../config/load.ts";
 import { signingOf } from "../config/node/section.ts";
@@ -23,6 +24,9 @@ import type { Composer } from "../runtime-config/compose.ts";
 import type { Joining } from "../runtime-config/joining.ts";
 import { faultLine, faultText } from "../runtime-config/unserved-text.ts";
 import { budgetFaults, budgetOf } from "../sign/budget.ts";
+import { awaitCollection } from "../system/budget/admission.ts";
+import { lacksMemory } from "../system/budget/room.ts";
+import { estimateSteering, explainSteeringShortage } from "../system/budget/steering.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { TransitionRing } from "../telemetry/transitions.ts";
 import type { ControlData, LastGood, Packed } from "../threads/messages.ts";
@@ -99,7 +103,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const read = createConfigReader(data.configFile, AS_SERVED, before);
   const state = createUnreadState(data);
   let keep = createKeeper(options, null);
-  /** Why the first reading was refused although it has no error: it removes most zones. */
+  /** Why the first reading was refused although it has no error: it removes most zones, or is too large. */
   let unasked: Fault | null = null;
 
   const readFirst = (): void => {
@@ -181,7 +185,8 @@ function refuseExtended(
   const [before, after] = [desired(), composer.extend(next.state)];
   // The members of catalogs count too: removing a catalog removes them, and their saved data.
   const removal = asked ? null : refuseRemoval(before, after, data.configFile);
-  if (removal !== null || after === next.state) return removal;
+  const refusal = removal ?? refuseGrowth(before, after, data.configFile);
+  if (refusal !== null || after === next.state) return refusal;
 
   const placeOf = findPlaces(next, data.configFile);
   const [excess = null] = budgetFaults(after, signingOf(next.node).variantsMax, placeOf);
@@ -189,6 +194,30 @@ function refuseExtended(
 
   // A server that is over the budget already must accept a change that makes it no worse.
   return budgetOf(after).signatures > budgetOf(before).signatures ? excess : null;
+}
+
+/** A reload cannot wait for memory. If it was refused for that, this repeats it once after a collection. */
+export async function reloadAfterShortage(
+  { state, reload }: Pick<Configuration, "state" | "reload">,
+  asked: boolean,
+): Promise<boolean> {
+  if (!state.faults.some(lacksMemory)) return false;
+  await awaitCollection();
+  return reload(asked);
+}
+
+/** Null if the memory of the server has room for the plans of `after`. */
+function refuseGrowth(before: DesiredState, after: DesiredState, file: string): Fault | null {
+  const shortage = explainSteeringShortage(before, after);
+  if (shortage === null) return null;
+  return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to plan its policies, ${shortage}`);
+}
+
+/** At a start: the refusal of steering that does not fit, if the last good configuration has less. */
+function refuseAtStart({ data, servesSaved }: ConfigurationOptions, { state }: LastGood) {
+  const refusal = servesSaved ? refuseGrowth(NOTHING_DESIRED, state, data.configFile) : null;
+  const last = refusal && readLastGood(data.node.stateFolder, data.configFile);
+  return last && estimateSteering(last.state) < estimateSteering(state) ? { refusal, last } : null;
 }
 
 function createUnreadState({ node, configFile }: ConfigurationOptions["data"]): {
@@ -232,10 +261,14 @@ const awaitsJoining = ({ joining }: ConfigurationOptions, { revision }: LastGood
 
 /** Chooses the configuration of a start: the file if it is good, else the last good one. */
 function chooseFirst(
-  { data, servesSaved }: ConfigurationOptions,
+  options: ConfigurationOptions,
   before: LastGood | null,
   first: ReturnType<ReturnType<typeof createConfigReader>>,
 ) {
+  const { data, servesSaved } = options;
+  const tooLarge = first.value && refuseAtStart(options, first.value);
+  if (tooLarge) return { good: tooLarge.last, first, unasked: tooLarge.refusal };
+
   // After a restart of this thread alone, no reload of the present file was requested.
   const unasked =
     first.value && before && refuseRemoval(before.state, first.value.state, data.configFile);

@@ -17,7 +17,7 @@ import { isCompiling } from "../reconcile/publication.ts";
 import { errorsOfAll, isConfigurationInForce } from "../reconcile/serving.ts";
 import { type CoreView, isAwaited, type ZoneRecord } from "../reconcile/state.ts";
 import type { ChangedFiles } from "../reload/changed-files.ts";
-import { type Configuration, NEEDS_RESTART } from "../reload/configuration.ts";
+import { type Configuration, NEEDS_RESTART, reloadAfterShortage } from "../reload/configuration.ts";
 import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
 import { replacesSignatures } from "../resource/signing.ts";
 import {
@@ -67,7 +67,8 @@ export async function reloadAll({
   const finishReport = review.beginReport();
 
   const members = hasLargeFolders(state.loaded) ? await changedMembers(state.loaded) : null;
-  const isGood = configuration.reload(true, members);
+  const isGood =
+    configuration.reload(true, members) || (await reloadAfterShortage(configuration, true));
   // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
   const wasCompiling = isCompiling(core);
   files.check();

@@ -84,6 +84,8 @@ const SOA_NUMBERS_SIZE = 20;
 const SPANS_MAX = 16;
 /** Octets of all spans together. The control thread does the edit, and other changes wait meanwhile. */
 const EDIT_SIZE_MAX = 192 * 1024;
+/** Octets of their records. Only $GENERATE makes more, which is then compiled with the whole zone. */
+const SCANNED_SIZE_MAX = 4 * 1024 * 1024;
 /** Octets behind a span that must be equal: fewer could be so by accident. */
 const RESUME_SIZE = 512;
 /** Octets by which the place of a checkpoint in the new text is looked for. */
@@ -218,7 +220,13 @@ function compareSpan(
 ): SpanRead | "inherits otherwise" | null {
   const { apex, file, octets } = texts.before;
   const scan = (text: Uint8Array): { value: ZoneValue; context: ScanContext } | null => {
-    const scanner = createScanner({ apex, file, context, sizeHint: text.length });
+    const scanner = createScanner({
+      apex,
+      file,
+      context,
+      sizeHint: text.length,
+      sizeMax: SCANNED_SIZE_MAX,
+    });
     scanner.push(text);
     const { value, faults } = scanner.end();
     return faults.length > 0 ? null : { value, context: scanner.context() };

@@ -83,6 +83,8 @@ function numberText(value: number, width: number, base: string): string {
 
 /** One step's text of a template; null if a modifier is malformed or its value negative. */
 export function expandTemplate(template: string, iterator: number): string | null {
+  if (!template.includes("$")) return template;
+
   let text = "";
   for (let i = 0; i < template.length; i += 1) {
     const char = template[i]!;

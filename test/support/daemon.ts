@@ -86,7 +86,7 @@ export type Sections = Readonly<Record<string, unknown>> & {
   readonly node?: Readonly<Record<string, unknown>>;
 };
 
-export function createSite(t: TestContext, sections: Sections): Site {
+export function createSite(t: Pick<TestContext, "after">, sections: Sections): Site {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-e2e-"));
   const cleanUps: (() => Promise<unknown>)[] = [];
   t.after(async () => {

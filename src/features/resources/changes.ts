@@ -18,6 +18,7 @@ import type { Unserved } from "../../store/progress.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import type { Row } from "../../store/transaction.ts";
 import { attempts } from "../../system/attempts.ts";
+import { explainSteeringShortage } from "../../system/budget/steering.ts";
 import { isMemoryTight } from "../../system/heap.ts";
 import type { RRset } from "../../zone/records.ts";
 import { service as impact } from "../impact/service.ts";
@@ -74,6 +75,9 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
       refusesHarm,
     });
     if ("refusal" in checked) return checked;
+    const shortage = explainSteeringShortage(...checked.states);
+    if (shortage !== null)
+      return refused(422, `Nothing has changed: to plan the policies, ${shortage}.`);
     const revision = data.node.cluster ? { revision: now.revision ?? 0 } : {};
     const isKept = checked.writes.length > 0 || options.author?.undoes !== undefined;
     const { exportNumber = 0, exportPoint } = now.merged.files.state;

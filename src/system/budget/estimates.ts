@@ -11,6 +11,12 @@ import { segmentLength, type TableViews } from "../../table/reader.ts";
 import { segmentRefs } from "../../table/table-image.ts";
 import { type ZonePlace } from "../../table/zone-records.ts";
 import { type RRset } from "../../zone/records.ts";
+import {
+  RECORD_FILE_RDATA_SIZE,
+  RECORD_SIZE_TYPE,
+  RECORD_WORDS,
+  type ZoneValue,
+} from "../../zone/value.ts";
 import { MIB } from "./room.ts";
 
 /** A zone or a part of it: its records, and the octets of their names and data. */
@@ -28,6 +34,15 @@ export function measureVolume(sets: Iterable<Pick<RRset, "owner" | "rdatas">>): 
     octets += rdatas.reduce((sum, { length }) => sum + length, owner.length);
   }
   return { records, octets };
+}
+
+/** A scanned zone. The length of its buffer would not do, since a scan in chunks leaves gaps there. */
+export function measureScanned({ records, recordCount }: ZoneValue): Volume {
+  let octets = 0;
+  for (let at = 0; at < recordCount * RECORD_WORDS; at += RECORD_WORDS)
+    octets +=
+      (records[at + RECORD_SIZE_TYPE]! >>> 16) + (records[at + RECORD_FILE_RDATA_SIZE]! & 0xffff);
+  return { records: recordCount, octets };
 }
 
 /** A zone in the table. */
@@ -64,16 +79,21 @@ export const estimateSigning = (names: number): number => 1200 * names;
 /** Records as objects, as a request or a comparison holds them. */
 export const estimateObjects = ({ records, octets }: Volume): number => 1000 * records + 3 * octets;
 
+/** A change of some thousand records starts the transfer thread and two compilers, and grows their heaps. */
+const estimateThreads = (records: number, octetsMax: number): number =>
+  Math.min(octetsMax, 10_000 * records);
+
 /** Makes a zone from the records of a request, stores it and serves it. */
 export const estimateNewZone = ({ records, octets }: Volume): number =>
-  3600 * records + 12 * octets;
+  estimateThreads(records, 50 * MIB) + 4000 * records + 12 * octets;
 
 /** Checks a change of records, stores it with its history, and serves it. */
-export const estimateChange = ({ records, octets }: Volume): number => 7500 * records + 14 * octets;
+export const estimateChange = ({ records, octets }: Volume): number =>
+  estimateThreads(records, 90 * MIB) + 9000 * records + 14 * octets;
 
 /** A request with a body of that size: parsing it, and all that it may lead to. */
 export const estimateRequest = (bodyOctets: number) => ({
-  needMin: 6 * bodyOctets,
+  needMin: 35 * bodyOctets,
   need: 250 * bodyOctets,
 });
 
@@ -81,4 +101,4 @@ export const estimateRequest = (bodyOctets: number) => ({
 export const estimateConfiguration = (textOctets: number): number => 35 * textOctets;
 
 /** The slower parser, which finds the places of errors. */
-export const estimateYamlTree = (textOctets: number): number => 150 * textOctets;
+export const estimateYamlTree = (textOctets: number): number => 110 * textOctets;

@@ -3,18 +3,23 @@
  * The room is the available memory less a reserve, which keeps the answers going. Any thread may ask for it, before
  * a step whose size an input decides.
  */
+import { type Fault } from "../../base/faults.ts";
 import { findLedger, type Ledger } from "./ledger.ts";
 
 export const MIB = 1024 * 1024;
 
-/** What a thread fills in some tens of milliseconds, until the main thread has stopped it. */
-const RESERVE = { share: 0.1, max: 128 * MIB } as const;
+/**
+ * The reserve is what work may fill until the main thread has stopped it. It is a share of the memory beyond that of
+ * a small server, which has next to nothing to spare: 9 MiB of 256, 46 of 512, and 119 of 1,024.
+ */
+const RESERVE = { beyond: 192 * MIB, share: 1 / 7, min: 8 * MIB, max: 128 * MIB } as const;
 
 /** A step that needs less is not worth a measurement. */
 export const SMALL_NEED = MIB;
 
 export function measureReserve(ledger: Ledger): number {
-  return Math.min(RESERVE.max, RESERVE.share * ledger.readFigure("limit"));
+  const { beyond, share, min, max } = RESERVE;
+  return Math.max(min, Math.min(max, share * (ledger.readFigure("limit") - beyond)));
 }
 
 /** The last measurement of the main thread, less what the process has taken since. */
@@ -50,6 +55,8 @@ export function explainShortage(need: number): string | null {
   return need > room ? createShortage(need, room).message : null;
 }
 
+export const lacksMemory = ({ key }: Fault): boolean => key === "MEMORY_SHORT";
+
 /** Why work is not done. */
 export type Refusal =
   /** Octets. The need is an estimate, or what the work had when it was stopped. */
@@ -71,10 +78,11 @@ export function findRefusal(error: unknown): Refusal | null {
 export function createShortage(need: number, room: number): Error {
   const limit = Math.round((findLedger()?.readFigure("limit") ?? 0) / MIB);
   const free = Math.max(0, Math.floor(room / MIB));
-  const needed = Math.max(free + 1, Math.ceil(need / MIB));
 
-  return createRefusal(
-    { kind: "shortage", need, room },
-    `it needs ${needed} MiB of memory or more, but only ${free} of the server's ${limit} MiB are free for it`,
-  );
+  // Work that was ended on its way has shown only that the room is too small.
+  const message =
+    need < Math.max(MIB, 1.05 * room)
+      ? `it needs more than the ${free} MiB of memory that are free for it, of the server's ${limit} MiB`
+      : `it needs ${Math.ceil(need / MIB)} MiB of memory or more, but only ${free} of the server's ${limit} MiB are free for it`;
+  return createRefusal({ kind: "shortage", need, room }, message);
 }

@@ -44,8 +44,8 @@ export const REQUEST_WAIT_MS = 60_000;
 
 /** Characters of a subject on record; a slot has no room for more. */
 const SUBJECT_LENGTH_MAX = 255;
-/** Work that was stopped needs more than it had. It is tried again only with that much more. */
-const STOPPED_MARGIN = 1.25;
+/** A need on record is a lower bound, so the work is tried again only with that much more room. */
+const RETRY_MARGIN = 1.1;
 
 /**
  * The order for a job that a request waits for, and that changes nothing. Each is asked for anew, so its input never
@@ -210,7 +210,7 @@ class Attempt implements RunningWork {
   /** A shortage within the work knows only what was missing then. This one has the need of the whole work. */
   #explain(error: unknown): unknown {
     const room = this.#roomAtStart;
-    if (this.#stop.signal.aborted) return createShortage(STOPPED_MARGIN * room, room);
+    if (this.#stop.signal.aborted) return createShortage(room, room);
 
     const refusal = findRefusal(error);
     if (refusal?.kind !== "shortage" || this.#isRepetition) return error;
@@ -222,8 +222,8 @@ class Attempt implements RunningWork {
     const setback = findSetback(this.#ledger, name);
     if (setback === null) return null;
 
-    const room = Math.max(this.#roomAtStart, measureRoom());
-    this.#isRepetition = setback.ends >= SET_ASIDE_ENDS || setback.need > room;
+    const room = Math.max(0, this.#roomAtStart, measureRoom());
+    this.#isRepetition = setback.ends >= SET_ASIDE_ENDS || RETRY_MARGIN * setback.need > room;
     if (!this.#isRepetition) return setback;
     if (setback.ends < SET_ASIDE_ENDS) throw createShortage(setback.need, room);
 

@@ -17,7 +17,7 @@ export interface SimplePrimary {
   /** Records beside SOA and NS, with `@` for the apex at the end of their owners. */
   lines: (apex: string) => readonly string[];
   /** What it does with a query for a zone. An IXFR is answered with the whole zone. */
-  manner: (apex: string) => "answers" | "silent" | "closes" | "omits the end";
+  manner: (apex: string) => "answers" | "silent" | "closes" | "omits the end" | "stalls";
 }
 
 export async function startSimplePrimary(
@@ -61,7 +61,8 @@ function answer(primary: SimplePrimary, socket: Socket, octets: Buffer): void {
   const lines =
     type === Type.SOA ? [soa] : [soa, "@ 60 NS ns.invalid.", ...primary.lines(apex), soa];
   const records = lines.map((line) => recordOf(line.replace("@", apex)));
-  if (manner === "omits the end") records.pop();
+  const isStalled = manner === "stalls" && type !== Type.SOA;
+  if (manner === "omits the end" || isStalled) records.pop();
   for (let at = 0; at < records.length; at += 100) {
     socket.write(framed(transferMessage(type, records.slice(at, at + 100), { id, questions })));
   }

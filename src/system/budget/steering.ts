@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Whether the plans of more policies fit. Planning cannot be stopped, and is needed again at each start, so steering
+ * that is too large has to be refused before it is in force.
+ */
+import type { DesiredState, Policy } from "../../resource/types.ts";
+import { explainShortage, MIB, measureRoom } from "./room.ts";
+
+type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
+
+/** Octets for each region: of one rule, and of each POP that the rule may choose. Equal policies share them. */
+const PER_REGION = { rule: 80, popOfRule: 0.7, popOfPool: 18 } as const;
+/** About as many as the built-in map and a city database have, and a country database. */
+const REGIONS = { states: 500, countries: 250 } as const;
+/** With so much room for each policy, no estimate is needed. */
+const PLENTY_PER_POLICY = 4 * MIB;
+
+/** Null if the growth from `before` to `after` fits. */
+export function explainSteeringShortage(before: Steering, after: Steering): string | null {
+  if (before.policies === after.policies) return null;
+  if (measureRoom() > PLENTY_PER_POLICY * after.policies.length) return null;
+  return explainShortage(estimateSteering(after) - estimateSteering(before));
+}
+
+export function estimateSteering({ maps, policies, pools }: Steering): number {
+  const popCounts = new Map(
+    pools.map(({ id, endpoints }) => [id, new Set(endpoints.map(({ pop }) => pop)).size]),
+  );
+  const regionCounts = new Map(
+    maps.map((map) => {
+      const ofCountries = map.countryFile === "" ? 1 : REGIONS.countries;
+      return [map.id, map.isBuiltin || map.cityFile !== "" ? REGIONS.states : ofCountries];
+    }),
+  );
+
+  let octets = 0;
+  const counted = new Set<string>();
+  const countOnce = (key: string, size: number): void => {
+    if (!counted.has(key)) octets += size;
+    counted.add(key);
+  };
+  for (const policy of policies) {
+    const regions = regionCounts.get(policy.map) ?? 1;
+    const used = [...new Set(policy.match.flatMap((rule) => rule.pools))];
+    const pops = used.reduce((sum, pool) => sum + (popCounts.get(pool) ?? 0), 0);
+
+    countOnce(describePolicy(policy), regions * (PER_REGION.rule + PER_REGION.popOfRule * pops));
+    countOnce(`${policy.map} ${used}`, regions * PER_REGION.popOfPool * pops);
+  }
+  return octets;
+}
+
+const descriptions = new WeakMap<Policy, string>();
+
+/** Equal for policies that differ only in their ids. */
+function describePolicy(policy: Policy): string {
+  const text = descriptions.get(policy) ?? JSON.stringify({ ...policy, id: "" });
+  descriptions.set(policy, text);
+  return text;
+}

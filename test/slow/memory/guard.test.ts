@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Memory that no estimate knows of is taken by an operator's strategy, which runs in a thread of the control thread. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { until } from "../../support/daemon.ts";
+import { lacksCgroups } from "../../support/memory/cgroup.ts";
+import { keepAsking, startLimitedServer } from "../../support/memory/limited-server.ts";
+
+test("the threads that take input are restarted before the kernel kills the server", {
+  skip: lacksCgroups(),
+}, async (t) => {
+  const server = await startLimitedServer(t, 512);
+  const { site, sections } = server;
+  const trigger = site.path("trigger");
+  site.write(
+    "strategies/greedy.mjs",
+    `import { existsSync, rmSync } from "node:fs";
+    const kept = [];
+    setInterval(() => {
+      if (!existsSync(${JSON.stringify(trigger)})) return;
+      rmSync(${JSON.stringify(trigger)});
+      setInterval(() => kept.length < 1000 && kept.push(Buffer.alloc(2 ** 20, 1)), 2);
+    }, 50);
+    export default { name: "greedy", score: () => 1 };`,
+  );
+  sections.node.strategies = "./strategies";
+  sections.policies.www.strategy = "greedy";
+  site.configure(sections);
+  await server.restart("SIGTERM");
+  const countLost = await keepAsking(server);
+
+  site.write("trigger", "");
+  await until("the restart is a trouble", () => server.findTrouble("memory-low"));
+  const record = { ttl: 5, data: ["192.0.2.9"] };
+  const changed = await server.api("PUT", "/zones/example.org/records/a.example.org/A", record);
+  assert.equal(changed.status, 200, changed.text);
+  assert.equal(await countLost(), 0);
+  assert.equal(server.cgroup.kills(), 0);
+});
