@@ -63,7 +63,7 @@ async function measure(
 function addZone({ site, sections }: LimitedServer, records: number): void {
   const lines = Array.from({ length: records }, (_, i) => `h${i} A 10.0.0.1`);
   site.write("large.zone", zoneText(1, lines.join("\n")));
-  Object.assign(sections["zones"]!, LARGE_ZONE);
+  Object.assign(sections.zones, LARGE_ZONE);
 }
 
 const buildInServer = (records: number) => (server: LimitedServer) => {
@@ -74,7 +74,7 @@ const buildInServer = (records: number) => (server: LimitedServer) => {
 const buildInChild = (records: number) => (server: LimitedServer) => {
   const { site, sections, cgroup } = server;
   addZone(server, records);
-  site.configure({ node: sections["node"]!, zones: LARGE_ZONE });
+  site.configure({ node: sections.node, zones: LARGE_ZONE });
 
   const under = [...cgroup.under, "choom", "-n", "1000", "--"];
   return async () => {

@@ -7,13 +7,16 @@
  * copy of the last good version in its state folder and uses it instead, also after a restart. Single
  * lines that cannot be used are left out.
  */
+
 import { existsSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
 import { writePieces } from "../state-files/write-file.ts";
-import { readRegular } from "../system/file.ts";
+import { estimateList } from "../system/budget/estimates.ts";
+import { explainShortage } from "../system/budget/room.ts";
+import { readRegular, sizeOf } from "../system/file.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
 
 /** What was read of a list, and what was not. */
@@ -72,7 +75,8 @@ export function readList<T extends Skipped>(
   }
   files.push({ file, stamp: stampOf(file) });
   const place = { file, line: 0, column: 0 };
-  const octets = readRegular(file, kind.sizeMax);
+  const shortage = explainShortage(estimateList(Math.min(sizeOf(file), kind.sizeMax)));
+  const octets = shortage ?? readRegular(file, kind.sizeMax);
   const text = typeof octets === "string" ? "" : textOf(octets);
   const list = typeof octets === "string" ? null : kind.read(text);
   const problem = typeof octets === "string" ? octets : problemIn(text, list!, kind, saved.file);

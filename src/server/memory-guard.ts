@@ -11,7 +11,7 @@
  */
 import type { Worker } from "node:worker_threads";
 import { createMemoryMeter } from "../system/budget/available.ts";
-import { Ledger, SlotState } from "../system/budget/ledger.ts";
+import { Ledger, SLOTS, SlotState } from "../system/budget/ledger.ts";
 import { listRunning, noteIncident } from "../system/budget/record.ts";
 import { MIB, measureReserve, measureResident } from "../system/budget/room.ts";
 import { countEnd } from "../system/budget/setbacks.ts";
@@ -20,8 +20,12 @@ import type { Log } from "../telemetry/log.ts";
 
 /** The threads whose memory depends on input. The control thread takes its compilers with it. */
 const INPUT_THREADS = ["control", "transfer", "raft"];
-/** They are terminated when only this part of the reserve is left. */
-const LAST_SHARE = 0.3;
+/** Their growth goes on for about so long after that. Milliseconds. */
+const TERMINATION_MS = 200;
+/** The part of the reserve that is left when they are terminated. A job that is being stopped gets a head start. */
+const LAST_SHARE = { min: 0.3, maxBesideJob: 0.4, max: 1 } as const;
+/** The rate of growth is measured over so long at least. Milliseconds. */
+const RATE_WINDOW_MS = 50;
 
 /** Octets that the process could fill in a millisecond. The next measurement comes before it could fill the room. */
 const FILL_RATE = 2 * MIB;
@@ -77,6 +81,10 @@ class MemoryGuard {
   #lastResident = 0;
   #grewAt = 0;
   #stoppedAt = -Infinity;
+  #jobSeenAt = -Infinity;
+  #sample = { resident: 0, at: 0 };
+  /** Octets a millisecond. */
+  #rate = 0;
 
   constructor(ledger: Ledger) {
     this.#ledger = ledger;
@@ -104,18 +112,34 @@ class MemoryGuard {
     const now = performance.now();
     const reserve = measureReserve(this.#ledger);
     const growth = this.#trackGrowth(resident, now);
+    const lastLine = this.#findLastLine(reserve, now);
 
-    if (available < LAST_SHARE * reserve && growth > reserve) this.#terminateThreads(now);
+    if (growth > reserve && available < lastLine) this.#terminateThreads(now);
     else if (available < reserve && growth > reserve / 2) this.#stopWork(now);
 
     const shortestMs = now < this.#grewAt + 1000 ? INTERVAL_MS.growing : INTERVAL_MS.resting;
     return Math.min(INTERVAL_MS.max, Math.max(shortestMs, (available - reserve) / FILL_RATE));
   }
 
+  /** The faster the process grows, the earlier its threads are terminated. */
+  #findLastLine(reserve: number, now: number): number {
+    // The thread of a stopped job grows for a moment after its slot is free.
+    if (this.#ledger.listSlots(SlotState.RUNNING).some((slot) => slot >= SLOTS.job[0]))
+      this.#jobSeenAt = now;
+    const hasJob = now < this.#jobSeenAt + EFFECT_MS;
+    const lineMax = reserve * (hasJob ? LAST_SHARE.maxBesideJob : LAST_SHARE.max);
+    return Math.max(reserve * LAST_SHARE.min, Math.min(lineMax, this.#rate * TERMINATION_MS));
+  }
+
   /** own-growth. Returns how much the process has grown lately. */
   #trackGrowth(resident: number, now: number): number {
     if (resident > this.#lastResident) this.#grewAt = now;
     this.#lastResident = resident;
+
+    if (now >= this.#sample.at + RATE_WINDOW_MS) {
+      this.#rate = (resident - this.#sample.resident) / (now - this.#sample.at);
+      this.#sample = { resident, at: now };
+    }
 
     if (now > this.#periodEndsAt) {
       this.#smallest = [this.#smallest[1], resident];

@@ -18,7 +18,10 @@ export type Requester = (
   document?: object,
 ) => Promise<Pick<ApiReply, "status" | "text" | "body">>;
 
-export function requesterOf({ daemon }: Pick<TestDaemon, "daemon">, token: string): Requester {
+export function requesterOf(
+  { daemon }: { daemon: Pick<TestDaemon["daemon"], "api"> },
+  token: string,
+): Requester {
   const url = daemon.api.find((address) => address.startsWith("http://"))!;
   return async (method, path, document) => {
     const headers = { "x-api-key": token, "content-type": "application/json", connection: "close" };

@@ -63,6 +63,9 @@ export const COMPARISON_NEED = 100 * MIB;
 /** A map, from the size of its databases and lists. */
 export const estimateMap = (fileOctets: number): number => COMPARISON_NEED + 4 * fileOctets;
 
+/** A list of latencies or networks, whose text is split in one step that nothing can stop. */
+export const estimateList = (textOctets: number): number => 6 * textOctets;
+
 /** Reading and scanning a zone file. */
 export const estimateScan = (textOctets: number): number => 2 * textOctets;
 

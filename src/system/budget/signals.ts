@@ -12,8 +12,9 @@ function openChannel(): BroadcastChannel {
   if (channel !== null) return channel;
 
   channel = new BroadcastChannel("azimuth-memory");
-  channel.onmessage = (message) => deliver((message as MessageEvent).data);
-  return channel.unref();
+  channel.onmessage = (message) => deliver((message as { data: Signal }).data);
+  channel.unref();
+  return channel;
 }
 
 function deliver(signal: Signal): void {

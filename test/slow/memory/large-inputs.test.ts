@@ -104,6 +104,11 @@ test("a small server with 256 MiB", { skip }, async (t) => {
     }
   });
 
+  await t.test("refuses a zone file that is too large with its finding", async () => {
+    const { refusal } = await WAYS["a zone file with $GENERATE"]!(server, "large.example", 1);
+    assert.match(refusal!, /MEMORY_SHORT/);
+  });
+
   await t.test("checks the rights of a token before it expands $GENERATE", async () => {
     const send = requesterOf({ daemon: { api: [server.process.url] } }, "acme");
     const body = { text: generateTexts("g$", 40_000) };

@@ -56,7 +56,7 @@ test("unclean ends", { skip }, async (t) => {
     const running = await awaitTrouble(server, "unclean-end");
     assert.ok(running.includes("the build of slow.example. was running"), running.join());
     await until("the zone has its finding", async () =>
-      (await server.api("GET", "/zones/slow.example")).text.includes("it is set aside"),
+      (await server.api("GET", "/zones/slow.example")).text.includes("SET_ASIDE"),
     );
     assert.equal(await isSlowServed(), false);
   });

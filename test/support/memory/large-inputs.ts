@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { request } from "node:http";
 import { gzipSync } from "node:zlib";
-import { until, zoneText } from "../daemon.ts";
+import { type ApiReply, until, zoneText } from "../daemon.ts";
 import { requesterOf } from "../limited.ts";
 import { startPrimary } from "../peers/primaries.ts";
 import { type LimitedServer, TRANSFER_KEY } from "./limited-server.ts";
@@ -40,8 +40,9 @@ const findRefusal = ({ status, text }: { status: number; text: string }): string
   status < 300 ? null : `${status} ${text}`;
 
 /** A reload reports the faults of all files, so those of other inputs are left out. */
-function findFault({ body }: { body: { reasons?: string[] } }, subject: string): string | null {
-  return body.reasons?.find((reason) => reason.includes(`${subject} error`)) ?? null;
+function findFault({ body }: ApiReply, subject: string): string | null {
+  const findings: string[] = [...(body.reasons ?? []), ...(body.warnings ?? [])];
+  return findings.find((line) => line.includes(subject) && !line.includes("CONFIG_UNUSED")) ?? null;
 }
 
 async function awaitZone(server: LimitedServer, zone: string): Promise<Outcome> {
@@ -142,12 +143,20 @@ const latencyFile: Way = async (server, zone, share) => {
     4_000_000 * share,
     (i) => `${11 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}.1,fra,20`,
   );
-  server.site.write(`${zone}.csv`, `${lines.join("\n")}\n`);
   const id = zone.replaceAll(".", "-");
-  const value = { database: "builtin", default: "EU", latency: `${zone}.csv` };
+  server.site.write(`${id}.csv`, `${lines.join("\n")}\n`);
+  const value = { database: "builtin", default: "EU", latency: `${id}.csv` };
   Object.assign(server.sections.maps, { [id]: value });
   Object.assign(server.sections.policies, { [id]: { map: id, pool: "www" } });
-  const refusal = findFault(await server.reload(), id);
+  await until(
+    "the map is built or refused",
+    async () => !(await server.reload()).text.includes("still running"),
+  );
+  const refusal =
+    server.process
+      .stderr()
+      .split("\n")
+      .find((line) => line.includes(`"map ${id}: `)) ?? null;
 
   delete server.sections.maps[id];
   delete server.sections.policies[id];
@@ -156,22 +165,28 @@ const latencyFile: Way = async (server, zone, share) => {
 };
 
 /** Policies that all differ, each with eight POPs of its own choice. */
-function makeSteering(id: string, count: number) {
-  const pops = times(8, (i) => [`${id}-${i}`, { latitude: 10 * i - 30, longitude: 40 * i - 150 }]);
+function makeSteering(
+  id: string,
+  count: number,
+): [kind: "pops" | "pools" | "policies", [string, object][]][] {
+  const pops = times(8, (i): [string, object] => [
+    `${id}-${i}`,
+    { latitude: 10 * i - 30, longitude: 40 * i - 150 },
+  ]);
   const endpoints = Object.fromEntries(
     pops.map(([pop], i) => [`e${i}`, { pop, v4: `10.0.0.${i + 1}` }]),
   );
-  return {
-    pops,
-    pools: times(count, (i) => [`${id}-${i}`, { endpoints: structuredClone(endpoints) }]),
-    policies: times(count, (i) => [`${id}-${i}`, { map: "world", pool: `${id}-${i}` }]),
-  };
+  return [
+    ["pops", pops],
+    ["pools", times(count, (i) => [`${id}-${i}`, { endpoints: structuredClone(endpoints) }])],
+    ["policies", times(count, (i) => [`${id}-${i}`, { map: "world", pool: `${id}-${i}` }])],
+  ];
 }
 
 const policiesInFile: Way = async (server, zone, share) => {
   const { sections } = server;
   const id = zone.replaceAll(".", "-");
-  const steering = Object.entries(makeSteering(id, 6000 * share));
+  const steering = makeSteering(id, 6000 * share);
   for (const [kind, rows] of steering) Object.assign(sections[kind], Object.fromEntries(rows));
   const refusal = findFault(await server.reload(), "azimuth.yaml");
   const { status } = await server.api("GET", `/policies/${id}-0`);
@@ -182,8 +197,8 @@ const policiesInFile: Way = async (server, zone, share) => {
 };
 
 const dryRunOfPolicies: Way = async (server, zone, share) => {
-  const steering = Object.entries(makeSteering(zone.replaceAll(".", "-"), 490 * share));
-  const changes = steering.flatMap(([kind, rows]) =>
+  const steering = makeSteering(zone.replaceAll(".", "-"), 490 * share);
+  const changes: object[] = steering.flatMap(([kind, rows]) =>
     rows.map(([id, value]) => ({ kind, id, value })),
   );
   changes.push({ kind: "endpoints", id: "www/fra1", set: { weight: 5 } });

@@ -20,7 +20,9 @@ export const TRANSFER_KEY = {
 
 const ACME_RIGHTS = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["TXT"] }];
 
-function createSections(port: number): Record<string, Record<string, unknown>> {
+type Section = "node" | "keys" | "pops" | "pools" | "maps" | "policies" | "zones";
+
+function createSections(port: number): Record<Section, Record<string, unknown>> {
   return {
     node: {
       listen: [`127.0.0.1:${port}`],
@@ -31,7 +33,6 @@ function createSections(port: number): Record<string, Record<string, unknown>> {
       apiAccess: { loopbackRole: "none", tokens: tokensOf({ acme: ACME_RIGHTS }) },
     },
     keys: { transfer: TRANSFER_KEY },
-    remotes: {},
     pops: {
       fra: { latitude: 50.11, longitude: 8.68, country: "DE" },
       iad: { latitude: 38.95, longitude: -77.45, country: "US" },
@@ -97,7 +98,9 @@ export async function startLimitedServer(t: Pick<TestContext, "after">, limitMiB
     /** The details of the trouble of this kind; null without it. */
     async findTrouble(kind: string): Promise<readonly string[] | null> {
       const { body } = await api("GET", "/troubles");
-      return body.troubles.find((trouble) => trouble.kind === kind)?.details ?? null;
+      return (
+        body.troubles.find((trouble: { kind: string }) => trouble.kind === kind)?.details ?? null
+      );
     },
   };
   return server;
