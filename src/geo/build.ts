@@ -19,6 +19,7 @@
 import type { Place } from "../base/faults.ts";
 import { hasError } from "../base/faults.ts";
 import { nameProviderRegion } from "../base/provider-region.ts";
+import { isRecordRegion, namePlacedRegion } from "../base/record-network.ts";
 import { bad, good, type Result } from "../base/result.ts";
 import { findLack, findLacks } from "./fields.ts";
 import { type Geofeed, pathInMap } from "./geofeed.ts";
@@ -31,6 +32,7 @@ import {
   overlay,
   type Steps,
   stepsOf,
+  sweep,
 } from "./partition.ts";
 import { type Placement, placeRules } from "./places.ts";
 import { type Prefix, parsePrefix } from "./prefix.ts";
@@ -78,6 +80,8 @@ interface Slot {
   readonly name: string;
   readonly layer: GeoLayer;
   readonly parent?: string;
+  /** For a network of dynamic records: the region that its clients would have without it. */
+  readonly place?: string;
 }
 
 const DEFAULT_SLOT = 0;
@@ -91,6 +95,8 @@ const privateList: readonly PrefixValue[] = privatePrefixes.map((text) => ({
 /** The four layers of one family, weakest first. */
 interface Layers {
   readonly geo: Steps;
+  /** All layers but the operator's networks. */
+  readonly located: Steps;
   readonly folded: Steps;
 }
 
@@ -121,8 +127,8 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   const placed = placeRules({ map, pops: input.pops, means, v4, v6, slotPaths, findings });
   if (hasError(findings.faults)) return bad(findings.faults);
 
-  const [stepsV4, stepsV6] = splitProviders(input, slots, v4.folded, v6.folded);
-  const parents = new Map(slots.map(({ name, parent }) => [name, parent]));
+  const [stepsV4, stepsV6] = splitProviders(input, slots, ...splitRecordNetworks(slots, v4, v6));
+  const byName = new Map(slots.map((slot) => [slot.name, slot]));
   const names = usedNames(slots, [stepsV4, stepsV6]);
   if (names.length > REGION_COUNT_MAX) {
     const detail = `the map has ${names.length} regions: choose a coarser granularity than ${map.granularity}`;
@@ -134,8 +140,9 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
   const coverV4 = coverOf(stepsV4, 32);
   const coverV6 = coverOf(stepsV6, 64);
   const regionOf = (name: string): Region => {
-    const parent = parents.get(name);
+    const { parent, place } = byName.get(name)!;
     if (parent !== undefined) return { ...regionOf(parent), name, parent };
+    if (place !== undefined) return { ...regionOf(place), name };
 
     const alias = aliases.get(name);
     const region = placed.get(name) ?? regionOfPath(name, pointOfPath(name, means));
@@ -273,9 +280,38 @@ function foldFamily(
   if (asnSlots.some((slot) => slot !== NONE)) {
     folded = overlay(folded, stepsOfDatabase(input.asn, family, asnSlots, NONE));
   }
-  folded = overlay(folded, stepsOfPrefixes(privateList, family));
-  folded = overlay(folded, stepsOfPrefixes(nets, family));
-  return { geo, folded };
+  const located = overlay(folded, stepsOfPrefixes(privateList, family));
+  return { geo, located, folded: overlay(located, stepsOfPrefixes(nets, family)) };
+}
+
+/**
+ * Gives a network of dynamic records a slot for each place in it. Most policies of its map have no row for it, and
+ * have to see where each client is, not where most of the network is.
+ */
+function splitRecordNetworks(slots: Slot[], v4: Layers, v6: Layers): [Steps, Steps] {
+  const placesBySlot = slots.map(({ name }) => (isRecordRegion(name) ? new Set<string>() : null));
+  if (placesBySlot.every((places) => places === null)) return [v4.folded, v6.folded];
+
+  for (const { folded, located } of [v4, v6]) {
+    sweep(folded, located, (_high, _low, slot, under) =>
+      placesBySlot[slot]?.add(slots[under]!.name),
+    );
+  }
+
+  const parts = placesBySlot.map((places, slot) => {
+    if (places === null) return null;
+    const { name: network, layer } = slots[slot]!;
+    const addPart = (place: string): [string, number] => {
+      const name = places.size === 1 ? network : namePlacedRegion(network, place);
+      return [place, slots.push({ name, layer, place }) - 1];
+    };
+    return new Map([...places].map(addPart));
+  });
+
+  const findPart = (slot: number, under: number): number =>
+    parts[slot]?.get(slots[under]!.name) ?? slot;
+  const split = ({ folded, located }: Layers): Steps => combineSteps(folded, located, findPart);
+  return [split(v4), split(v6)];
 }
 
 /** Gives large providers slots of their own. Rules, listed resolvers and unknown clients keep theirs. */

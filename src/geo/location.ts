@@ -10,6 +10,7 @@
  * `EU/CY` in a policy would match with one database and not with the next.
  */
 import { continentOf, continents } from "../base/countries.ts";
+import { stripPlace } from "../base/record-network.ts";
 import type { Region } from "./types.ts";
 
 /** Stands for the subdivision of a city that lies in none. */
@@ -51,7 +52,7 @@ export function matchNames(region: MatchedRegion): readonly string[] {
     const alias = named[i] ?? path;
     return alias === path ? [path] : [path, alias];
   });
-  return [...(isRule ? [region.name] : []), ...places, "default"];
+  return [...(isRule ? [stripPlace(region.name)] : []), ...places, "default"];
 }
 
 type MatchedRegion = Pick<Region, "name" | "location" | "alias">;

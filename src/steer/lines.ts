@@ -16,7 +16,8 @@
  * and for a region without coordinates, all endpoints of a pool are equal.
  */
 import { assert } from "../base/assert.ts";
-import { matchLocation } from "../geo/location.ts";
+import { remembered } from "../base/remembered.ts";
+import { matchNames } from "../geo/location.ts";
 import type { Region } from "../geo/types.ts";
 import { sharedPools } from "../resource/chain.ts";
 import { policyOfBranch, type WeightedEntry } from "../resource/shares.ts";
@@ -142,6 +143,9 @@ const MATCHED_MAX = 4096;
 /** By the regions of a map, and by the locations of a policy's rows: the row of each region. */
 const matched = new WeakMap<readonly Region[], Map<string, Uint16Array>>();
 
+/** Each dynamic record with subnets has other locations, so a map is matched a thousand times. */
+const listMatchNames = remembered((regions: readonly Region[]) => regions.map(matchNames));
+
 /**
  * The row of each region. Kept as long as the map's regions are, since it follows from them and from
  * the locations alone: thousands of policies have few lists of these, and another TTL none.
@@ -152,11 +156,15 @@ function matchRegions({ id, match }: Policy, regions: readonly Region[]): Uint16
   const key = JSON.stringify(match.map(({ location }) => location));
   const before = known.get(key);
   if (before !== undefined) return before;
-  const lineOf = Uint16Array.from(regions, (region) => {
-    const row = matchLocation(region, match);
-    assert(row >= 0, `policy ${id} has no default row`);
-    return row;
-  });
+
+  const rows = new Map(match.map(({ location }, row) => [location, row] as const).toReversed());
+  const lineOf = new Uint16Array(regions.length);
+  for (const [region, names] of listMatchNames(regions).entries()) {
+    const name = names.find((candidate) => rows.has(candidate));
+    assert(name !== undefined, `policy ${id} has no default row`);
+    lineOf[region] = rows.get(name)!;
+  }
+
   if (known.size >= MATCHED_MAX) known.clear();
   known.set(key, lineOf);
   return lineOf;

@@ -4,6 +4,7 @@
  * M3).
  */
 import { stripProvider } from "../base/provider-region.ts";
+import { isRecordRegion } from "../base/record-network.ts";
 import { withSizes } from "../geo/sizes.ts";
 import type { Region } from "../geo/types.ts";
 import * as layout from "../layout/gen/table.ts";
@@ -35,7 +36,7 @@ export function regionsOf(table: TableViews, map: number): readonly Region[] | n
     const longitude = degreesOf(u32[(row + layout.REGION_ROW_LONGITUDE) >> 2]!);
     const isProvider = name !== location && stripProvider(name) === location;
     const region = { name, location, latitude, longitude, ...(isProvider && { parent: location }) };
-    const parts = (region.parent ?? name).split("/");
+    const parts = (isProvider || isRecordRegion(name) ? location : name).split("/");
     const subdivision = names.get(parts.slice(0, SUBDIVISION_DEPTH).join("/"));
     if (subdivision === undefined) return region;
     return { ...region, alias: parts.with(SUBDIVISION_DEPTH - 1, subdivision).join("/") };

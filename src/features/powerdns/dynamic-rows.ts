@@ -3,7 +3,7 @@
  * The pools, map and policy of a dynamic record, in the words of azimuth.yaml.
  *
  * Invariant
- *   R1  Ids depend only on names and values. So all servers and the importer choose the same, and a
+ *   R1  Ids of pools and policies depend only on names and values. So all servers and the importer choose the same, and a
  *       change of one value moves no client of another.
  */
 import { createHash } from "node:crypto";
@@ -13,7 +13,7 @@ import { NOWHERE, type PutRow } from "../import/steering/ids.ts";
 import { writePolicy } from "../import/steering/policies.ts";
 import type { DynamicRecord, DynamicValue } from "./dynamic.ts";
 
-type Row = Readonly<Record<string, unknown>>;
+export type Row = Readonly<Record<string, unknown>>;
 
 /** Of the POP of all these endpoints, of the probe that checks them if it exists, and before ids of maps. */
 export const OCTODNS = "octodns";
@@ -27,13 +27,16 @@ export interface Surroundings {
 
 export interface DynamicRows {
   readonly policy: readonly [id: string, Row];
-  /** Records with the same subnets share one. */
-  readonly map: readonly [id: string, Row];
+  /** The map that the record would have alone. shared-maps.ts gives it the one that is stored. */
+  readonly map: Row;
   readonly pools: readonly (readonly [id: string, Row])[];
 }
 
 const digest = (text: string, size: number): string =>
   createHash("sha256").update(text).digest("hex").slice(0, size);
+
+/** All releases delete a map with an id of this form when no policy uses it any more. */
+export const nameMap = (key: object): string => `${OCTODNS}-${digest(JSON.stringify(key), 12)}`;
 
 /** As much of `text` as an id of `size` characters can show. Different texts give different ids. */
 function shortId(text: string, size: number): string {
@@ -90,16 +93,15 @@ export function dynamicRows(
     // Clients of unknown location are taken to be there, and should get the last rule.
     default: ["AN", ...continents.keys()].find((one) => !locations.includes(one)) ?? "AN",
   };
-  const mapId = `${OCTODNS}-${digest(JSON.stringify(map), 12)}`;
   const written = { pools: new Map<string, Row>(), policies: new Map<string, Row>() };
   // R1: each row gets the id that it wants, also if another one has the same content.
   const put: PutRow = (section, [wanted], fields) => {
     if (section === "pools" || section === "policies") written[section].set(wanted!, { ...fields });
     return wanted!;
   };
-  const target = { put, map: mapId, stem: id, differs: () => {} };
+  const target = { put, map: nameMap(map), stem: id, differs: () => {} };
   writePolicy(target, { route: { rows: match }, ttlSecs: ttl, ...TIMES });
-  return { policy: [id, written.policies.get(id)!], map: [mapId, map], pools: [...written.pools] };
+  return { policy: [id, written.policies.get(id)!], map, pools: [...written.pools] };
 }
 
 function endpointOf(type: DynamicRecord["type"], { value, weight, isDown }: DynamicValue) {

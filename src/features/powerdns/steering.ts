@@ -16,9 +16,17 @@ import type { SteeredNames, Steering } from "../../resource/types.ts";
 import type { Host, OtherRows } from "../../service-host/service.ts";
 import { type Resources, service as resourceService } from "../resources/service.ts";
 import type { Resource, ResourceChange } from "../resources/types.ts";
-import { dynamicRows, OCTODNS, POP_ROW, policyIdOf, type Surroundings } from "./dynamic-rows.ts";
+import {
+  dynamicRows,
+  OCTODNS,
+  POP_ROW,
+  policyIdOf,
+  type Row,
+  type Surroundings,
+} from "./dynamic-rows.ts";
 import { Refusal } from "./fields.ts";
 import { DELETION, type Edit, LUA } from "./rrsets.ts";
+import { SharedMaps } from "./shared-maps.ts";
 
 export interface SentDynamic {
   readonly name: string;
@@ -73,6 +81,7 @@ export async function planSteering(
   const served = steeredIn(host, apex);
   const steered = new Map<string, Steering>();
   const surroundings = await surroundingsOf(resources);
+  const maps = await openSharedMaps(resources);
   const changes = new Map<string, ResourceChange>();
   const put = (kind: ResourceChange["kind"], id: string, value: object | null): void =>
     void changes.set(`${kind} ${id}`, { kind, parent: "", id, value, ifExists: value === null });
@@ -93,6 +102,7 @@ export async function planSteering(
       }
       targets.push(...before.types.map((type) => ({ owner, type: typeNumber(type) })));
       put("policies", id, null);
+      maps.remove(id);
       changes.set(`names ${name}`, { ...key, value: null });
       steered.set(name, []);
     }
@@ -104,17 +114,28 @@ export async function planSteering(
     const rows = dynamicRows(id, dynamic, ttl, surroundings);
     if (typeof rows === "string") throw new Refusal(`${name}: ${rows}`);
     for (const pool of rows.pools) put("pools", ...pool);
-    put("maps", ...rows.map);
-    put("policies", ...rows.policy);
+    maps.put(...rows.policy, rows.map);
+    changes.delete(`policies ${id}`);
     const value = { policy: id, types: [dynamic.type] };
     const note = JSON.stringify({ ttl, content: contents[0] });
     changes.set(`names ${name}`, { ...key, value, note });
     steered.set(name, [value]);
     targets.push({ owner, type: typeNumber(dynamic.type) });
   }
+
+  const changed = maps.finish();
+  for (const map of changed.maps) put("maps", ...map);
+  for (const policy of changed.policies) put("policies", ...policy);
+
   const all = [...changes.values()];
   const shared = all.length === 0 ? [] : await sharedChanges(resources, all);
   return { changes: [...all, ...shared], steered: withNames(served, steered), targets };
+}
+
+async function openSharedMaps(resources: Resources): Promise<SharedMaps> {
+  const readRows = async (kind: ResourceChange["kind"]) =>
+    new Map((await resources.list(kind)).map(({ id, value }) => [id, value as Row]));
+  return new SharedMaps(await readRows("maps"), await readRows("policies"));
 }
 
 /** The pools and policies of a zone's dynamic records go with it, unless something else has come to use them. */

@@ -87,8 +87,8 @@ export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
 function putPlaces(w: Writer, regions: readonly Region[]): void {
   const places = regions.filter(({ name, location }) => name !== location);
   const names = new Map<string, string>();
-  for (const { name, alias, parent } of regions) {
-    const path = (parent ?? name).split("/").slice(0, SUBDIVISION_DEPTH).join("/");
+  for (const { location, alias } of regions) {
+    const path = location.split("/").slice(0, SUBDIVISION_DEPTH).join("/");
     const subdivision = alias?.split("/")[SUBDIVISION_DEPTH - 1];
     if (subdivision !== undefined && !names.has(path)) names.set(path, subdivision);
   }

@@ -19,6 +19,7 @@ import { linesOf } from "../../../zone/master.ts";
 import { soaWithSerial } from "../../../zone/serial.ts";
 import { readDynamic } from "../../powerdns/dynamic.ts";
 import { dynamicRows, OCTODNS, POP_ROW, policyIdOf } from "../../powerdns/dynamic-rows.ts";
+import { SharedMaps } from "../../powerdns/shared-maps.ts";
 import { type Draft, type Effect, note, wireName } from "../draft.ts";
 import type { ZoneSource } from "./access.ts";
 import type { ZoneData } from "./client.ts";
@@ -48,6 +49,8 @@ export async function convertRecords(
     records.some(({ disabled }) => !disabled);
   if (!zone.rrsets.some(isSoa)) return null;
   const steer: Record<string, object> = {};
+  const hasDynamics = zone.rrsets.some(({ type }) => type === "LUA");
+  const maps = hasDynamics ? new SharedMaps(draft.steering.maps, draft.steering.policies) : null;
   const lines = zone.account ? [`; account: ${JSON.stringify(zone.account)}\n`] : [];
   // PowerDNS sorts them backwards.
   const rrsets = zone.rrsets.toReversed().sort((a, b) => Number(isSoa(b)) - Number(isSoa(a)));
@@ -70,7 +73,7 @@ export async function convertRecords(
       if (!isSubdomain(owner, apex)) return "it is not in the zone";
       if (word === "LUA" && isOfOctoDns(content)) {
         if (scripts.steers(nameToText(owner))) return "the name has other LUA records";
-        return addDynamic(draft, steer, { apex, owner, ttl, content });
+        return addDynamic(draft, maps!, steer, { apex, owner, ttl, content });
       }
       if (scripts.replaces({ owner: nameToText(owner), type: word })) {
         lines.push(`; ${JSON.stringify(`${name} ${ttl} ${word} ${content}`)}\n`);
@@ -96,6 +99,10 @@ export async function convertRecords(
       note(draft, at, `zone ${zoneName}: ${what} is left out: ${why}`, effect);
     }
   }
+
+  const changed = maps?.finish();
+  for (const map of changed?.maps ?? []) draft.steering.maps.set(...map);
+  for (const policy of changed?.policies ?? []) draft.steering.policies.set(...policy);
   return { text: [...lines, ...scripts.lines].join(""), steer: { ...scripts.steer, ...steer } };
 }
 
@@ -133,6 +140,7 @@ interface LuaRecord {
 /** Why it is left out; null if it is not. */
 function addDynamic(
   { steering }: Draft,
+  maps: SharedMaps,
   steer: Record<string, object>,
   { apex, owner, ttl, content }: LuaRecord,
 ): string | null {
@@ -145,8 +153,7 @@ function addDynamic(
   const rows = dynamicRows(policy, dynamic, ttl, surroundings);
   if (typeof rows === "string") return rows;
   steering.pops.set(OCTODNS, POP_ROW);
-  steering.maps.set(...rows.map);
-  steering.policies.set(...rows.policy);
+  maps.put(...rows.policy, rows.map);
   for (const pool of rows.pools) steering.pools.set(...pool);
   steer[name] = { policy, types: [dynamic.type] };
   return null;

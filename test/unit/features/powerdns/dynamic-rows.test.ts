@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { type DynamicRecord, readDynamic } from "../../../../src/features/powerdns/dynamic.ts";
 import {
   dynamicRows,
+  nameMap,
   policyIdOf,
   type Surroundings,
 } from "../../../../src/features/powerdns/dynamic-rows.ts";
@@ -23,9 +24,9 @@ function rowsOf(rule: object, surroundings = PLAIN) {
 test("geos and subnets become rows of one policy", () => {
   const { policy, map, pools } = rowsOf({ geos: ["EU-DE"], subnets: ["10.0.0.0/8"] });
   const networks = { "rule-1": { prefixes: ["10.0.0.0/8"] } };
-  assert.deepEqual(map[1], { country: "default", networks, default: "AN" });
+  assert.deepEqual(map, { country: "default", networks, default: "AN" });
   assert.deepEqual(policy[1], {
-    map: map[0],
+    map: nameMap(map),
     match: { "EU/DE": ["p.a", "p.b"], "net/rule-1": ["p.a", "p.b"], default: "p.b" },
     fence: true,
     ttlSecs: 30,
@@ -35,14 +36,14 @@ test("geos and subnets become rows of one policy", () => {
 });
 
 test("records share a map, whose unknown clients fit no geo", () => {
-  assert.equal(rowsOf({ geos: ["EU"] }).map[0], rowsOf({ geos: ["NA-US"] }).map[0]);
-  assert.ok(!["AN", "AF"].includes(rowsOf({ geos: ["AF", "AN"] }).map[1]["default"] as string));
+  assert.deepEqual(rowsOf({ geos: ["EU"] }).map, rowsOf({ geos: ["NA-US"] }).map);
+  assert.ok(!["AN", "AF"].includes(rowsOf({ geos: ["AF", "AN"] }).map["default"] as string));
 });
 
 test("a province needs a city database, and a probe is used if there is one", () => {
   assert.throws(() => rowsOf({ geos: ["NA-US-CA"] }), /NA-US-CA needs a map with a city database/);
   const rows = rowsOf({ geos: ["NA-US-CA"] }, { database: { city: "c.mmdb" }, hasProbe: true });
-  assert.deepEqual(rows.map[1], { city: "c.mmdb", granularity: "subdivision", default: "AN" });
+  assert.deepEqual(rows.map, { city: "c.mmdb", granularity: "subdivision", default: "AN" });
   assert.deepEqual(rows.pools[0]![1]["probes"], ["octodns"]);
 });
 

@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Puts the subnets of many dynamic records into one map, because each map has a whole copy of its database.
+ * Every subnet is a network of the map. Decision 48 has the alternatives.
+ *
+ * Invariants
+ *   own-rules-only  No record changes the answers of another. A policy has a row for each network inside its own
+ *                   subnets. In other networks it goes by the client's location, which src/geo/build.ts keeps.
+ *   plain-rows      Maps and policies have only keys that release 0.5.0 knows, so it serves them at the same cost.
+ *   private-apart   A listed private network ends the fallback to the resolver's address for all policies of the map.
+ *                   So records with private subnets have maps of their own, which list all private blocks.
+ *
+ * Example: record A has 192.0.2.0/24, and record B comes with 192.0.2.128/25. The policy of A gets a second row, for
+ * the network of B, with the pools of its first. When B goes, that network makes no difference any more, and goes too.
+ */
+import { nameRecordNetwork } from "../../base/record-network.ts";
+import { sameValue } from "../../base/same-value.ts";
+import { covers, type Prefix, parsePrefix, printPrefix } from "../../geo/prefix.ts";
+import { embeddedPrefixes, privatePrefixes } from "../../geo/private.ts";
+import { comparePrefixes } from "../../geo/rules.ts";
+import { nameMap, type Row } from "./dynamic-rows.ts";
+
+/** Policies times regions of one map. Each pair is planned, so more records are cheaper in a second map. */
+const PLAN_ROWS_MAX = 1_000_000;
+/** Rows that one record may cause for the networks of others, in its own policy and in theirs. */
+const BORROWED_ROWS_MAX = 256;
+/** About the number of countries. */
+const PLACES_MAX = 250;
+
+const PRIVATE_NETWORK = nameRecordNetwork("private");
+const PRIVATE_BLOCKS = privatePrefixes
+  .filter((text) => !embeddedPrefixes.includes(text))
+  .map((text) => parsePrefix(text) as Prefix);
+
+/** The keys of a map that this file reads. */
+interface WrittenMap extends Row {
+  readonly networks?: Readonly<Record<string, { readonly prefixes: readonly string[] }>>;
+}
+
+/** The value of a row of `match`. */
+type Pools = unknown;
+
+interface Network {
+  readonly prefix: Prefix;
+  /** Estimated: one for each place that its clients are in. */
+  readonly regions: number;
+  /** By id of the policy. */
+  readonly rows: Map<string, Pools>;
+}
+
+interface SharedMap {
+  /** All keys but `networks`. */
+  readonly base: Row;
+  readonly isPrivate: boolean;
+  /** By name. */
+  readonly networks: Map<string, Network>;
+  readonly policies: Set<string>;
+}
+
+/** A subnet of a record, with the pools of its rule. */
+interface Subnet {
+  readonly prefix: Prefix;
+  readonly pools: Pools;
+}
+
+export interface ChangedRows {
+  readonly maps: ReadonlyMap<string, Row>;
+  readonly policies: ReadonlyMap<string, Row>;
+}
+
+/** Changes the dynamic records of one request or import. `finish` gives the rows to write. */
+export class SharedMaps {
+  readonly #givenMaps: ReadonlyMap<string, Row>;
+  readonly #givenPolicies: ReadonlyMap<string, Row>;
+  readonly #policies: Map<string, Row>;
+  /** By id: the maps that were looked at. */
+  readonly #shared = new Map<string, SharedMap>();
+  readonly #touched = new Set<string>();
+  /** By id: maps without subnets, which need no such care. */
+  readonly #plain = new Map<string, Row>();
+
+  constructor(maps: ReadonlyMap<string, Row>, policies: ReadonlyMap<string, Row>) {
+    this.#givenMaps = maps;
+    this.#givenPolicies = policies;
+    this.#policies = new Map(policies);
+  }
+
+  remove(id: string): void {
+    const mapId = this.#policies.get(id)?.["map"];
+    const map = typeof mapId === "string" ? this.#open(mapId) : undefined;
+    this.#policies.delete(id);
+    if (map === undefined) return;
+
+    map.policies.delete(id);
+    for (const { rows } of map.networks.values()) rows.delete(id);
+    this.#touched.add(mapId as string);
+  }
+
+  /** Adds or replaces a policy. `ownMap` is the map that it would have alone, whose networks its rows name. */
+  put(id: string, policy: Row, ownMap: WrittenMap): void {
+    this.remove(id);
+    const { networks, ...base } = ownMap;
+    if (networks === undefined) {
+      this.#plain.set(nameMap(base), base);
+      this.#policies.set(id, { ...policy, map: nameMap(base) });
+      return;
+    }
+
+    const subnets = Object.entries(networks).flatMap(([name, { prefixes }]) =>
+      prefixes.map((text) => ({ prefix: readPrefix(text), pools: matchOf(policy)[`net/${name}`] })),
+    );
+    const mapId = this.#chooseMap(base, subnets, this.#givenPolicies.get(id)?.["map"]);
+    join(this.#shared.get(mapId)!, id, subnets);
+    this.#policies.set(id, { ...policy, map: mapId });
+    this.#touched.add(mapId);
+  }
+
+  /** Maps that have lost their last policy, and removed policies, are not among the result. */
+  finish(): ChangedRows {
+    const maps = new Map(this.#plain);
+    const policies = new Map(this.#policies);
+    for (const mapId of this.#touched) {
+      const map = this.#shared.get(mapId)!;
+      if (map.policies.size === 0) continue;
+
+      dropNeedlessNetworks(map);
+      maps.set(mapId, writeMap(map));
+      for (const [id, rows] of listRowsByPolicy(map))
+        policies.set(id, withNetworkRows(policies.get(id)!, rows));
+    }
+
+    const isChanged = ([id, row]: [string, Row]) => !sameValue(row, this.#givenPolicies.get(id));
+    return { maps, policies: new Map([...policies].filter(isChanged)) };
+  }
+
+  /** The map that the record had, or else the first with room for it, or else a new one. */
+  #chooseMap(base: Row, subnets: readonly Subnet[], formerId: unknown): string {
+    const isPrivate = subnets.some(({ prefix }) => touchesPrivate(prefix));
+    const isSuitable = (map: SharedMap | undefined): boolean =>
+      map?.isPrivate === isPrivate && sameValue(map.base, base) && hasRoom(map, subnets);
+    if (typeof formerId === "string" && isSuitable(this.#open(formerId))) return formerId;
+
+    for (let number = 0; ; number += 1) {
+      const id = nameMap({ base, isPrivate, number });
+      if (isSuitable(this.#open(id))) return id;
+      if (this.#shared.has(id) || this.#givenMaps.has(id)) continue;
+
+      this.#shared.set(id, { base, isPrivate, networks: new Map(), policies: new Set() });
+      return id;
+    }
+  }
+
+  /** Undefined if there is no such map, or if it is not a shared one. */
+  #open(id: string): SharedMap | undefined {
+    const given = this.#givenMaps.get(id);
+    if (!this.#shared.has(id) && given !== undefined && isSharedMap(given)) {
+      const users = [...this.#policies].filter(([, policy]) => policy["map"] === id);
+      this.#shared.set(id, readMap(given, users));
+    }
+    return this.#shared.get(id);
+  }
+}
+
+const readPrefix = (text: string): Prefix => parsePrefix(text) as Prefix;
+const matchOf = (policy: Row): Row => (policy["match"] ?? {}) as Row;
+const nameNetwork = (prefix: Prefix): string => nameRecordNetwork(printPrefix(prefix));
+
+function touchesPrivate(prefix: Prefix): boolean {
+  return PRIVATE_BLOCKS.some((block) => covers(block, prefix) || covers(prefix, block));
+}
+
+/** False after an operator has added a network, which `writeMap` would drop. */
+function isSharedMap({ networks = {} }: WrittenMap): boolean {
+  const own = Object.entries(networks).filter(([name]) => name !== PRIVATE_NETWORK);
+  const isWrittenHere = ([name, network]: (typeof own)[number]): boolean =>
+    sameValue(network, { prefixes: [network.prefixes[0]] }) &&
+    name === nameRecordNetwork(network.prefixes[0]!);
+  return own.length > 0 && own.every(isWrittenHere);
+}
+
+function readMap(written: WrittenMap, users: readonly (readonly [string, Row])[]): SharedMap {
+  const { networks: writtenNetworks, ...base } = written;
+  const networks = new Map<string, Network>();
+  for (const [name, { prefixes }] of Object.entries(writtenNetworks!)) {
+    if (name !== PRIVATE_NETWORK) networks.set(name, createNetwork(readPrefix(prefixes[0]!)));
+  }
+
+  for (const [id, policy] of users) {
+    for (const [location, pools] of Object.entries(matchOf(policy)))
+      networks.get(location.replace(/^net\//, ""))?.rows.set(id, pools);
+  }
+
+  const isPrivate = networks.values().some(({ prefix }) => touchesPrivate(prefix));
+  return { base, isPrivate, networks, policies: new Set(users.map(([id]) => id)) };
+}
+
+function createNetwork(prefix: Prefix, rows: Network["rows"] = new Map()): Network {
+  return { prefix, regions: estimateRegions(prefix), rows };
+}
+
+/** A guess that errs upwards: 1 for a /24 or /48, 16 for a /16 or /32, all countries for a /8 or /16. */
+function estimateRegions(prefix: Prefix): number {
+  if (PRIVATE_BLOCKS.some((block) => covers(block, prefix))) return 1;
+  const doublings = prefix.family === 4 ? (24 - prefix.length) / 2 : (48 - prefix.length) / 4;
+  return Math.min(PLACES_MAX, 2 ** Math.max(0, doublings));
+}
+
+/** The narrowest of `candidates` that covers the prefix. */
+function findEnclosing<T extends { readonly prefix: Prefix }>(
+  candidates: Iterable<T>,
+  prefix: Prefix,
+): T | undefined {
+  let found: T | undefined;
+  for (const candidate of candidates) {
+    const isNarrower = candidate.prefix.length > (found?.prefix.length ?? -1);
+    if (isNarrower && covers(candidate.prefix, prefix)) found = candidate;
+  }
+  return found;
+}
+
+function hasRoom({ networks, policies }: SharedMap, subnets: readonly Subnet[]): boolean {
+  if (policies.size === 0) return true;
+
+  const added = subnets.filter(({ prefix }) => !networks.has(nameNetwork(prefix)));
+  let regions = PLACES_MAX;
+  for (const network of networks.values()) regions += network.regions;
+  for (const { prefix } of added) regions += estimateRegions(prefix);
+  if ((policies.size + 1) * regions > PLAN_ROWS_MAX) return false;
+
+  let borrowed = added.length - subnets.length;
+  for (const { prefix } of networks.values()) if (findEnclosing(subnets, prefix)) borrowed += 1;
+  for (const { prefix } of added)
+    borrowed += findEnclosing(networks.values(), prefix)?.rows.size ?? 0;
+  return borrowed <= BORROWED_ROWS_MAX;
+}
+
+/** own-rules-only: a new network starts with the rows of the network around it. */
+function join({ networks, policies }: SharedMap, id: string, subnets: readonly Subnet[]): void {
+  for (const { prefix } of subnets) {
+    const name = nameNetwork(prefix);
+    if (networks.has(name)) continue;
+    const inherited = new Map(findEnclosing(networks.values(), prefix)?.rows);
+    networks.set(name, createNetwork(prefix, inherited));
+  }
+
+  for (const { prefix, rows } of networks.values()) {
+    const subnet = findEnclosing(subnets, prefix);
+    if (subnet !== undefined) rows.set(id, subnet.pools);
+  }
+  policies.add(id);
+}
+
+/** Drops each network that all policies treat like the addresses around it. */
+function dropNeedlessNetworks({ networks }: SharedMap): void {
+  const sorted = [...networks].map(([name, network]) => ({ name, ...network, value: 0 }));
+  const around: Network[] = [];
+  for (const network of sorted.sort(comparePrefixes)) {
+    while (around.length > 0 && !covers(around.at(-1)!.prefix, network.prefix)) around.pop();
+
+    const outer = around.at(-1)?.rows ?? new Map();
+    const isNeedless =
+      network.rows.size === outer.size &&
+      network.rows.entries().every(([id, pools]) => sameValue(pools, outer.get(id)));
+    if (isNeedless) networks.delete(network.name);
+    else around.push(network);
+  }
+}
+
+function writeMap({ base, isPrivate, networks }: SharedMap): Row {
+  const written = [...networks].map(([name, { prefix }]) => {
+    return [name, { prefixes: [printPrefix(prefix)] }] as const;
+  });
+
+  const unlisted = PRIVATE_BLOCKS.filter((block) => !findEnclosing(networks.values(), block));
+  if (isPrivate && unlisted.length > 0)
+    written.push([PRIVATE_NETWORK, { prefixes: unlisted.map(printPrefix) as [string] }]);
+  return { ...base, networks: Object.fromEntries(written.sort(byName)) };
+}
+
+type Entry = readonly [name: string, value: unknown];
+
+const byName = ([a]: Entry, [b]: Entry): number => (a < b ? -1 : 1);
+
+function listRowsByPolicy({ networks, policies }: SharedMap): ReadonlyMap<string, Entry[]> {
+  const byPolicy = new Map([...policies].map((id): [string, Entry[]] => [id, []]));
+  for (const [name, { rows }] of networks) {
+    for (const [id, pools] of rows) byPolicy.get(id)!.push([`net/${name}`, pools]);
+  }
+  return byPolicy;
+}
+
+/** Replaces the rows for networks. An operator's policy without `match` has none, and stays as it is. */
+function withNetworkRows(policy: Row, rows: Entry[]): Row {
+  if (policy["match"] === undefined) return policy;
+
+  const isKept = ([location]: Entry): boolean =>
+    !location.startsWith("net/") || location === `net/${PRIVATE_NETWORK}`;
+  const others = Object.entries(matchOf(policy)).filter(isKept);
+  return { ...policy, match: Object.fromEntries([...rows.sort(byName), ...others]) };
+}
