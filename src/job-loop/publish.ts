@@ -13,11 +13,12 @@ import { freeBuffers } from "../system/garbage.ts";
 import { buildSteering } from "../table/build/build-steering.ts";
 import { digestText } from "../table/digest.ts";
 import { currentEpoch } from "../table/publish.ts";
+import { listUnfitMaps, type UnfitMap } from "../table/room.ts";
 import { logFaults } from "./log-faults.ts";
 import type { LoopParts } from "./parts.ts";
 import { zonesBeyond } from "./table-zones.ts";
 
-export type PublicationReport = Pick<PublicationDone, "faults" | "unchanged">;
+export type PublicationReport = Pick<PublicationDone, "faults" | "unchanged" | "unfitMaps">;
 
 /** `fill` writes the plans of new steering, before the new root is in force. */
 export function publishTable(
@@ -31,9 +32,10 @@ export function publishTable(
   const done = publishEffect(publisher, effect, { remove: zonesToRemove(s, effect), fill });
   if (!("epoch" in done)) {
     s.last.refused += 1;
-    const faults = done.map((one) => withLargestZone(one, s.core.publishing?.put ?? []));
+    const unfitMaps = listUnfitMaps(publisher.image, steering?.maps ?? []);
+    const faults = done.map((one) => withCause(one, s.core.publishing?.put ?? [], unfitMaps));
     logFaults(log, "publication refused", faults);
-    return { faults };
+    return { faults, unfitMaps };
   }
   freeMaps(effect);
   if (done.epoch === epochBefore) {
@@ -57,8 +59,11 @@ export function freeMaps({ steering }: PublishEffect): void {
 }
 
 /** The table only knows the last piece that it has found no room for. */
-function withLargestZone(fault: Fault, put: readonly ZoneRecord[]): Fault {
-  const largest = fault.key === "TABLE_FULL" ? bySize(put).at(-1) : undefined;
+function withCause(fault: Fault, put: readonly ZoneRecord[], [map]: readonly UnfitMap[]): Fault {
+  if (fault.key !== "TABLE_FULL") return fault;
+  if (map !== undefined) return { ...fault, detail: `map ${map.id}: ${map.reason}` };
+
+  const largest = bySize(put).at(-1);
   if (largest === undefined) return fault;
   const zone = `${largest.record.zone.apex} with ${Math.ceil(largest.size / 1024)} KiB`;
   return { ...fault, detail: `${fault.detail}; the largest unpublished zone is ${zone}` };

@@ -18,6 +18,8 @@
  *   refusal-visible      The reason why a publication was refused stays visible until one succeeds. The previous
  *                        version stays in service.
  *   unsteered-goes-on    Steering that was refused, or lacks a map that was never valid, delays only steered names.
+ *   room-for-steering    A zone or map that does not fit refuses only the change that it came with. The next change of
+ *                        steering is published without it (shortage.ts).
  *   outcomes-first       While a good table serves, new plans wait for the first outcomes, at most as long as a round
  *                        of probes can take and never longer than five seconds: a restart must not answer with
  *                        endpoints it knows nothing of. Zones wait only if they name a policy that is not in force.
@@ -37,6 +39,7 @@
  *                        a gap, and a saved table serves on while a lost store is fetched.
  */
 
+import type { Fault } from "../base/faults.ts";
 import { createSteeringCore, isSameSteering, settleTime, stepSteering } from "../planning/core.ts";
 import { noteEffect } from "../planning/effect.ts";
 import { retimedPolicies } from "../planning/retime.ts";
@@ -52,13 +55,13 @@ import {
   onTurnEnded,
   publishFewer,
   publishIfReady,
-  publishUnsteered,
   refusalNote,
 } from "./publication.ts";
 import { noteRemovals } from "./removals.ts";
+import { retrySteering } from "./shortage.ts";
 import { noteSigned } from "./signed-zones.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
-import { onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
+import { markMapsInForce, onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
 import {
   compileZones,
   joinSteering,
@@ -94,6 +97,7 @@ export function createCore(): ControlCore {
     publishedAt: Number.NEGATIVE_INFINITY,
     isPublishScheduled: false,
     unfit: new WeakSet(),
+    hasSeveralChanges: false,
     refusal: [],
     steeringRefusal: [],
   };
@@ -123,7 +127,7 @@ export function step(
       core.heldBack = event.states;
       return [];
     case "publication-done":
-      return [...endPrepared(core, event, steer), ...onPublicationDone(core, event)];
+      return [...endPrepared(core, event, steer), ...onPublicationDone(core, event, steer)];
     case "turn-ended":
       return onTurnEnded(core, event.now, steer);
     case "tick":
@@ -167,6 +171,7 @@ function onConfigured(
     core.revision = event.revisionInForce ?? 0;
   }
   core.steeringDirty ||= hasNewSteering;
+  core.hasSeveralChanges ||= isFirst || (hasNewSteering && core.steeringRefusal.length > 0);
   core.steeringRefusal = [];
 
   effects.push(...wantMaps(core));
@@ -238,14 +243,18 @@ function onFilesChanged(core: ControlCore, event: FilesChanged): readonly Contro
   return effects;
 }
 
-function onPublicationDone(core: ControlCore, event: PublicationDone): readonly ControlEffect[] {
+function onPublicationDone(
+  core: ControlCore,
+  event: PublicationDone,
+  steer: Steer,
+): readonly ControlEffect[] {
   const { faults, now } = event;
   const { publishing } = core;
   const hadSteering = publishing?.kind === "steering";
   const wasRefused = core.refusal.length > 0;
 
   core.publishing = null;
-  if (hadSteering) core.steeringRefusal = faults;
+  if (hadSteering) core.steeringRefusal = withShortage(core.steeringRefusal, faults);
   // refusal-visible: a publication of zones alone does not hide refused steering.
   core.refusal = core.steeringRefusal.length > 0 ? core.steeringRefusal : faults;
   // The table did not change, so the next publication uses this revision number.
@@ -253,7 +262,9 @@ function onPublicationDone(core: ControlCore, event: PublicationDone): readonly 
 
   if (publishing === null) return refusalNote(faults);
   if (faults.length > 0) {
-    const retry = hadSteering ? publishUnsteered(core, now) : publishFewer(core, now, publishing);
+    const retry = hadSteering
+      ? retrySteering(core, publishing, event, steer)
+      : publishFewer(core, now, publishing);
     return [...refusalNote(faults), ...retry];
   }
 
@@ -269,7 +280,14 @@ function onPublicationDone(core: ControlCore, event: PublicationDone): readonly 
 
   // refusal-visible: zones that were left out of this retry are tried again, which restores their refusal.
   const hasLeftOutZones = wasRefused && core.refusal.length === 0 && core.zones.waiting.size > 0;
-  return hasLeftOutZones && !hadSteering ? callAgain(core) : [];
+  return hasLeftOutZones ? callAgain(core) : [];
+}
+
+/** refusal-visible: if steering cannot be served without a zone that was left out, the cause is still the lack of room. */
+function withShortage(earlier: readonly Fault[], faults: readonly Fault[]): readonly Fault[] {
+  const isShortage = ({ key }: Fault): boolean => key === "TABLE_FULL";
+  if (faults.length === 0 || faults.some(isShortage)) return faults;
+  return [...earlier.filter(isShortage), ...faults];
 }
 
 function markZonesInForce(core: ControlCore, published: readonly ZoneRecord[]): void {
@@ -300,7 +318,9 @@ function markPlaceholders(core: ControlCore, apexes: readonly string[]): void {
 
 function markSteeringInForce(core: ControlCore): void {
   core.policiesInForce = new Set(core.policies.keys());
+  markMapsInForce(core);
   core.steeringDirty = false;
+  core.hasSeveralChanges = false;
   core.hasStarted = true;
   core.sourcesBy = null;
   core.handoverBy = null;

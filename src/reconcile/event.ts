@@ -8,6 +8,7 @@ import type { Restored, SteeringEvent } from "../planning/event.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { BuiltMap } from "../table/build/build-map.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
+import type { UnfitMap } from "../table/room.ts";
 
 /** A new configuration, complete and checked. */
 export interface Configured extends Restored {
@@ -87,6 +88,8 @@ export interface PublicationDone {
   readonly faults: readonly Fault[];
   /** The table was the same already: its revision stays. */
   readonly unchanged?: boolean;
+  /** After a refusal of steering. */
+  readonly unfitMaps?: readonly UnfitMap[];
 }
 
 /** What an effect `call-again` asked for. */

@@ -207,7 +207,7 @@ export function refusePlans({ desired, maps }: ControlCore): Fault | null {
   return fault("TABLE_TOO_MANY", { file: "", line: 0, column: 0 }, detail);
 }
 
-function publishSteering(
+export function publishSteering(
   core: ControlCore,
   now: number,
   put: readonly ZoneRecord[],

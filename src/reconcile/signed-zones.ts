@@ -60,6 +60,11 @@ export function coversServed(core: CoreView, { zone, waiting }: ZoneRecord): boo
   );
 }
 
+/** Whether the version of the zone in the table covers the wanted steering. */
+export function coversWanted({ signedVersions, desired }: CoreView, apex: string): boolean {
+  return covers(signedVersions.get(apex), desired);
+}
+
 /** Whether a zone that another server has signed fits the steering that is wanted, or that in force. */
 export function canBeServed(
   core: CoreView,

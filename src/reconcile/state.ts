@@ -54,8 +54,12 @@ export interface MapRecord extends MapFacts {
   readonly built: BuiltMap | null;
   readonly faults: readonly Fault[];
   readonly compiling: boolean;
-  /** The map is compiled from its rules alone, because its databases were refused. */
+  /** The map is compiled from its rules alone, because its databases were refused or do not fit. */
   readonly bare: boolean;
+  /** The version that this run has published last; null if there is none. */
+  readonly inForce: Pick<MapRecord, "built" | "regions" | "latencies" | "bare"> | null;
+  /** A version did not fit, and no later one has been published (shortage.ts). */
+  readonly isSetAside: boolean;
 }
 
 /** Zones by apex. Each access creates a new record, so records cannot be compared by identity. */
@@ -148,6 +152,8 @@ export interface ControlCore extends SteeringCore {
   isPublishScheduled: boolean;
   /** Versions that were left out of the retry after a refusal. New steering is published without them if it can be. */
   readonly unfit: WeakSet<ReadyZone>;
+  /** The unpublished steering has a change that came after a refusal, or those from before the start. */
+  hasSeveralChanges: boolean;
   /** Why the last publication was refused; empty if it was not. It is tried again after the next change. */
   refusal: readonly Fault[];
   /** Why the wanted steering was refused. This stays while zones alone are published. */

@@ -37,6 +37,8 @@ export function wantMap(core: ControlCore, map: GeoMap): ControlEffect {
     faults: isSame ? old.faults : [],
     compiling: true,
     bare: false,
+    inForce: old?.inForce ?? null,
+    isSetAside: old?.isSetAside ?? false,
   });
   return { kind: "compile-map", map, pops: placedPops(core) };
 }
@@ -61,11 +63,8 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
     // The last good map serves on.
     core.maps.set(event.id, { ...old, faults, compiling: false });
     const serves = old.built !== null || isMapInForce(core, event.id);
-    const bare = serves ? null : withoutDatabases(core, event.id);
-    if (bare !== null) {
-      core.maps.set(event.id, { ...old, faults, compiling: true, bare: true });
-      return [{ kind: "compile-map", map: bare, pops: placedPops(core) }];
-    }
+    const effects = serves ? null : compileBare(core, event.id, { ...old, faults });
+    if (effects !== null) return effects;
   } else {
     const kept = old.bare ? [...old.faults, ...faults] : faults;
     core.maps.set(event.id, {
@@ -90,8 +89,31 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
 }
 
 /** A policy of the saved table has it: as it was when its databases were good. */
-function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): boolean {
+export function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): boolean {
   return desired.policies.some((one) => one.map === id && policiesInForce.has(one.id));
+}
+
+/** Null, and nothing changes, if that has been tried or would make no difference. */
+export function compileBare(
+  core: ControlCore,
+  id: string,
+  record: MapRecord,
+): ControlEffect[] | null {
+  const map = withoutDatabases(core, id);
+  if (map === null) return null;
+
+  core.maps.set(id, { ...record, compiling: true, bare: true });
+  return [{ kind: "compile-map", map, pops: placedPops(core) }];
+}
+
+/** Records which versions a publication of steering has brought into the table. */
+export function markMapsInForce({ maps }: ControlCore): void {
+  for (const [id, record] of maps) {
+    const { built, regions, latencies, bare, faults } = record;
+    const inForce = built === null ? null : { built, regions, latencies, bare };
+    const isSetAside = faults.some(({ key }) => key === "TABLE_FULL");
+    maps.set(id, { ...record, inForce, isSetAside });
+  }
 }
 
 /**
