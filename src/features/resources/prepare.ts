@@ -34,10 +34,12 @@ import { type ServedNames, servedNames } from "../../review/served-names.ts";
 import { reviewZones } from "../../review/zones.ts";
 import { STEERING_SCOPE, steeringWrites, withRows } from "../../store/steering-rows.ts";
 import type { Range } from "../../store/transaction.ts";
+import type { TableImage } from "../../table/table-image.ts";
 import { type Edit, type EditInput, editResources } from "./edit.ts";
 import { budgetErrors, nameErrors, steeringErrors } from "./fit.ts";
 import { refuseFiles, refuseRequests } from "./guards.ts";
 import { resourceIn } from "./read.ts";
+import { findRoomErrors } from "./table-room.ts";
 import {
   type ChangeOptions,
   type PreparedChange,
@@ -53,6 +55,7 @@ export interface Present extends Pick<EditInput, "revision" | "staged"> {
   readonly context: CombineContext;
   readonly core: CoreView;
   readonly memory: Pick<Memory, "table" | "control">;
+  readonly image: TableImage;
   /** `node.signing.variantsMax`. */
   readonly variantsMax: number;
   /** Adds the endpoints from outside; not given: there are none. */
@@ -65,6 +68,7 @@ export interface Checked extends Omit<PreparedChange, "base" | "revision"> {
 }
 
 const NOT_VALID = "The change is not valid. Nothing has changed.";
+const NO_ROOM = "The table has no room for the change. Nothing has changed.";
 
 export function prepareChange(
   present: Present,
@@ -90,6 +94,8 @@ export function prepareChange(
     ...budgetErrors(states, present.variantsMax),
   ];
   if (errors.length > 0) return refused(422, NOT_VALID, errors);
+  const shortages = findRoomErrors(core, present.image, states);
+  if (shortages.length > 0) return refused(422, NO_ROOM, shortages);
   const served = servedNames(present.memory);
   const apexes = [...new Set(names.map(({ parent }) => parent))];
   const harms = harmsOf(

@@ -121,8 +121,8 @@ export function createStored({ configuration, data, store, loop, memory, now }: 
         overrides: besideStaged(overrides, staged.state),
       };
       const { variantsMax } = signingOf(loaded.node);
-      const { core } = loop;
-      return { merged, overrides, revision, staged: next, context, core, memory, variantsMax };
+      const served = { core: loop.core, image: loop.publisher.image, memory };
+      return { merged, overrides, revision, staged: next, context, variantsMax, ...served };
     },
     end(updates) {
       const ended = [...updates].flatMap(([text, update]) => {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Small configurations, and changes by API on top of them, without a server. */
+
 import assert from "node:assert/strict";
 import { loadConfigText } from "../../../../src/config/load.ts";
 import type { Memory } from "../../../../src/dataplane/memory.ts";
@@ -12,6 +13,8 @@ import { valueIn, viewOfFiles } from "../../../../src/resource/overlay/view.ts";
 import { mergePatch } from "../../../../src/resource/written.ts";
 import { combineContext } from "../../../../src/runtime-config/stored-steering.ts";
 import { type Put, steeringWrites, withRows } from "../../../../src/store/steering-rows.ts";
+import { createArena } from "../../../../src/table/arena.ts";
+import { createImage } from "../../../../src/table/table-image.ts";
 
 const FILE = "/etc/azimuth/azimuth.yaml";
 
@@ -44,6 +47,7 @@ export const changeOf = (key: string, change: Partial<ResourceChange>): Resource
 
 /** A server without a table. */
 const memory = { control: new Int32Array(64), table: null } as unknown as Memory;
+const image = createImage(createArena(new Uint8Array(2 ** 28)));
 
 /** `revision`: the first one of a cluster. */
 export function createWorld(patch: object = {}, revision?: number) {
@@ -66,6 +70,7 @@ export function createWorld(patch: object = {}, revision?: number) {
           merged: world.merged(),
           core: createCore(),
           memory,
+          image,
         },
         changes,
         options,
