@@ -33,6 +33,7 @@ import type { FoundJournal } from "../store/journal-rows.ts";
 import type { Made, Progress, Unserved } from "../store/progress.ts";
 import type { Result, Transaction } from "../store/transaction.ts";
 import type { BuiltZone } from "../table/build/build-zone.ts";
+import type { Room } from "../table/room.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
 import type { Flattened } from "../transfer/hints.ts";
 import type { NotifyTask } from "../transfer/notify.ts";
@@ -263,6 +264,7 @@ export interface ZoneBasis {
   readonly isStale?: boolean;
   /** Why later rows are not served. */
   readonly trouble?: string | undefined;
+  readonly room?: Room;
 }
 
 /** What has to be written so that the rows of a zone belong to its changed file. */

@@ -20,6 +20,7 @@ import type { StoreChanges } from "../runtime-config/store.ts";
 import { uncompiledText } from "../runtime-config/unserved-text.ts";
 import type { Lag } from "../store/progress.ts";
 import { NO_FILE, zoneScope } from "../store/zone-rows.ts";
+import { measureRoom } from "../table/room.ts";
 import { reloadZone } from "./parts.ts";
 import type { Work } from "./queue.ts";
 import {
@@ -201,5 +202,6 @@ function findBasis(s: RowParts, apex: string, waitedMs: number): ZoneBasis | str
 
   const trouble = work?.rows && (isReceived ? describeLag(s, work).reason : findFailure(s, work));
   const { resets } = Number.isFinite(served.resets) ? served : s.store.head();
-  return { ...served, resets, revision, isStale: !isGood, trouble: trouble ?? undefined };
+  const room = measureRoom(s.publisher.image);
+  return { ...served, resets, revision, isStale: !isGood, trouble: trouble ?? undefined, room };
 }

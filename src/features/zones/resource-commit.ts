@@ -38,6 +38,7 @@ import {
 import { makeHistoryEntry, reviewZoneChange } from "./resource-effects.ts";
 import { findFailingAliases, watchSigningWarnings } from "./served-findings.ts";
 import { settingsScope } from "./settings-lags.ts";
+import { findZoneShortage } from "./table-room.ts";
 
 /** The number of servers that a message names. */
 const NAMED_MAX = 10;
@@ -101,6 +102,9 @@ export async function commitPlan(
     const change = { before, after, resource, records: sets, staged };
     const harms = reviewZoneChange(host, change, options);
     if ("outcome" in harms) return { declined: harms };
+
+    const shortage = findZoneShortage(host, before, plan);
+    if (shortage !== null) return { declined: refused(`The table has no room: ${shortage}`) };
 
     const otherRows = (await also?.()) ?? { reads: [], writes: [] };
     if ("outcome" in otherRows) return { declined: otherRows };

@@ -118,6 +118,9 @@ export function evaluateChange(
   const error = findZoneError(context, pending);
   if (error !== null) return { ...refuse(Rcode.SERVFAIL, error), about: { field: "data" } };
 
+  const shortage = context.takeRoom(diff, !request.dryRun);
+  if (shortage !== null) return refuse(Rcode.REFUSED, shortage);
+
   if (!request.dryRun) stored.apply(diff);
   return { ...done, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
 }

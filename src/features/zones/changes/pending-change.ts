@@ -27,6 +27,8 @@ export interface ChangeContext {
   readonly children: Children;
   readonly served: Zones;
   readonly log: Log;
+  /** Returns why the table has no room for the difference, or null. */
+  readonly takeRoom: (diff: ZoneDiff, isKept: boolean) => string | null;
 }
 
 /** A change whose difference is known, but not yet applied to `stored`. */

@@ -39,6 +39,7 @@ import {
 } from "../../../store/zone-rows.ts";
 import { estimateObjects, measureZone } from "../../../system/budget/estimates.ts";
 import { requireRoom } from "../../../system/budget/room.ts";
+import { createRoomTaker } from "../../../table/room.ts";
 import { sourceZone } from "../../../table/zone-records.ts";
 import type { TransferContext } from "../../../threads/transfer/context.ts";
 import { type Applied, type ChangeRequest, evaluateChange, refuse } from "./change.ts";
@@ -113,7 +114,8 @@ function prepareAt(
   const stored = openStoredZone({ table, header, store, scope, head, basis });
   const children = childrenOf(table, () => root, header.apex, digest);
   const served = zonesInTable(table, root);
-  const context = { zone, isSigned: header.signed, children, served, log };
+  const takeRoom = createRoomTaker(table, root, header.apex, basis.room);
+  const context = { zone, isSigned: header.signed, children, served, log, takeRoom };
   const oldSerial = stored.serial();
   const results = requests.map((request) => {
     const { also } = request;
