@@ -1,15 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The dialect has no state. Its service gives its routes the table, the store and other services. */
+/** The dialect has no rows of its own. Its service gives its routes the table, the store and other services. */
+import type { GeoMap } from "../../resource/types.ts";
 import { defineService, type Host, type Service } from "../../service-host/service.ts";
 
 export interface DialectService extends Service {
   readonly host: Host;
 }
 
-export const service = defineService(
-  "powerdns",
-  (host): DialectService => ({
+/** After the store has taken no change. Milliseconds. */
+const RETRY_MS = 30_000;
+
+/** Release 0.5.0 and those before it named the networks of a dynamic record after its rules. */
+const isEarlierMap = ({ id, networks }: GeoMap): boolean =>
+  id.startsWith("octodns-") && networks.some(({ name }) => name.startsWith("rule-"));
+
+export const service = defineService("powerdns", (host): DialectService => {
+  let earlierIds = "";
+  let dueAt = Number.POSITIVE_INFINITY;
+
+  const shareMaps = async (): Promise<void> => {
+    dueAt = Number.POSITIVE_INFINITY;
+    const isDone = await (await import("./earlier-maps.ts")).shareEarlierMaps(host);
+    if (!isDone) dueAt = host.now() + RETRY_MS;
+  };
+
+  return {
     host,
     rowsOfDeletion: async (apex) => (await import("./steering.ts")).rowsOfDeletion(host, apex),
-  }),
-);
+    configured(_loaded, { maps }) {
+      // In a cluster of mixed versions, further ones may come at any time.
+      const ids = maps.filter(isEarlierMap).map(({ id }) => id);
+      if (ids.length > 1 && `${ids}` !== earlierIds) dueAt = 0;
+      earlierIds = `${ids}`;
+    },
+    tick() {
+      if (host.now() >= dueAt) void shareMaps();
+    },
+  };
+});

@@ -18,6 +18,7 @@ import { sameValue } from "../../base/same-value.ts";
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../geo/prefix.ts";
 import { embeddedPrefixes, privatePrefixes } from "../../geo/private.ts";
 import { comparePrefixes } from "../../geo/rules.ts";
+import type { Resource } from "../resources/types.ts";
 import { nameMap, type Row } from "./dynamic-rows.ts";
 
 /** Policies times regions of one map. Each pair is planned, so more records are cheaper in a second map. */
@@ -33,7 +34,7 @@ const PRIVATE_BLOCKS = privatePrefixes
   .map((text) => parsePrefix(text) as Prefix);
 
 /** The keys of a map that this file reads. */
-interface WrittenMap extends Row {
+export interface WrittenMap extends Row {
   readonly networks?: Readonly<Record<string, { readonly prefixes: readonly string[] }>>;
 }
 
@@ -79,10 +80,15 @@ export class SharedMaps {
   /** By id: maps without subnets, which need no such care. */
   readonly #plain = new Map<string, Row>();
 
-  constructor(maps: ReadonlyMap<string, Row>, policies: ReadonlyMap<string, Row>) {
-    this.#givenMaps = maps;
-    this.#givenPolicies = policies;
-    this.#policies = new Map(policies);
+  constructor(maps: ReadonlyMap<string, unknown>, policies: ReadonlyMap<string, unknown>) {
+    this.#givenMaps = maps as ReadonlyMap<string, Row>;
+    this.#givenPolicies = policies as ReadonlyMap<string, Row>;
+    this.#policies = new Map(this.#givenPolicies);
+  }
+
+  static ofResources(maps: readonly Resource[], policies: readonly Resource[]): SharedMaps {
+    const byId = (list: readonly Resource[]) => new Map(list.map(({ id, value }) => [id, value]));
+    return new SharedMaps(byId(maps), byId(policies));
   }
 
   remove(id: string): void {
@@ -167,6 +173,11 @@ const nameNetwork = (prefix: Prefix): string => nameRecordNetwork(printPrefix(pr
 
 function touchesPrivate(prefix: Prefix): boolean {
   return PRIVATE_BLOCKS.some((block) => covers(block, prefix) || covers(prefix, block));
+}
+
+export function hasPrivateSubnet({ networks = {} }: WrittenMap): boolean {
+  const texts = Object.values(networks).flatMap(({ prefixes }) => prefixes);
+  return texts.some((text) => touchesPrivate(readPrefix(text)));
 }
 
 /** False after an operator has added a network, which `writeMap` would drop. */

@@ -16,14 +16,7 @@ import type { SteeredNames, Steering } from "../../resource/types.ts";
 import type { Host, OtherRows } from "../../service-host/service.ts";
 import { type Resources, service as resourceService } from "../resources/service.ts";
 import type { Resource, ResourceChange } from "../resources/types.ts";
-import {
-  dynamicRows,
-  OCTODNS,
-  POP_ROW,
-  policyIdOf,
-  type Row,
-  type Surroundings,
-} from "./dynamic-rows.ts";
+import { dynamicRows, OCTODNS, POP_ROW, policyIdOf, type Surroundings } from "./dynamic-rows.ts";
 import { Refusal } from "./fields.ts";
 import { DELETION, type Edit, LUA } from "./rrsets.ts";
 import { SharedMaps } from "./shared-maps.ts";
@@ -81,7 +74,10 @@ export async function planSteering(
   const served = steeredIn(host, apex);
   const steered = new Map<string, Steering>();
   const surroundings = await surroundingsOf(resources);
-  const maps = await openSharedMaps(resources);
+  const maps = SharedMaps.ofResources(
+    await resources.list("maps"),
+    await resources.list("policies"),
+  );
   const changes = new Map<string, ResourceChange>();
   const put = (kind: ResourceChange["kind"], id: string, value: object | null): void =>
     void changes.set(`${kind} ${id}`, { kind, parent: "", id, value, ifExists: value === null });
@@ -130,12 +126,6 @@ export async function planSteering(
   const all = [...changes.values()];
   const shared = all.length === 0 ? [] : await sharedChanges(resources, all);
   return { changes: [...all, ...shared], steered: withNames(served, steered), targets };
-}
-
-async function openSharedMaps(resources: Resources): Promise<SharedMaps> {
-  const readRows = async (kind: ResourceChange["kind"]) =>
-    new Map((await resources.list(kind)).map(({ id, value }) => [id, value as Row]));
-  return new SharedMaps(await readRows("maps"), await readRows("policies"));
 }
 
 /** The pools and policies of a zone's dynamic records go with it, unless something else has come to use them. */

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Moves dynamic records that an earlier release has given a map each into shared maps. Any voter may be the first.
+ *
+ * Invariant
+ *   same-answers  A record with a private subnet stays where it is, since a shared map would answer some of its clients
+ *                 differently (private-apart of shared-maps.ts). So does a map that anything else uses.
+ */
+import type { Prepared } from "../../runtime-config/store.ts";
+import type { Host } from "../../service-host/service.ts";
+import { STEERING_SCOPE } from "../../store/steering-rows.ts";
+import { service as resourceService } from "../resources/service.ts";
+import type { Resource, ResourceChange } from "../resources/types.ts";
+import { nameMap, type Row } from "./dynamic-rows.ts";
+import { hasPrivateSubnet, SharedMaps, type WrittenMap } from "./shared-maps.ts";
+
+/** False if the store takes no change now, as on a follower or without a majority. */
+export async function shareEarlierMaps({ store, services, data, log }: Host): Promise<boolean> {
+  const resources = services.get(resourceService);
+  const result = await store.commit(async (): Promise<Prepared<string>> => {
+    const changes = planMoves(await resources.list("maps"), await resources.list("policies"));
+    if (changes.length === 0) return { declined: "" };
+
+    const prepared = await resources.prepare(changes, { force: true, role: "admin" });
+    if ("refusal" in prepared) return { declined: prepared.refusal.detail };
+
+    // It gets no entry in the history, so that `azimuth undo` still takes back the operator's last change.
+    const writes = prepared.writes.filter(({ scope }) => scope === STEERING_SCOPE);
+    const revision = data.node.cluster ? { revision: prepared.revision ?? 0 } : {};
+    return { transaction: { reads: prepared.reads, writes, ...revision } };
+  });
+
+  if (result.kind === "done") log.info({}, "dynamic records were moved into shared maps");
+  if (result.kind === "declined" && result.value !== "")
+    log.warn({ reason: result.value }, "dynamic records keep their own maps");
+  return result.kind !== "unavailable";
+}
+
+function planMoves(maps: readonly Resource[], policies: readonly Resource[]): ResourceChange[] {
+  const users = Map.groupBy(policies, ({ value }) => (value as Row)["map"]);
+  const earlier = maps.filter((map) => canMove(map, users.get(map.id) ?? []));
+  if (earlier.length < 2) return [];
+
+  const shared = SharedMaps.ofResources(maps, policies);
+  for (const map of earlier) {
+    for (const { id, value } of users.get(map.id)!) shared.put(id, value as Row, map.value as Row);
+  }
+
+  const changed = shared.finish();
+  const put = (kind: ResourceChange["kind"], [id, value]: readonly [string, Row | null]) => {
+    return { kind, parent: "", id, value };
+  };
+  return [
+    ...earlier.map(({ id }) => put("maps", [id, null])),
+    ...[...changed.maps].map((map) => put("maps", map)),
+    ...[...changed.policies].map((policy) => put("policies", policy)),
+  ];
+}
+
+/** The keys that the policy of a dynamic record has. With others, the answers may depend on the regions of the map. */
+const POLICY_KEYS = new Set(["map", "match", "fence", "order", "ttlSecs", "ttlDegradedSecs"]);
+
+function canMove({ id, value, source }: Resource, users: readonly Resource[]): boolean {
+  const map = value as WrittenMap;
+  // The id of such a map is the digest of its value, so an edited one is passed over.
+  if (source !== "api" || map.networks === undefined || id !== nameMap(map)) return false;
+  if (users.length === 0 || hasPrivateSubnet(map)) return false;
+
+  const locations = Object.keys(map.networks).map((name) => `net/${name}`);
+  return users.every(({ value: policy, source: policySource }) => {
+    const { match = {} } = policy as { readonly match?: Row };
+    const isPlain = Object.keys(policy as Row).every((key) => POLICY_KEYS.has(key));
+    return policySource === "api" && isPlain && locations.every((location) => location in match);
+  });
+}
