@@ -55,18 +55,18 @@ async function start(t: TestContext, texts = 160) {
 }
 
 test("each way in refuses a change that does not fit, and stores nothing", async (t) => {
-  const { site, server, run, assertSteeringChanges } = await start(t);
+  const { site, server, run, assertSteeringChanges } = await start(t, 260);
   const powerDns = clientOf(server.daemon.api[0]!);
   const patch = (...rrsets: object[]) => powerDns("PATCH /zones/own.test.", { rrsets });
   const textSets = (length: number, stem: string) =>
     Array.from({ length }, (_, i) => replace(`${stem}${i}.own.test.`, "TXT", TEXT));
   const history = await run("changes");
 
-  site.write("large", zoneText(2, ...listTexts(170)));
+  site.write("large", zoneText(2, ...listTexts(70)));
   assert.match(await run("zone add new.test --file large", 1), SHORTAGE);
-  assert.match(await run("zone import own.test large --yes", 1), SHORTAGE);
+  assert.match(await run("zone import own.test large", 1), SHORTAGE);
   assert.match(await run("zone set customer.test --dnssec default", 1), SHORTAGE);
-  assert.match((await patch(...textSets(170, "h"))).text, SHORTAGE);
+  assert.match((await patch(...textSets(70, "h"))).text, SHORTAGE);
 
   const map = await server.api("/api/v1/maps/all", "PUT", { database: "builtin" });
   assert.equal(map.status, 422);

@@ -16,12 +16,14 @@ import { refuse } from "../../terminal/context.ts";
 import { config, json, type OptionRow } from "../../terminal/verb-rows.ts";
 import type { AgentSetupOptions } from "./install-agent.ts";
 import type { SetupOptions } from "./site.ts";
+import type { XdpOptions } from "./xdp/obstacles.ts";
 
 const own = {
   runInit: lazy(async () => (await import("./init.ts")).runInit),
   runInvite: lazy(async () => (await import("./invite.ts")).runInvite),
   runMove: lazy(async () => (await import("./move.ts")).runMove),
   runJoin: lazy(async () => (await import("./join.ts")).runJoin),
+  runXdp: lazy(async () => (await import("./xdp/command.ts")).runXdp),
   runInstallAgent: lazy(async () => (await import("./install-agent.ts")).runInstallAgent),
 };
 
@@ -37,6 +39,8 @@ const start: OptionRow = {
   choices: ["service", "background", "no"],
   doc: "How to start the program. Default: `service` for root on a machine with systemd, otherwise `background`.",
 };
+
+const FORCES_XDP = "Use XDP although it bypasses rules of the firewall.";
 
 const ofNewServer: readonly OptionRow[] = [
   {
@@ -67,6 +71,10 @@ const ofNewServer: readonly OptionRow[] = [
   },
   start,
   {
+    flags: "--xdp",
+    doc: "Answer queries with XDP, as `azimuth xdp on` does.",
+  },
+  {
     flags: "--state <folder>",
     doc: "State folder. Default: /var/lib/azimuth for a configuration in /etc/azimuth, otherwise `state` beside it.",
   },
@@ -88,8 +96,10 @@ const verbs: readonly Verb<SetupActions>[] = [
         doc: "Make it the first server of a cluster, and print the command with which others join.",
       },
       ...ofNewServer,
+      { flags: "--force", doc: FORCES_XDP },
     ],
-    negative: "there is a configuration already, a port is in use, or the server did not start",
+    negative:
+      "there is a configuration already, a port is in use, the server did not start, or XDP cannot be used",
     examples: [
       { line: "azimuth init", doc: "a single server" },
       { line: "azimuth init --cluster", doc: "the first of several" },
@@ -159,11 +169,11 @@ const verbs: readonly Verb<SetupActions>[] = [
       ...ofNewServer,
       {
         flags: "--force",
-        doc: "Join although the configuration has zones. Those that the cluster lacks are no longer served.",
+        doc: `Join although the configuration has zones. Those that the cluster lacks are no longer served. ${FORCES_XDP}`,
       },
     ],
     negative:
-      "the token is wrong, expired or revoked, the name or a port is taken, or the servers cannot reach each other",
+      "the token is wrong, expired or revoked, the name or a port is taken, the servers cannot reach each other, or XDP cannot be used",
     examples: [
       { line: "azimuth join 192.0.2.53 TOKEN", doc: "as `azimuth invite` has printed it" },
     ],
@@ -204,6 +214,45 @@ const verbs: readonly Verb<SetupActions>[] = [
     ],
     run: (call: Call<SetupOptions, SetupActions>) =>
       withConfig(call, undefined, (file) => attempt(call, () => call.actions.runMove(call, file))),
+  },
+  {
+    name: "xdp",
+    summary: "answer queries in the Linux kernel with XDP",
+    doc: "Finds the network card, writes `node.xdp`, grants the capabilities, and reports what XDP answers. The service is restarted if it lacks the capabilities. It names what is in the way, and stops before it bypasses a rule of the firewall.",
+    arguments: [
+      {
+        name: "action",
+        required: true,
+        values: ["on", "off", "check"],
+        doc: "`check` changes nothing: it reports what XDP answers, and what is in its way.",
+      },
+    ],
+    options: [
+      {
+        flags: "--interfaces <names>",
+        doc: "Network cards, separated by commas. Default: those in the configuration, or those on which queries arrive.",
+      },
+      {
+        flags: "--mode <mode>",
+        choices: ["native", "generic"],
+        doc: "Sets `node.xdp.mode`. `generic` works with any driver, but saves less.",
+      },
+      {
+        flags: "--reply-to <whom>",
+        choices: ["route", "sender"],
+        doc: "Sets `node.xdp.replyTo`. `sender` is for machines with a full BGP table.",
+      },
+      { flags: "--force", doc: FORCES_XDP },
+      start,
+      config,
+    ],
+    negative: "something is in the way of XDP, or the server could not attach it",
+    examples: [
+      { line: "azimuth xdp on", doc: "on an installed server" },
+      { line: "azimuth xdp check", doc: "before that, or after a change of the firewall" },
+    ],
+    run: (call: Call<SetupOptions & XdpOptions, SetupActions>) =>
+      withConfig(call, undefined, (file) => attempt(call, () => call.actions.runXdp(call, file))),
   },
   {
     name: "install-agent",

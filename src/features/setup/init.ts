@@ -17,6 +17,8 @@ import {
   withPublicNames,
 } from "./site.ts";
 import { bringUp, logOf, prepare } from "./start.ts";
+import { withXdp } from "./xdp/command.ts";
+import { reportXdp } from "./xdp/report.ts";
 
 const INVITED_MS = 3_600_000;
 
@@ -30,17 +32,28 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
     throw new Error(`${site.file} exists already, and is left as it is: ${next}`);
   }
   site = await withPublicNames(call, site, options.cluster === true);
+  if (options.xdp) site = await withXdp(call, site);
   await prepare(call, site);
   if (options.cluster) site = await asFounder(site, options.address);
   await bringUp(call, site);
   terminal.out(await summary(call, site));
   if (site.start === "no") return exitCodes.GOOD;
+
+  const code = await concludeSetup(call, site);
   if (options.cluster)
     terminal.out(
       `\n${invitationText(site, "voter", await invitation(call, site, "voter", INVITED_MS))}`,
     );
   else terminal.out("\nNext: azimuth zone add example.org --nameservers ns1.example.net\n");
-  return exitCodes.GOOD;
+  return code;
+}
+
+/** The exit code for a server that has started. With --xdp, this reports what XDP does. */
+export async function concludeSetup(call: Call<SetupOptions>, site: Site): Promise<number> {
+  if (!call.options.xdp || site.start === "no") return exitCodes.GOOD;
+
+  call.terminal.out("\n");
+  return (await reportXdp(call, site)) ? exitCodes.GOOD : exitCodes.NEGATIVE;
 }
 
 export async function summary(call: Call<SetupOptions>, site: Site): Promise<string> {

@@ -28,7 +28,6 @@ import type { Member, Role } from "../../store/member-rows.ts";
 import type { Call } from "../../terminal/command.ts";
 import { request } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
 import {
   canConnect,
   isOwnAddress,
@@ -37,7 +36,7 @@ import {
   splitAddress,
   voterAddress,
 } from "./addresses.ts";
-import { summary } from "./init.ts";
+import { concludeSetup, summary } from "./init.ts";
 import { requireIssued, requireNoCluster } from "./invite.ts";
 import {
   findSite,
@@ -59,6 +58,7 @@ import {
   socketOf,
   waitFor,
 } from "./start.ts";
+import { withXdp } from "./xdp/command.ts";
 
 export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const { terminal, options } = call;
@@ -68,10 +68,11 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     throw new Error(
       "the join token is incomplete or mistyped: `azimuth invite` on a voter prints one",
     );
-  const found = await withPublicNames(call, await findSite(call), token.role === "voter");
+  let found = await withPublicNames(call, await findSite(call), token.role === "voter");
   const name = options.name ?? found.loaded.node.name;
   refuseSite(found, token, name, options);
   refuseOptions(call, found);
+  if (options.xdp) found = await withXdp(call, found);
   const { ownHost, ...voter } = await findCluster(place, token);
   await prepare(call, found);
   const { stateFolder, cluster } = found.loaded.node;
@@ -126,7 +127,7 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
       ? `joins as a ${token.role} when it starts`
       : `has joined as a ${token.role}, and is up to date`;
   terminal.out(`${printable(`${name} ${state}.`)}\n${await summary(call, site)}`);
-  return exitCodes.GOOD;
+  return concludeSetup(call, site);
 }
 
 /** The address on the command line serves only to join. Behind NAT a voter may advertise another, private one. */

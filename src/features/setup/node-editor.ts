@@ -32,7 +32,8 @@ export class NodeEditor {
 
   /** `undefined` removes the key. */
   set(path: Path, value: string | readonly string[] | undefined): void {
-    if (String(this.get(path)) === String(value)) return;
+    const present = this.get(path);
+    if (!isMapping(present) && String(present) === String(value)) return;
 
     const put = (parent: unknown, [key, ...rest]: Path): unknown => {
       if (key === undefined) return value;

@@ -38,6 +38,7 @@ export interface SetupOptions {
   readonly state?: string;
   readonly start?: Site["start"];
   readonly cluster?: true;
+  readonly xdp?: true;
   readonly force?: true;
   readonly expires?: string;
   /** True: all tokens. */
@@ -57,6 +58,10 @@ export interface Site {
   /** Of `text`. */
   readonly loaded: Loaded;
   readonly start: "service" | "background" | "no";
+  /** The server is to get the capabilities for XDP. */
+  readonly grantsXdp?: true;
+  /** The running service lacks them, so it cannot hand over to a process that has them. */
+  readonly mustRestart?: true;
 }
 
 /** deploy/debian/azimuth.yaml, which nobody has written. */

@@ -24,7 +24,15 @@ import { request } from "../../terminal/request.ts";
 import { serverIn } from "../../threads/claim.ts";
 import { requirePorts } from "./addresses.ts";
 import { makeState, type Site } from "./site.ts";
-import { hasUnit, planUnits, startService, stopService } from "./systemd.ts";
+import {
+  addDropIn,
+  hasUnit,
+  planUnits,
+  removeDropIn,
+  startService,
+  stopService,
+} from "./systemd.ts";
+import { XDP_CAPABILITIES, XDP_DROP_IN } from "./xdp/permissions.ts";
 
 /** Milliseconds. */
 const WAIT_MS = 60_000;
@@ -58,13 +66,20 @@ export async function bringUp(call: Call, site: Site): Promise<void> {
   const isChange = before === null || !Buffer.from(text).equals(before);
   if (isChange) writeConfig(file, Buffer.from(text), before !== null);
   if (site.start === "no") return;
+
+  const isService = site.start === "service";
+  const hasNewDropIn = isService && site.grantsXdp && addDropIn(XDP_DROP_IN);
   try {
-    if (isRunning(site) && !(site.isNew && site.start === "service")) await handOver(call, site);
+    if (isRunning(site) && !site.mustRestart && !(site.isNew && isService))
+      await handOver(call, site);
     else await start(call, site);
   } catch (error) {
     if (error instanceof StillStarting) throw error;
     if (before === null) rmSync(file);
     else if (isChange) writeConfig(file, before, true);
+    if (hasNewDropIn) removeDropIn(XDP_DROP_IN);
+    // It was serving until this command restarted it.
+    if (site.mustRestart) startService(call.actions.program);
     throw error;
   }
 }
@@ -130,7 +145,9 @@ export function announceDelay({ terminal }: Call, isWorking: boolean): boolean {
 
 function startInBackground({ actions: { program } }: Call, site: Site): ChildProcess {
   const { uid, gid } = statSync(site.loaded.node.stateFolder);
-  const caps = ["--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service"];
+  const names = ["CAP_NET_BIND_SERVICE", ...(site.grantsXdp ? XDP_CAPABILITIES : [])];
+  const list = names.map((name) => name.replace("CAP_", "+").toLowerCase()).join(",");
+  const caps = [`--inh-caps=${list}`, `--ambient-caps=${list}`];
   const isOther = process.geteuid?.() === 0 && uid !== 0;
   const asOwner = isOther
     ? ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--clear-groups", ...caps]

@@ -9,6 +9,7 @@ import {
   readFileSync,
   realpathSync,
   renameSync,
+  rmSync,
   statSync,
   writeFileSync,
 } from "node:fs";
@@ -124,6 +125,18 @@ function writeSystemdFile({ path, text, mode }: SystemdFile): string[] {
   writeFileSync(file, text);
   chmodSync(file, mode);
   return [present ? `Replaced ${file}; the old one is ${file}~.` : `Wrote ${file}.`];
+}
+
+/** False if the service has it already. It counts from the next start of the service. */
+export function addDropIn(dropIn: SystemdFile): boolean {
+  const isNew = writeSystemdFile(dropIn).length > 0;
+  if (isNew) run("systemctl", "daemon-reload");
+  return isNew;
+}
+
+export function removeDropIn({ path }: SystemdFile): void {
+  rmSync(join(SYSTEMD_FOLDER, path), { force: true });
+  run("systemctl", "daemon-reload");
 }
 
 /** Does not wait: systemd would try a server that fails for ever. */

@@ -70,7 +70,7 @@ const answer = async (server: BoundAddress, name: string, client: string): Promi
 
 async function listMaps(url: string): Promise<readonly string[]> {
   const { body } = await httpRequest(`${url}/api/v1/maps`);
-  return body.map(({ id }) => id).filter((id) => id !== "world");
+  return body.maps.map(({ id }) => id).filter((id) => id !== "world");
 }
 
 async function assertNumbered(server: BoundAddress, count: number): Promise<void> {

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth xdp on`, `off` and `check`. */
+import type { Call } from "../../../terminal/command.ts";
+import { printable } from "../../../terminal/table.ts";
+import { exitCodes } from "../../../terminal/verb-rows.ts";
+import { serverIn } from "../../../threads/claim.ts";
+import { NodeEditor } from "../node-editor.ts";
+import { findSite, loadText, type SetupOptions, type Site } from "../site.ts";
+import { bringUp, isRunning, prepare } from "../start.ts";
+import { canUseSystemd, isServiceProcess, removeDropIn } from "../systemd.ts";
+import { listPorts, readLinks } from "./cards.ts";
+import { listSuspects } from "./driver.ts";
+import { planXdp, type XdpOptions } from "./obstacles.ts";
+import { hasXdpCapabilities, XDP_DROP_IN } from "./permissions.ts";
+import { readStatus, reportXdp } from "./report.ts";
+
+type XdpCall = Call<SetupOptions & XdpOptions>;
+
+export async function runXdp(call: XdpCall, file: string): Promise<number> {
+  const site = withPresentStart(await findSite(call, file));
+  const run = { on: turnOn, off: turnOff, check }[call.args[0] as "on" | "off" | "check"];
+  return (await run(call, site)) ? exitCodes.GOOD : exitCodes.NEGATIVE;
+}
+
+/** A server that runs goes on in the same way. */
+function withPresentStart(site: Site): Site {
+  const pid = serverIn(site.loaded.node.stateFolder);
+  if (pid === null || site.start === "no") return site;
+  return { ...site, start: isServiceProcess(pid) ? "service" : "background" };
+}
+
+/** For `init --xdp`, `join --xdp` and `xdp on`. Changes nothing, and throws if something is in the way. */
+export async function withXdp(call: XdpCall, found: Site): Promise<Site> {
+  const pid = serverIn(found.loaded.node.stateFolder);
+  const site = planXdp(call, found, pid === null ? null : await readStatus(call, found));
+  if (pid === null || hasXdpCapabilities(pid) || site.start === "no")
+    return { ...site, grantsXdp: true };
+
+  // A process cannot gain capabilities, and a new program that it starts has no more than it has.
+  if (!isServiceProcess(pid) || site.start !== "service")
+    throw new Error(
+      "the running server lacks the capabilities for XDP: run `azimuth stop`, and repeat this command",
+    );
+  return { ...site, grantsXdp: true, mustRestart: true };
+}
+
+async function turnOn(call: XdpCall, found: Site): Promise<boolean> {
+  const site = await withXdp(call, found);
+  const { xdp } = (await readStatus(call, site)) ?? {};
+  const isInUse = xdp?.refusal === null && xdp.interfaces.every(({ refusal }) => refusal === null);
+
+  if (!isInUse || site.text !== found.text) {
+    await prepare(call, site);
+    await bringUp(call, site);
+  }
+  if (site.start !== "no") return reportXdp(call, site);
+
+  print(
+    call,
+    `XDP will be tried on ${site.loaded.node.xdp.interfaces.join(", ")} at the next start.`,
+  );
+  return true;
+}
+
+async function turnOff(call: XdpCall, found: Site): Promise<boolean> {
+  const editor = new NodeEditor(found.text);
+  editor.set(["xdp"], undefined);
+  const text = editor.text();
+  const isInUse = Boolean((await readStatus(call, found))?.xdp);
+  const start = isRunning(found) ? found.start : "no";
+  if (text !== found.text || isInUse)
+    await bringUp(call, { ...found, text, start, loaded: loadText(found.file, text) });
+
+  if (found.start === "service" && canUseSystemd()) removeDropIn(XDP_DROP_IN);
+  print(
+    call,
+    start === "no"
+      ? "XDP is off from the next start."
+      : "XDP is off. The sockets answer all queries.",
+  );
+  return true;
+}
+
+async function check(call: XdpCall, found: Site): Promise<boolean> {
+  const status = await readStatus(call, found);
+  const isWorking = status?.xdp ? await reportXdp(call, found) : null;
+  const { interfaces } = planXdp(call, found, status).loaded.node.xdp;
+  if (isWorking !== null) return isWorking;
+
+  print(call, `XDP is not in use. \`azimuth xdp on\` would try it on ${interfaces.join(", ")}.`);
+  const links = readLinks();
+  const cards = links.filter(({ ifname }) => interfaces.includes(ifname));
+  const suspects = cards.flatMap((card) => [card, ...listPorts(links, card)]).flatMap(listSuspects);
+  if (suspects.length > 0) print(call, "Some drivers refuse it for these reasons:");
+  for (const suspect of suspects) print(call, `  ${suspect}`);
+  return true;
+}
+
+const print = ({ terminal }: Call, line: string): void => terminal.out(`${printable(line)}\n`);

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the rules of nftables from their JSON form, which libnftables-json(5) describes. */
+import { valueAt } from "../../../resource/place.ts";
+import { isMapping, type Written } from "../../../resource/written.ts";
+import {
+  type Action,
+  anyHolds,
+  type Chain,
+  isInNetwork,
+  matchesName,
+  negate,
+  type Packet,
+  type Rule,
+  type Table,
+  type Truth,
+} from "./chains.ts";
+
+/** A table, chain, rule, set or map. */
+interface Item {
+  readonly family: string;
+  readonly table: string;
+  readonly name: string;
+  readonly handle: number;
+  readonly flags?: string | readonly string[];
+  readonly chain?: string;
+  readonly hook?: string;
+  readonly dev?: string | readonly string[];
+  readonly policy?: string;
+  readonly expr?: readonly Written[];
+  readonly elem?: readonly unknown[];
+}
+
+/** The elements of the named sets and maps of a table. */
+type Sets = ReadonlyMap<string, readonly unknown[]>;
+
+const HOOKS = {
+  query: ["ingress", "prerouting", "input"],
+  answer: ["output", "postrouting", "egress"],
+};
+const FAMILIES = { 4: ["ip", "inet", "netdev", "bridge"], 6: ["ip6", "inet", "netdev", "bridge"] };
+
+/** `listing` is the same rule set as text, with handles. `isCovered` selects chains that are read in another form. */
+export function readNftables(
+  json: string,
+  listing: string,
+  isCovered: (family: string, table: string, chain: string) => boolean,
+): Table[] {
+  const entries: readonly Readonly<Record<string, Item>>[] = JSON.parse(json).nftables;
+  const texts = readRuleTexts(listing);
+  const tables = entries.flatMap((entry) => entry["table"] ?? []);
+
+  return tables
+    .filter(({ flags }) => ![flags].flat().includes("dormant"))
+    .map(({ family, name: table }) => {
+      const list = (kind: string): Item[] =>
+        entries
+          .flatMap((entry) => entry[kind] ?? [])
+          .filter((item) => item.family === family && item.table === table);
+      const sets = new Map(
+        [...list("set"), ...list("map")].map(({ name, elem = [] }) => [name, elem]),
+      );
+      const rules = Map.groupBy(list("rule"), ({ chain }) => chain);
+
+      const readChain = ({ name, hook = "", dev, policy }: Item): Chain => {
+        const place = `nftables, chain ${family} ${table} ${name}`;
+        const describe = (handle: number) =>
+          `${place}: ${texts.get(`${family} ${table} ${handle}`)}`;
+        return {
+          rules: (rules.get(name) ?? []).flatMap((rule) =>
+            readRule(rule.expr!, describe(rule.handle), sets),
+          ),
+          isEntered: (packet) =>
+            HOOKS[packet.isAnswer ? "answer" : "query"].includes(hook) &&
+            FAMILIES[packet.family].includes(family) &&
+            [dev ?? packet.interfaceName].flat().includes(packet.interfaceName) &&
+            !isCovered(family, table, name),
+          dropsByDefault: policy === "drop" ? `${place}: policy drop` : null,
+        };
+      };
+      return new Map(list("chain").map((chain) => [chain.name, readChain(chain)]));
+    });
+}
+
+/** By family, table and handle. */
+function readRuleTexts(listing: string): ReadonlyMap<string, string> {
+  const texts = new Map<string, string>();
+  let table = "";
+  for (const line of listing.split("\n")) {
+    table = /^table (\S+ \S+)/.exec(line)?.[1] ?? table;
+    const [, text, handle] = /^\s+(.*) # handle (\d+)$/.exec(line) ?? [];
+    if (text !== undefined) texts.set(`${table} ${handle}`, text);
+  }
+  return texts;
+}
+
+const STOPPING = [
+  "drop",
+  "reject",
+  "dnat",
+  "snat",
+  "redirect",
+  "masquerade",
+  "tproxy",
+  "queue",
+  "fwd",
+];
+/** Statements after which every packet goes on to the next one. */
+const PASSIVE = ["counter", "log", "mangle", "notrack", "dup"];
+
+/** None for a rule that decides nothing, and one for each element of a verdict map. */
+function readRule(statements: readonly Written[], text: string, sets: Sets): Rule[] {
+  const conditions: Rule["conditions"][number][] = [];
+  const namesSourcePort = JSON.stringify(statements).includes('"field":"sport"');
+
+  for (const statement of statements) {
+    const action = readAction(statement);
+    if (action !== null) return [{ text, conditions, action, namesSourcePort }];
+
+    const { match, vmap } = statement as Readonly<Record<string, Written | undefined>>;
+    if (vmap !== undefined) {
+      return listElements(vmap["data"], sets).flatMap((element) => {
+        const [right, verdict] = element as [unknown, Written];
+        const own = { match: { op: "==", left: vmap["key"], right } };
+        return readRule(
+          [...statements.slice(0, statements.indexOf(statement)), own, verdict],
+          text,
+          sets,
+        );
+      });
+    }
+    if (match !== undefined) conditions.push((packet) => judgeMatch(match, packet, sets));
+    else if (!PASSIVE.some((key) => key in statement)) conditions.push(() => null);
+  }
+  return [];
+}
+
+function readAction(statement: Written): Action | null {
+  for (const kind of ["accept", "return"] as const) if (kind in statement) return { kind };
+  for (const kind of ["jump", "goto"] as const) {
+    if (kind in statement) return { kind, chain: String(valueAt(statement, [kind, "target"])) };
+  }
+
+  // A target of iptables does not tell what it does.
+  const isOpaque = valueAt(statement, ["xt", "type"]) === "target";
+  return isOpaque || STOPPING.some((key) => key in statement) ? { kind: "stop" } : null;
+}
+
+function listElements(value: unknown, sets: Sets): readonly unknown[] {
+  if (typeof value === "string" && value.startsWith("@")) return sets.get(value.slice(1)) ?? [];
+  const elements = valueAt(value, ["set"]) ?? value;
+  return Array.isArray(elements) ? elements : [elements];
+}
+
+function judgeMatch({ op, left, right }: Written, packet: Packet, sets: Sets): Truth {
+  const own = readField(left, packet);
+  if (own === false || own === null) return own;
+  if (op !== "==" && op !== "!=" && op !== "in") return null;
+
+  const isAmong = anyHolds(listElements(right, sets).map((element) => isElement(own, element)));
+  return op === "!=" ? negate(isAmong) : isAmong;
+}
+
+/** What the packet has in a field. Null if that is not known, and false if it has no such header. */
+function readField(field: unknown, packet: Packet): string | number | false | null {
+  const { isAnswer, family, address, port, interfaceName } = packet;
+  const ip = family === 4 ? "ip" : "ip6";
+  const header = valueAt(field, ["payload", "protocol"]) as string | undefined;
+  if (header !== undefined && !["ether", "vlan", ip, "udp", "th"].includes(header)) return false;
+
+  // The check of the reverse path spares clients that can be answered.
+  if (valueAt(field, ["fib", "result"]) === "oif") return interfaceName;
+  if (`${valueAt(field, ["fib", "flags"])}`.includes("daddr") && !isAnswer) return "local";
+  if (header === "ether" || header === "vlan") return null;
+
+  const [side, direction] = isAnswer ? ["s", "o"] : ["d", "i"];
+  const fields: Readonly<Record<string, string | number>> = {
+    [`payload ${side}port`]: port,
+    [`payload ${side}addr`]: address,
+    "payload protocol": "udp",
+    "payload nexthdr": "udp",
+    "meta l4proto": "udp",
+    "meta nfproto": `ipv${family}`,
+    "meta protocol": ip,
+    "meta pkttype": "host",
+    [`meta ${direction}if`]: interfaceName,
+    [`meta ${direction}ifname`]: interfaceName,
+    "ct state": isAnswer ? "established" : "new",
+  };
+  const [kind = ""] = isMapping(field) ? Object.keys(field) : [];
+  return (
+    fields[`${kind} ${valueAt(field, [kind, "field"]) ?? valueAt(field, [kind, "key"])}`] ?? null
+  );
+}
+
+function isElement(own: string | number, element: unknown): Truth {
+  if (typeof element === "boolean") return element;
+  if (typeof element === "string")
+    return typeof own === "string" ? matchesName(own, element, "*") : null;
+  if (typeof element === "number") return typeof own === "number" ? own === element : null;
+
+  const { prefix, range, elem } = element as Readonly<Record<string, unknown>>;
+  if (elem !== undefined) return isElement(own, valueAt(elem, ["val"]));
+  if (prefix !== undefined)
+    return isInNetwork(String(own), `${valueAt(prefix, ["addr"])}/${valueAt(prefix, ["len"])}`);
+  return Array.isArray(range) && typeof own === "number"
+    ? range[0] <= own && own <= range[1]
+    : null;
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Adds XDP to the configuration of a site, and finds what is in its way before anything is changed. */
+import type { StatusDocument } from "../../../documents/documents.ts";
+import type { Call } from "../../../terminal/command.ts";
+import { printable } from "../../../terminal/table.ts";
+import { NodeEditor } from "../node-editor.ts";
+import { loadText, type Site, warn } from "../site.ts";
+import { findCards, type Link, listPorts, readLinks } from "./cards.ts";
+import { findBypassedRules } from "./firewall.ts";
+import { hasXdpCapabilities, XDP_CAPABILITIES } from "./permissions.ts";
+import { readTool } from "./tools.ts";
+
+export interface XdpOptions {
+  readonly interfaces?: string;
+  readonly mode?: "native" | "generic";
+  readonly replyTo?: "route" | "sender";
+  readonly force?: true;
+}
+
+/** As many as the server tracks (src/dataplane/xdp/network.ts). */
+const ROUTES_MAX = 10_000;
+/** Rules that a message lists. */
+const NAMED_MAX = 10;
+const MIB = 2 ** 20;
+
+/** Throws if something is in the way. `status` is that of the running server. */
+export function planXdp(call: Call<XdpOptions>, site: Site, status: StatusDocument | null): Site {
+  const { options } = call;
+  if (!hasXdpCapabilities(process.pid))
+    throw new Error(`XDP needs ${XDP_CAPABILITIES.join(", ")}: run this as root`);
+
+  const links = readLinks();
+  const planned = configureXdp(site, options, links);
+  const { xdp, listen } = planned.loaded.node;
+  const cards = xdp.interfaces.map((name) => findLink(links, name));
+  const { bypassed, missingTools } = findBypassedRules(links, cards, listen);
+  for (const tool of missingTools)
+    warn(call, `${tool} is not installed, so its rules were not checked`);
+
+  const obstacles = [
+    ...cards.flatMap((card) => findOtherProgram(links, card, status)),
+    ...(xdp.replyTo === "sender" ? [] : findFullRoutingTable()),
+    ...findSmallTable(planned, status),
+    ...(options.force ? [] : describeBypass(bypassed)),
+  ];
+  for (const line of obstacles) call.terminal.err(`${printable(line)}\n`);
+  if (obstacles.length > 0) throw new Error("this is in the way of XDP, and nothing was changed");
+
+  for (const rule of bypassed) warn(call, `XDP bypasses ${rule}`);
+  return planned;
+}
+
+/** Interfaces that the configuration names already stay, unless others are given. */
+function configureXdp(
+  site: Site,
+  { interfaces, mode, replyTo }: XdpOptions,
+  links: readonly Link[],
+): Site {
+  const { xdp, listen } = site.loaded.node;
+  const given = interfaces?.split(",").map((name) => name.trim());
+  const editor = new NodeEditor(site.text);
+  if (given !== undefined || xdp.interfaces.length === 0)
+    editor.set(["xdp", "interfaces"], given ?? findCards(links, listen));
+  if (mode !== undefined) editor.set(["xdp", "mode"], mode);
+  if (replyTo !== undefined) editor.set(["xdp", "replyTo"], replyTo);
+
+  const text = editor.text();
+  return { ...site, text, loaded: loadText(site.file, text) };
+}
+
+function findLink(links: readonly Link[], name: string): Link {
+  const link = links.find(({ ifname }) => ifname === name);
+  if (link?.link_type !== "ether") throw new Error(`there is no Ethernet interface ${name}`);
+  return link;
+}
+
+function findOtherProgram(
+  links: readonly Link[],
+  card: Link,
+  status: StatusDocument | null,
+): string[] {
+  const isOwn = status?.xdp?.interfaces.some(
+    ({ name, refusal }) => name === card.ifname && refusal === null,
+  );
+  const taken = isOwn
+    ? []
+    : [card, ...listPorts(links, card)].filter(({ xdp }) => xdp !== undefined);
+  return taken.map(
+    ({ ifname }) =>
+      `Another XDP program is attached to ${ifname}, and Azimuth never replaces one. \`ip link show ${ifname}\` names it: stop what has loaded it.`,
+  );
+}
+
+function findFullRoutingTable(): string[] {
+  const routes = readTool("ip", "-oneline", "route", "list", "table", "all")!;
+  let count = 0;
+  for (let at = routes.indexOf("\n"); at >= 0; at = routes.indexOf("\n", at + 1)) count += 1;
+  if (count <= ROUTES_MAX) return [];
+
+  return [
+    `The machine has ${count} routes, as with a full BGP table, and XDP follows at most ${ROUTES_MAX}. If every router that sends queries also forwards the answers, use \`azimuth xdp on --reply-to sender\`.`,
+  ];
+}
+
+/** With XDP the default size of the table is smaller. */
+function findSmallTable({ loaded }: Site, status: StatusDocument | null): string[] {
+  const { tableMiB } = loaded.node.limits;
+  const usedMiB = Math.ceil((status?.tableOctetsUsed ?? 0) / MIB);
+  if (usedMiB < tableMiB) return [];
+  return [
+    `The table takes ${usedMiB} MiB, but would have ${tableMiB} with XDP. Set node.limits.tableMiB.`,
+  ];
+}
+
+function describeBypass(rules: readonly string[]): string[] {
+  if (rules.length === 0) return [];
+
+  const more = rules.length > NAMED_MAX ? [`and ${rules.length - NAMED_MAX} more`] : [];
+  return [
+    "XDP answers before the firewall, so these rules would no longer apply to UDP queries:",
+    ...[...rules.slice(0, NAMED_MAX), ...more].map((rule) => `  ${rule}`),
+    "Use --force if every client may get answers, limited only by node.rateLimit.",
+  ];
+}

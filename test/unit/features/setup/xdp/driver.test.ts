@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Virtual interfaces have neither LRO nor combined queues, so these read ethtool's output with other values. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { findLro, findQueues } from "../../../../../src/features/setup/xdp/driver.ts";
+
+const listChannels = (max: number, used: number): string =>
+  [
+    ["Pre-set maximums", max],
+    ["Current hardware settings", used],
+  ]
+    .map(
+      ([title, count]) => `${title}:\nRX:\t\tn/a\nTX:\t\tn/a\nOther:\t\t1\nCombined:\t${count}\n`,
+    )
+    .join("");
+
+test("a card that uses more than half of its queues is told how many to use", () => {
+  assert.match(findQueues("eth0", listChannels(8, 8))!, /`ethtool -L eth0 combined 4`/);
+  assert.equal(findQueues("eth0", listChannels(8, 4)), null);
+  assert.equal(findQueues("eth0", listChannels(1, 1)), null);
+  assert.equal(findQueues("eth0", ""), null);
+});
+
+test("LRO is named only while it is on", () => {
+  const listFeatures = (lro: string) =>
+    `generic-receive-offload: on\nlarge-receive-offload: ${lro}\n`;
+  assert.match(findLro("eth0", listFeatures("on"))!, /`ethtool -K eth0 lro off`/);
+  assert.equal(findLro("eth0", listFeatures("off [fixed]")), null);
+});
