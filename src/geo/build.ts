@@ -7,7 +7,7 @@
  * The first five come from one database with the most exact location of each network, so they are
  * one layer of disjoint networks and need no precedence among themselves. Networks of resolvers
  * have the location of their users instead of their own. Private blocks override ASNs, because a
- * database that places 10.0.0.0/8 is wrong.
+ * database that places 10.0.0.0/8 is wrong. Networks of dynamic records keep the places below them.
  *
  * Invariants
  *   B1  Equal neighbours are merged before they become ECS scopes, and no scope

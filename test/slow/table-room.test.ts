@@ -65,10 +65,10 @@ test("each way in refuses a change that does not fit, and stores nothing", async
   site.write("large", zoneText(2, ...listTexts(70)));
   assert.match(await run("zone add new.test --file large", 1), SHORTAGE);
   assert.match(await run("zone import own.test large", 1), SHORTAGE);
-  assert.match(await run("zone set customer.test --dnssec default", 1), SHORTAGE);
+  assert.match(await run("zone set customer.test --dnssec on", 1), SHORTAGE);
   assert.match((await patch(...textSets(70, "h"))).text, SHORTAGE);
 
-  const map = await server.api("/api/v1/maps/all", "PUT", { database: "builtin" });
+  const map = await server.api("/api/v1/resources/maps/all", "PUT", { database: "builtin" });
   assert.equal(map.status, 422);
   assert.match(map.text, SHORTAGE);
 
@@ -99,7 +99,7 @@ test("each way in refuses a change that does not fit, and stores nothing", async
   }
   await assertSteeringChanges();
   await run("endpoint add web/f2 pop=fra v4=192.0.2.99");
-  await run("zone remove z20-0.test --yes");
+  await run("zone remove z20-0.test");
   assert.equal((await patch(...textSets(5, "h"))).status, 204);
 });
 

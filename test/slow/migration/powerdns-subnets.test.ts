@@ -69,8 +69,8 @@ const answer = async (server: BoundAddress, name: string, client: string): Promi
   `${await ask(server, `${name}.example.org.`, "A", client)}`;
 
 async function listMaps(url: string): Promise<readonly string[]> {
-  const { body } = await httpRequest(`${url}/api/v1/maps`);
-  return body.maps.map(({ id }) => id).filter((id) => id !== "world");
+  const { body } = await httpRequest(`${url}/api/v1/resources?kind=maps`);
+  return body.map(({ id }) => id).filter((id) => id !== "world");
 }
 
 async function assertNumbered(server: BoundAddress, count: number): Promise<void> {

@@ -26,16 +26,17 @@ test("the service gets XDP by init, loses it by off, and gets it again by on", {
   const [root, deb] = await Promise.all([buildRoot(), buildDebianPackage()]);
   const { run, write } = await bootGuest(t, root, [
     `--bind-ro=${deb}:/srv/azimuth.deb`,
+    "--bind-ro=/usr/sbin/ethtool:/usr/sbin/ethtool",
     "--capability=CAP_BPF,CAP_PERFMON",
     "--system-call-filter=bpf",
   ]);
-  // A veth takes frames from XDP only with GRO or a program of its own. The guest has no ethtool, so the client's
-  // answers are lost, and XDP's counter has to tell.
+  // A veth takes frames from XDP only with GRO, or with a program of its own.
   await run(`ip netns add client
     ip link add eth0 up type veth peer name far netns client
     ip address add 192.0.2.53/24 dev eth0
     ${AT_CLIENT} ip address add 192.0.2.1/24 dev far
     ${AT_CLIENT} ip link set far up
+    ${AT_CLIENT} ethtool -K far gro on; ethtool -K eth0 tso off
     systemctl stop systemd-resolved
     dpkg --install /srv/azimuth.deb`);
 
