@@ -63,6 +63,8 @@ export interface Compilers {
   interrupt(apex: string, afterMs: number): void;
   /** Null if a later job for the same map has replaced it. */
   map(job: MapJob): Promise<MapResult | null>;
+  /** Ends the jobs of all other maps, which would delay those that are wanted. */
+  retainMaps(wanted: ReadonlyMap<string, unknown>): void;
   /** Reads the table, so the caller holds it meanwhile. Rejects if a row is damaged, or the thread is lost. */
   editRows(job: RowsJob, isUrgent: boolean): Promise<RowEdit | null>;
   /** Reads the table like `editRows`. Rejects if a key cannot sign, or a thread is lost. */
@@ -125,6 +127,9 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
       if (run?.patience.set(apex, afterMs)) arm(run);
     },
     map: (job) => runMap(s, job),
+    retainMaps(wanted) {
+      for (const [id, abort] of s.maps) if (!wanted.has(id) && s.maps.delete(id)) abort.abort();
+    },
     async editRows(job, isUrgent) {
       const need = estimateObjects({ records: job.rows.size, octets: 0 });
       const edit = await pools.run({ isUrgent, need }, (pool, { signal }) =>

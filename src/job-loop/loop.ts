@@ -282,7 +282,10 @@ function feed(s: LoopState, event: ControlEvent): void {
     if (event.kind === "configured" && effect.kind === "compile-zones")
       holdExpired(s, effect.zones);
   }
-  if (event.kind === "configured") s.signing.configured();
+  if (event.kind === "configured") {
+    s.compilers.retainMaps(s.core.maps);
+    s.signing.configured();
+  }
   if (event.kind === "turn-ended" && !s.core.isPublishScheduled) s.queue.afterPublication();
   if (event.kind !== "tick" && event.kind !== "publication-tick") return;
   reclaimAll(s.publisher);

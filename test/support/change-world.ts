@@ -56,6 +56,7 @@ function createHeldCompilers(jobs: Jobs, patience: Map<string, number>) {
         hold(apex, (fails) => (fails ? fail(new Error(LOST.detail)) : done(runSignJob(job))));
       }),
     interrupt: (apex, afterMs) => patience.set(apex, afterMs),
+    retainMaps() {},
     isBusy: () => false,
     close: async () => {},
   };
