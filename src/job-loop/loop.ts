@@ -46,7 +46,7 @@ import { createEdits, type Edits } from "./edits.ts";
 import { createFilesRead } from "./files-read.ts";
 import { logFaults } from "./log-faults.ts";
 import { type LoopParts, reloadZone, type Surroundings, sourceInForce } from "./parts.ts";
-import { publishTable } from "./publish.ts";
+import { freeRemovedMaps, publishTable } from "./publish.ts";
 import { createQueue, type Runner } from "./queue.ts";
 import { createReceivedZones, type ReceivedStage, type ReceivedZones } from "./received-zones.ts";
 import { answerQuestions, createServedRows, retryEarly, type ServedRows } from "./served-rows.ts";
@@ -277,6 +277,7 @@ const REPORTED_ZONES_MAX = 1000;
 function feed(s: LoopState, event: ControlEvent): void {
   if (s.isClosed) return;
   if ("built" in event && "apex" in event) s.onZone?.(event.apex, event.built?.policies ?? []);
+  if (event.kind === "configured") freeRemovedMaps(s.core, event.state);
   for (const effect of step(s.core, event, s.failover.steer)) {
     carryOut(s, effect);
     if (event.kind === "configured" && effect.kind === "compile-zones")

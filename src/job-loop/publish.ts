@@ -7,7 +7,8 @@ import { nameFromText } from "../dns/names.ts";
 import type { PublishEffect } from "../reconcile/effect.ts";
 import type { PublicationDone } from "../reconcile/event.ts";
 import { bySize } from "../reconcile/signed-zones.ts";
-import type { ZoneRecord } from "../reconcile/state.ts";
+import type { CoreView, ZoneRecord } from "../reconcile/state.ts";
+import type { DesiredState } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
 import { freeBuffers } from "../system/garbage.ts";
 import { buildSteering } from "../table/build/build-steering.ts";
@@ -56,6 +57,14 @@ export function publishTable(
 /** A map has megabytes, and later publications find it in the table by its digest. */
 export function freeMaps({ steering }: PublishEffect): void {
   for (const { octets } of steering?.maps ?? []) freeBuffers(octets);
+}
+
+/** For maps that never reached the table. An idle thread collects no garbage, and the next map may need the memory. */
+export function freeRemovedMaps({ maps }: CoreView, wanted: DesiredState): void {
+  const ids = new Set(wanted.maps.map(({ id }) => id));
+  for (const [id, { built }] of maps) {
+    if (built !== null && !ids.has(id)) freeBuffers(built.octets);
+  }
 }
 
 /** The table only knows the last piece that it has found no room for. */
