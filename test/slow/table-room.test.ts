@@ -65,11 +65,12 @@ test("each way in refuses a change that does not fit, and stores nothing", async
   site.write("large", zoneText(2, ...listTexts(70)));
   assert.match(await run("zone add new.test --file large", 1), SHORTAGE);
   assert.match(await run("zone import own.test large", 1), SHORTAGE);
-  assert.match(await run("zone set customer.test --dnssec on", 1), SHORTAGE);
   assert.match((await patch(...textSets(70, "h"))).text, SHORTAGE);
 
-  const map = await server.api("/api/v1/resources/maps/all", "PUT", { database: "builtin" });
-  assert.equal(map.status, 422);
+  const map = await server.api("/api/v1/resources/maps/all", "PUT", {
+    value: { database: "builtin" },
+  });
+  assert.equal(map.status, 422, map.text);
   assert.match(map.text, SHORTAGE);
 
   const pools = { a: poolOf("192.0.2.7"), b: poolOf("192.0.2.8") };
@@ -97,6 +98,7 @@ test("each way in refuses a change that does not fit, and stores nothing", async
       break;
     }
   }
+  assert.match(await run("zone set z20-0.test --dnssec on", 1), SHORTAGE);
   await assertSteeringChanges();
   await run("endpoint add web/f2 pop=fra v4=192.0.2.99");
   await run("zone remove z20-0.test");

@@ -4,7 +4,8 @@
  *
  * Invariant
  *   same-answers  A record with a private subnet stays where it is, since a shared map would answer some of its clients
- *                 differently (private-apart of shared-maps.ts). So does a map that anything else uses.
+ *                 differently (private-apart of shared-maps.ts). It moves only if its map cannot be served for a lack
+ *                 of room. A map that anything else uses stays too.
  */
 import type { Prepared } from "../../runtime-config/store.ts";
 import type { Host } from "../../service-host/service.ts";
@@ -14,11 +15,20 @@ import type { Resource, ResourceChange } from "../resources/types.ts";
 import { nameMap, type Row } from "./dynamic-rows.ts";
 import { hasPrivateSubnet, SharedMaps, type WrittenMap } from "./shared-maps.ts";
 
-/** False if the store takes no change now, as on a follower or without a majority. */
-export async function shareEarlierMaps({ store, services, data, log }: Host): Promise<boolean> {
+/**
+ * `isShort`: one of these maps has found no room in the table or in memory. False if the store takes no change now, as
+ * on a follower or without a majority.
+ */
+export async function shareEarlierMaps(host: Host, isShort: boolean): Promise<boolean> {
+  const { store, services, data, log, loop } = host;
   const resources = services.get(resourceService);
+  const isUnserved = (id: string): boolean =>
+    isShort &&
+    (loop.core.maps.get(id)?.bare || !loop.publisher.image.maps.some((map) => map.id === id));
+
   const result = await store.commit(async (): Promise<Prepared<string>> => {
-    const changes = planMoves(await resources.list("maps"), await resources.list("policies"));
+    const [maps, policies] = [await resources.list("maps"), await resources.list("policies")];
+    const changes = planMoves(maps, policies, isUnserved);
     if (changes.length === 0) return { declined: "" };
 
     const prepared = await resources.prepare(changes, { force: true, role: "admin" });
@@ -36,9 +46,15 @@ export async function shareEarlierMaps({ store, services, data, log }: Host): Pr
   return result.kind !== "unavailable";
 }
 
-function planMoves(maps: readonly Resource[], policies: readonly Resource[]): ResourceChange[] {
+function planMoves(
+  maps: readonly Resource[],
+  policies: readonly Resource[],
+  isUnserved: (id: string) => boolean,
+): ResourceChange[] {
   const users = Map.groupBy(policies, ({ value }) => (value as Row)["map"]);
-  const earlier = maps.filter((map) => canMove(map, users.get(map.id) ?? []));
+  const earlier = maps
+    .filter((map) => canMove(map, users.get(map.id) ?? []))
+    .filter(({ id, value }) => !hasPrivateSubnet(value as WrittenMap) || isUnserved(id));
   if (earlier.length < 2) return [];
 
   const shared = SharedMaps.ofResources(maps, policies);
@@ -64,7 +80,7 @@ function canMove({ id, value, source }: Resource, users: readonly Resource[]): b
   const map = value as WrittenMap;
   // The id of such a map is the digest of its value, so an edited one is passed over.
   if (source !== "api" || map.networks === undefined || id !== nameMap(map)) return false;
-  if (users.length === 0 || hasPrivateSubnet(map)) return false;
+  if (users.length === 0) return false;
 
   const locations = Object.keys(map.networks).map((name) => `net/${name}`);
   return users.every(({ value: policy, source: policySource }) => {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The dialect has no rows of its own. Its service gives its routes the table, the store and other services. */
+import type { Fault } from "../../base/faults.ts";
 import type { GeoMap } from "../../resource/types.ts";
 import { defineService, type Host, type Service } from "../../service-host/service.ts";
 
@@ -14,13 +15,16 @@ const RETRY_MS = 30_000;
 const isEarlierMap = ({ id, networks }: GeoMap): boolean =>
   id.startsWith("octodns-") && networks.some(({ name }) => name.startsWith("rule-"));
 
+const isShortage = ({ key }: Fault): boolean => key === "TABLE_FULL" || key === "MEMORY_SHORT";
+
 export const service = defineService("powerdns", (host): DialectService => {
-  let earlierIds = "";
+  let earlierIds: readonly string[] = [];
+  let wasShort = false;
   let dueAt = Number.POSITIVE_INFINITY;
 
   const shareMaps = async (): Promise<void> => {
     dueAt = Number.POSITIVE_INFINITY;
-    const isDone = await (await import("./earlier-maps.ts")).shareEarlierMaps(host);
+    const isDone = await (await import("./earlier-maps.ts")).shareEarlierMaps(host, wasShort);
     if (!isDone) dueAt = host.now() + RETRY_MS;
   };
 
@@ -30,10 +34,13 @@ export const service = defineService("powerdns", (host): DialectService => {
     configured(_loaded, { maps }) {
       // In a cluster of mixed versions, further ones may come at any time.
       const ids = maps.filter(isEarlierMap).map(({ id }) => id);
-      if (ids.length > 1 && `${ids}` !== earlierIds) dueAt = 0;
-      earlierIds = `${ids}`;
+      if (ids.length > 1 && `${ids}` !== `${earlierIds}`) dueAt = 0;
+      earlierIds = ids;
     },
     tick() {
+      const isShort = earlierIds.some((id) => host.loop.core.maps.get(id)?.faults.some(isShortage));
+      if (isShort && !wasShort) dueAt = 0;
+      wasShort = isShort;
       if (host.now() >= dueAt) void shareMaps();
     },
   };

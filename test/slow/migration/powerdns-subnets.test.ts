@@ -32,9 +32,9 @@ const RELEASE_0_5 = "ff0fcb575";
 const [OWN, EUROPE, REST] = ["192.0.2.1", "192.0.2.2", "192.0.2.3"];
 const ZONE = "PATCH /zones/example.org.";
 
-function createZoneSite(t: TestContext): Site {
+function createZoneSite(t: TestContext, tableMiB = 64): Site {
   const site = createSite(t, {
-    node: { log: { level: "info" }, watch: false },
+    node: { log: { level: "info" }, watch: false, limits: { tableMiB } },
     maps: { world: { country: "country.mmdb", default: "EU" } },
     zones: { "example.org": { file: "zone" } },
   });
@@ -226,4 +226,22 @@ test("rows go from 0.5.0 to this release and back", {
   assert.equal(await answer(after.v4, "r3", "9.0.0.0/24"), OWN);
   assert.equal(await answer(after.v4, "lab", "10.3.0.0/24"), OWN);
   assert.equal((await listMaps(after.url)).length, 4);
+});
+
+test("records with private subnets that 0.5.0 had no room for are served", {
+  skip: lacksCommit(RELEASE_0_5),
+}, async (t) => {
+  const site = createZoneSite(t, 16);
+  const before = await startRelease(site);
+  const rrsets = Array.from({ length: 40 }, (_, i) => dynamicRecord(`r${i}`, `10.${i}.0.0/16`));
+  assert.equal((await clientOf(before.url)(ZONE, { rrsets })).status, 503);
+  await before.stop();
+
+  const server = await startQuiet(site);
+  await until(
+    "they are served",
+    async () => (await answer(server.v4, "r7", "9.0.0.0/24")) === EUROPE,
+  );
+  assert.equal(await answer(server.v4, "r7", "10.7.0.0/24"), OWN);
+  assert.equal((await listMaps(server.url)).length, 1);
 });
