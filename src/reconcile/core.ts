@@ -58,10 +58,10 @@ import {
   refusalNote,
 } from "./publication.ts";
 import { noteRemovals } from "./removals.ts";
-import { retrySteering } from "./shortage.ts";
+import { forgetShortages, retrySteering } from "./shortage.ts";
 import { noteSigned } from "./signed-zones.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
-import { markMapsInForce, onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
+import { onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
 import {
   compileZones,
   joinSteering,
@@ -318,9 +318,8 @@ function markPlaceholders(core: ControlCore, apexes: readonly string[]): void {
 
 function markSteeringInForce(core: ControlCore): void {
   core.policiesInForce = new Set(core.policies.keys());
-  markMapsInForce(core);
+  forgetShortages(core);
   core.steeringDirty = false;
-  core.hasSeveralChanges = false;
   core.hasStarted = true;
   core.sourcesBy = null;
   core.handoverBy = null;

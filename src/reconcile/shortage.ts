@@ -7,13 +7,15 @@
  * zone changes an endpoint by API. Now the map is set aside, and all steering is published.
  */
 import { fault } from "../base/faults.ts";
+import { served as readServed } from "../planning/state.ts";
+import { resourceOf } from "../resource/changes.ts";
 import type { UnfitMap } from "../table/room.ts";
 import type { ControlEffect, Steer } from "./effect.ts";
 import type { PublicationDone } from "./event.ts";
 import { callAgain, publishSteering, publishUnsteered } from "./publication.ts";
 import { coversWanted, fewerZones } from "./signed-zones.ts";
 import type { ControlCore, Publishing, ZoneRecord } from "./state.ts";
-import { compileBare, isMapInForce } from "./wanted-maps.ts";
+import { compileBare, hasDatabase } from "./wanted-maps.ts";
 
 /** What follows a refused publication of steering. */
 export function retrySteering(
@@ -42,17 +44,38 @@ function isSeparable(core: ControlCore, { zone, isWithSteering }: ZoneRecord): b
 }
 
 /** The version in force stays. A new map is served without its database, so all its clients are of unknown location. */
-function setMapAside(core: ControlCore, { id, reason, isServedBare }: UnfitMap): ControlEffect[] {
+function setMapAside(core: ControlCore, { id, reason, served }: UnfitMap): ControlEffect[] {
   const record = core.maps.get(id)!;
   if (!core.hasSeveralChanges && !record.isSetAside) return [];
 
   const faults = [fault("TABLE_FULL", { file: "", line: 0, column: 0 }, `map ${id}: ${reason}`)];
-  if (record.inForce !== null) {
-    core.maps.set(id, { ...record, ...record.inForce, faults, isSetAside: true });
+  if (served !== null) {
+    const { isRouted } = record.source[0];
+    const regions = served.regions.map((region) => (isRouted ? { ...region, isRouted } : region));
+    core.maps.set(id, { ...record, built: served.built, regions, faults, isSetAside: true });
     return callAgain(core);
   }
 
-  // Names that are served by location must not lose that.
-  if (isMapInForce(core, id) && !isServedBare) return [];
+  if (wouldLoseLocations(core, id)) return [];
   return compileBare(core, id, { ...record, faults, isSetAside: true }) ?? [];
+}
+
+/** A policy that is served with a database now is to move to this map. Its clients must not all get the default rule. */
+function wouldLoseLocations(core: ControlCore, mapId: string): boolean {
+  const { policies, maps } = readServed(core).desired;
+  return core.desired.policies.some(({ id, map }) => {
+    if (map !== mapId || !core.policiesInForce.has(id)) return false;
+
+    const former = resourceOf(maps, resourceOf(policies, id)?.map ?? "");
+    return former === undefined || hasDatabase(former);
+  });
+}
+
+/** After a publication of steering. */
+export function forgetShortages(core: ControlCore): void {
+  core.hasSeveralChanges = false;
+  for (const [id, record] of core.maps) {
+    const hasFitted = record.isSetAside && !record.faults.some(({ key }) => key === "TABLE_FULL");
+    if (hasFitted) core.maps.set(id, { ...record, isSetAside: false });
+  }
 }

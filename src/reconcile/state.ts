@@ -56,8 +56,6 @@ export interface MapRecord extends MapFacts {
   readonly compiling: boolean;
   /** The map is compiled from its rules alone, because its databases were refused or do not fit. */
   readonly bare: boolean;
-  /** The version that this run has published last; null if there is none. */
-  readonly inForce: Pick<MapRecord, "built" | "regions" | "latencies" | "bare"> | null;
   /** A version did not fit, and no later one has been published (shortage.ts). */
   readonly isSetAside: boolean;
 }

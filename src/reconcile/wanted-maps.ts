@@ -37,7 +37,6 @@ export function wantMap(core: ControlCore, map: GeoMap): ControlEffect {
     faults: isSame ? old.faults : [],
     compiling: true,
     bare: false,
-    inForce: old?.inForce ?? null,
     isSetAside: old?.isSetAside ?? false,
   });
   return { kind: "compile-map", map, pops: placedPops(core) };
@@ -89,7 +88,7 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
 }
 
 /** A policy of the saved table has it: as it was when its databases were good. */
-export function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): boolean {
+function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): boolean {
   return desired.policies.some((one) => one.map === id && policiesInForce.has(one.id));
 }
 
@@ -106,16 +105,6 @@ export function compileBare(
   return [{ kind: "compile-map", map, pops: placedPops(core) }];
 }
 
-/** Records which versions a publication of steering has brought into the table. */
-export function markMapsInForce({ maps }: ControlCore): void {
-  for (const [id, record] of maps) {
-    const { built, regions, latencies, bare, faults } = record;
-    const inForce = built === null ? null : { built, regions, latencies, bare };
-    const isSetAside = faults.some(({ key }) => key === "TABLE_FULL");
-    maps.set(id, { ...record, inForce, isSetAside });
-  }
-}
-
 /**
  * The map from its rules alone: for a start with a broken database, when there is no good map to
  * keep. Every client is then in the default region or in a network of the operator, and is served.
@@ -124,9 +113,13 @@ function withoutDatabases(core: ControlCore, id: string): GeoMap | null {
   const map = core.desired.maps.find((one) => one.id === id);
   if (map === undefined) return null;
   const { isBuiltin, ...rest } = map;
-  if (!isBuiltin && `${map.cityFile}${map.countryFile}${map.asnFile}` === "") return null;
+  if (!hasDatabase(map)) return null;
   const record = core.maps.get(id);
   // A second refusal means that the rules are at fault, too.
   if (record === undefined || record.bare) return null;
   return { ...rest, cityFile: "", countryFile: "", asnFile: "", asns: [] };
+}
+
+export function hasDatabase({ isBuiltin, cityFile, countryFile, asnFile }: GeoMap): boolean {
+  return isBuiltin === true || `${cityFile}${countryFile}${asnFile}` !== "";
 }

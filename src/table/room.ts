@@ -7,6 +7,7 @@
  * record or an endpoint any more.
  */
 import { nameToText, parentName } from "../dns/names.ts";
+import type { Region } from "../geo/types.ts";
 import { ZONE_OWNER_COUNT } from "../layout/gen/table.ts";
 import { SHARD_OWNERS_MAX } from "../layout/limits.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
@@ -15,8 +16,9 @@ import { arenaUse } from "./arena.ts";
 import { type BuiltMap, MAP_BUCKETS } from "./build/build-map.ts";
 import { equalDigests } from "./digest.ts";
 import { findZoneHeader, forEachChild, headerWord, sourceAt } from "./find-zone.ts";
+import { regionsOf } from "./map-regions.ts";
 import { segmentLength, type TableViews } from "./reader.ts";
-import type { TableImage } from "./table-image.ts";
+import type { MapEntry, TableImage } from "./table-image.ts";
 
 /** Octets. */
 export interface Room {
@@ -156,8 +158,8 @@ function measureZone(views: TableViews, zone: number): number {
 export interface UnfitMap {
   readonly id: string;
   readonly reason: string;
-  /** The table has a version of it that was made without a database. */
-  readonly isServedBare: boolean;
+  /** The version that the table has, without its octets; null if there is none. */
+  readonly served: { readonly built: BuiltMap; readonly regions: readonly Region[] } | null;
 }
 
 /** Of the maps that the table lacks, the smallest get the room. Enough is left to serve the others bare. */
@@ -174,9 +176,16 @@ export function listUnfitMaps(image: TableImage, maps: readonly BuiltMap[]): Unf
   for (const { id, octets } of lacking.toSorted((a, b) => a.octets.length - b.octets.length)) {
     const growth = Math.max(0, octets.length - BARE_MAP_SIZE);
     const reason = describeShortage({ total, free: left }, { growth, copies: 0 });
-    const isServedBare = (placed.get(id)?.size ?? Number.POSITIVE_INFINITY) <= 2 * BARE_MAP_SIZE;
     if (reason === null) left -= growth;
-    else unfit.push({ id, reason, isServedBare });
+    else unfit.push({ id, reason, served: readServedMap(image, placed.get(id)) });
   }
   return unfit;
+}
+
+function readServedMap({ views }: TableImage, entry: MapEntry | undefined): UnfitMap["served"] {
+  const regions = entry && regionsOf(views, entry.ref);
+  if (!regions) return null;
+
+  const { id, digest, regionCount } = entry;
+  return { built: { id, digest, regionCount, octets: new Uint8Array(0) }, regions };
 }

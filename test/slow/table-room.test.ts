@@ -2,7 +2,14 @@
 /** A change that would fill the table is refused before it is stored, and what does not fit holds up nothing else. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import {
+  countryMmdb,
+  createSite,
+  startTestDaemon,
+  until,
+  untilPasses,
+  zoneText,
+} from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { clientOf, dynamicContent, poolOf, replace } from "../support/migration/powerdns-client.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -153,4 +160,25 @@ test("a map that does not fit holds up no other steering, also after a restart",
   site.configure({ ...sections(more), node: { watch: false } });
   const larger = await startTestDaemon(site);
   await until("the map is used", async () => `${await askFromEurope(larger)}` === "192.0.2.50");
+});
+
+test("a map that has outgrown the table keeps its served version", async (t) => {
+  const { site, server, run, assertSteeringChanges } = await start(t, 60);
+  const policies = { geo: { map: "all", match: { EU: "web", default: "shop" } } };
+  const configure = (all: object) =>
+    site.configure(sections({ maps: { all }, policies, steer: { geo: "geo" } }));
+  const askFromEurope = (at = server) => ask(at.v4, "geo.customer.test.", "A", "44.0.0.0/24");
+  site.write("small.mmdb", countryMmdb({ "44.0.0.0/8": "DE", "2a00::/16": "DE" }));
+  configure({ database: "small.mmdb" });
+  await run("reload");
+
+  configure({ database: "builtin" });
+  assert.match(await run("reload", 1), /TABLE_FULL.*map all/);
+  await assertSteeringChanges();
+  assert.deepEqual(await askFromEurope(), ["192.0.2.11"]);
+
+  await server.stop();
+  const again = await startTestDaemon(site);
+  await untilPasses("it takes changes", () => run("endpoint set web/f1 v4=192.0.2.50"));
+  assert.deepEqual(await askFromEurope(again), ["192.0.2.50"]);
 });

@@ -24,7 +24,7 @@ export async function shareEarlierMaps(host: Host, isShort: boolean): Promise<bo
   const resources = services.get(resourceService);
   const isUnserved = (id: string): boolean =>
     isShort &&
-    (loop.core.maps.get(id)?.bare || !loop.publisher.image.maps.some((map) => map.id === id));
+    (loop.core.maps.get(id)?.isSetAside || !loop.publisher.image.maps.some((map) => map.id === id));
 
   const result = await store.commit(async (): Promise<Prepared<string>> => {
     const [maps, policies] = [await resources.list("maps"), await resources.list("policies")];

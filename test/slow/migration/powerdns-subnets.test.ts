@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Dynamic records with subnets share maps, and answer as if each had its own: here, and on release 0.5.0. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
 import { addressText } from "../../../src/base/address.ts";
 import type { BoundAddress } from "../../../src/system/address.ts";
+import { createNewcomer } from "../../support/cluster/newcomers.ts";
 import {
   countryMmdb,
   createSite,
@@ -27,6 +29,7 @@ import {
   replace,
 } from "../../support/migration/powerdns-client.ts";
 import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
+import { runVerb } from "../../support/verbs.ts";
 
 const RELEASE_0_5 = "ff0fcb575";
 const [OWN, EUROPE, REST] = ["192.0.2.1", "192.0.2.2", "192.0.2.3"];
@@ -141,6 +144,13 @@ test("records with subnets share a map", async (t) => {
     },
   );
 
+  await t.test("the last change can be undone", async () => {
+    await send(server.url, [dynamicRecord("brief", "8.0.0.128/25")]);
+    assert.equal((await runVerb(site, "undo", "--yes")).code, 0);
+    assert.equal(await answer(server.v4, "brief", "8.0.0.128/25"), "");
+    assert.equal(await answer(server.v4, "r0", "8.0.0.128/25"), OWN);
+  });
+
   await t.test("a restart answers the same, and the maps go with their last records", async () => {
     await server.stop();
     const again = await startQuiet(site);
@@ -244,4 +254,33 @@ test("records with private subnets that 0.5.0 had no room for are served", {
   );
   assert.equal(await answer(server.v4, "r7", "10.7.0.0/24"), OWN);
   assert.equal((await listMaps(server.url)).length, 1);
+});
+
+test("a follower with 0.5.0 serves the shared maps of its voter", {
+  skip: lacksCommit(RELEASE_0_5),
+}, async (t) => {
+  const [voter, follower] = await Promise.all([
+    createNewcomer(t, "ns1"),
+    createNewcomer(t, "edge"),
+  ]);
+  await voter.run(`init --cluster ${voter.options}`);
+  await voter.run("zone add example.org --nameservers ns.invalid");
+  const key = await voter.run("token add octodns --role operate");
+  const words = `join ${voter.address} ${await voter.run("invite follower -q")} ${follower.options}`;
+  await promisify(execFile)(
+    process.execPath,
+    [earlierProgram(RELEASE_0_5), ...words.split(" "), "--config", "azimuth.yaml"],
+    { cwd: follower.folder, env: launcherEnv() },
+  );
+
+  const { status, text } = await clientOf(`http://${voter.api}`, key)(ZONE, {
+    rrsets: numberedRecords(80),
+  });
+  assert.equal(status, 204, text);
+  await until("the follower has them", () => answer(follower.server, "r7", numberedSubnet(7)));
+  for (const { server: dns } of [voter, follower]) {
+    assert.equal(await answer(dns, "r7", numberedSubnet(7)), OWN);
+    assert.equal(await answer(dns, "r7", numberedSubnet(8)), REST);
+    assert.equal(await answer(dns, "r7", "85.214.0.0/24"), EUROPE);
+  }
 });

@@ -150,5 +150,5 @@ test("regions are matched once for all policies with rows for the same locations
   assert.equal(structure(ttl, input, regions).lineOf, one.lineOf);
   assert.equal(looks, 2);
   const other = structure({ id: "two", match: rows("NA", "default") }, input, regions);
-  assert.deepEqual([[...other.lineOf], looks], [[1, 0], 4]);
+  assert.deepEqual([[...other.lineOf], looks], [[1, 0], 2]);
 });

@@ -18,6 +18,10 @@ const regions: readonly Region[] = [
   },
   { name: "asn/cdn", location: "", ...unplaced },
   { name: "default", location: "EU", latitude: 50, longitude: 9 },
+  {
+    ...{ name: "net/octodns-8.0.0.0-8 NA/US/CA", location: "NA/US/CA" },
+    ...{ alias: "NA/US/California", ...unplaced },
+  },
   { name: "net/office", location: "EU/DE", ...unplaced },
 ];
 
