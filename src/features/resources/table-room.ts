@@ -11,7 +11,7 @@ import { BARE_MAP_SIZE, describeShortage, measureRoom } from "../../table/room.t
 import type { TableImage } from "../../table/table-image.ts";
 
 /** Measured with the databases that come with the program, for a map that is like none in the table. */
-const USUAL_MAP_SIZE = 12 * 2 ** 20;
+const USUAL_MAP_MIB = { builtin: 14.5, other: 12 };
 /** A prefix cuts a network of the database into several. */
 const PREFIX_SIZE = 100;
 
@@ -60,7 +60,8 @@ function estimateMap(
     alike.find(({ id }) => id === map.id) ??
     alike.find(({ granularity }) => granularity === map.granularity) ??
     alike[0];
-  if (model === undefined) return USUAL_MAP_SIZE + measureNetworks(map);
+  const usualMiB = USUAL_MAP_MIB[map.isBuiltin ? "builtin" : "other"];
+  if (model === undefined) return usualMiB * 2 ** 20 + measureNetworks(map);
   return sizes.get(model.id)! + measureNetworks(map) - measureNetworks(model);
 }
 

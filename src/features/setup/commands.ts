@@ -224,7 +224,7 @@ const verbs: readonly Verb<SetupActions>[] = [
         name: "action",
         required: true,
         values: ["on", "off", "check"],
-        doc: "`check` changes nothing: it reports what XDP answers, and what is in its way.",
+        doc: "What to do. `check` changes nothing: it reports what XDP answers, and what is in its way.",
       },
     ],
     options: [

@@ -50,6 +50,8 @@ import {
   writesOfNewZone,
   zoneScope,
 } from "../../../src/store/zone-rows.ts";
+import { createArena } from "../../../src/table/arena.ts";
+import { createImage } from "../../../src/table/table-image.ts";
 import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../../src/zone/records.ts";
 import { name, zoneValue } from "../../support/table/tables.ts";
@@ -250,6 +252,7 @@ const POLICIES = Object.fromEntries(
 /** The value of a pool that exists without its endpoint. */
 const EMPTY_POOL = 9;
 const ROLLOUT_WORDS = lostToRolloutText("\n").split("\n");
+const EMPTY_TABLE = createImage(createArena(new Uint8Array(2 ** 26)));
 const NO_TABLE = { control: new Int32Array(64), table: null };
 
 function findResourceKey(item: string) {
@@ -328,7 +331,7 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
       };
       const present = { merged, overrides, revision, staged: rollout, context, core };
       const prepared = prepareChange(
-        { ...present, memory: NO_TABLE as never, variantsMax: 1000 },
+        { ...present, memory: NO_TABLE as never, image: EMPTY_TABLE, variantsMax: 1000 },
         [{ ...key, value }],
         { force: true },
       );
