@@ -36,7 +36,7 @@ import {
   SOCKET_OWNER,
 } from "./access.ts";
 import { auditEntry } from "./audit.ts";
-import { carryOut, type Passer, passOnOrCarryOut, refuseCaller } from "./carry-out.ts";
+import { carryOut, type Passer, passOnOrCarryOut } from "./carry-out.ts";
 import { boundConnections } from "./connections.ts";
 import {
   BODY_MAX,
@@ -49,12 +49,17 @@ import {
 } from "./gate.ts";
 import { createGrpcServer, type GrpcServer } from "./grpc/server.ts";
 import { isLoopbackAddress } from "./guard.ts";
-import { awaitBodyTurn, hasLargeBody, takeTurn } from "./large-bodies.ts";
+import {
+  admitLargeBody,
+  hasLargeBody,
+  isUnhurried,
+  liftTimeLimit,
+  takeTurn,
+} from "./large-bodies.ts";
 import { openApiDocument } from "./openapi.ts";
 import { createPace, plainAddress } from "./pace.ts";
 import { pageReply, pageRows } from "./page.ts";
 import { sendPieces } from "./pieces.ts";
-import { replyToRefusal } from "./request-budget.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
 import { CALLBACK_PATH, OIDC_PATH, SIGN_IN_PATH, signInReply } from "./sign-in.ts";
@@ -394,7 +399,15 @@ function addRoute(
   const bodyMax = body === null ? (row.bodyMax ?? 0) : jsonMaxOf(row);
   const onRequest = (request: FastifyRequest, reply: FastifyReply, done: () => void): void => {
     if (!hasLargeBody(request.raw, bodyMax)) return void done();
-    admitLargeBody(row, callers.get(request) ?? SOCKET_OWNER, reply).then(
+    const caller = callers.get(request) ?? SOCKET_OWNER;
+    const params = request.params as Params;
+    admitLargeBody({
+      row,
+      caller,
+      params,
+      response: reply.raw,
+      arrivalMs: REQUEST_TIMEOUT_MS,
+    }).then(
       (refusal) => (refusal === null ? done() : serve(request, reply, refusal)),
       (error) => request.raw.socket.destroyed || reply.send(error),
     );
@@ -416,40 +429,8 @@ function addRoute(
   });
 }
 
-/** Connections on which a file comes, or whose body waits for its turn. That takes longer than other requests may. */
-const uploading = new WeakSet<Socket>();
-
-/** Resolves with the refusal, or with null when the body may be read. A caller without the right waits for nothing. */
-async function admitLargeBody(
-  row: RouteRow,
-  caller: Caller,
-  reply: FastifyReply,
-): Promise<Reply | null> {
-  const { raw } = reply.request;
-  const params = reply.request.params as Params;
-  const forbidden = refuseCaller(row, caller, params);
-  if (forbidden !== null) return forbidden;
-
-  uploading.add(raw.socket);
-  const refusal = await awaitBodyTurn(row, params, reply.raw).then(() => null, replyToRefusal);
-
-  // The time for the body counts from its turn. A route that takes a file has its own limits.
-  const onTimeout = (): void => {
-    if (!raw.complete && row.upload === undefined)
-      raw.socket.end(rawReply(408, NOT_HTTP), () => raw.socket.destroy());
-  };
-  const timer = setTimeout(onTimeout, REQUEST_TIMEOUT_MS).unref();
-  reply.raw.once("close", () => {
-    clearTimeout(timer);
-    uploading.delete(raw.socket);
-  });
-  return refusal;
-}
-
-function uploadOf({ raw, body }: FastifyRequest, reply: FastifyReply): Readable {
-  const { socket } = raw;
-  uploading.add(socket);
-  reply.raw.once("close", () => uploading.delete(socket));
+function uploadOf({ body }: FastifyRequest, reply: FastifyReply): Readable {
+  liftTimeLimit(reply.raw);
   return (body as Readable | undefined) ?? Readable.from([]);
 }
 
@@ -535,17 +516,14 @@ function refusalOf(error: unknown, row: Partial<RouteRow>): Reply | null {
 
 /** Octets that are no HTTP: the parser has no request, so the reply is written by hand. */
 function answerGarbage(error: Error & { code?: string }, socket: Socket): void {
-  // The route that reads the file has its own limits.
-  if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && uploading.has(socket)) return;
+  if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && isUnhurried(socket)) return;
   if (error.code === "ECONNRESET" || !socket.writable) {
     socket.destroy();
     return;
   }
   const status = CLIENT_ERRORS[error.code ?? ""] ?? 400;
-  socket.end(rawReply(status, NOT_HTTP));
+  socket.end(rawReply(status, "The request is not valid HTTP."));
 }
-
-const NOT_HTTP = "The request is not valid HTTP.";
 
 const CLIENT_ERRORS: Readonly<Record<string, number>> = {
   HPE_HEADER_OVERFLOW: 431,

@@ -17,7 +17,11 @@ $INCLUDE none
 a TXT "$GENERATE 0-65535" ; $INCLUDE big
 `;
   const sizes = (path: string) => (path === "big" ? 1000 : 0);
-  assert.deepEqual(lookAhead(octets(text), sizes), { records: 13, octets: 1000 });
+  assert.deepEqual(lookAhead(octets(text), sizes), {
+    records: 13,
+    generatedOctets: 208,
+    octets: 1000,
+  });
 });
 
 test("a zone that outgrows its size is read no further, and $GENERATE is not begun in vain", () => {
