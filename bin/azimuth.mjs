@@ -65,7 +65,8 @@ function packagedNode() {
 async function startInstead(binary) {
   // Here alone, because it takes longer to import than the rest of this file.
   const { spawn } = await import("node:child_process");
-  const count = Number(process.env[HANDED] ?? 0);
+  const isListening = process.env.LISTEN_PID === String(process.pid);
+  const count = Number((isListening ? process.env.LISTEN_FDS : process.env[HANDED]) ?? 0);
   const handed = Array.from({ length: count }, (_, i) => 3 + i);
   const child = spawn(binary, [script, ...process.argv.slice(2)], {
     stdio: ["inherit", "inherit", "inherit", ...handed],
@@ -130,8 +131,8 @@ async function runHere() {
     // Not for whatever is started from here: its parent is no launcher.
     delete process.env[MARK];
     // systemd has started the launcher, and waits for the server.
-    if (process.env.WATCHDOG_PID === String(process.ppid)) {
-      process.env.WATCHDOG_PID = String(process.pid);
+    for (const name of ["WATCHDOG_PID", "LISTEN_PID"]) {
+      if (process.env[name] === String(process.ppid)) process.env[name] = String(process.pid);
     }
     endWithLauncher();
   }

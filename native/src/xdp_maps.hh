@@ -52,6 +52,7 @@ struct Constants {
   uint32_t unix_secs;              // The time, for cookies: as the server wrote it last.
   uint32_t worker;                 // Our number, for an identity that tells it.
   uint32_t door_turn;              // Another number after each change of the doors.
+  uint64_t lease_end_ns;           // From then on every query is passed (L1 of addon/xdp_program.hh).
   // For tests, which let the other clock stand: it is cut by `clock_mask`, and `clock_ns` is added.
   uint64_t clock_mask;
   uint64_t clock_ns;

@@ -14,6 +14,7 @@
 //   X3  The root is taken once, at the beginning (K2 of src/kernel/kernel.hh). When the system says that all
 //       runs have ended that began before some moment, nobody is in an older table (P3).
 //   X4  Every loop has a constant bound. Beyond it the query is passed.
+//   X5  Without a lease it reads nothing of the table, and drops nothing.
 //
 // Compiled for target bpf by `npm run build:xdp`; the result is native/gen/xdp.hh.
 #include "xdp/cookie.hh"
@@ -96,7 +97,12 @@ AZIMUTH_INLINE Reason read_query(Lane* lane) {
   return allowed != go_on ? allowed : checked;
 }
 
+AZIMUTH_INLINE bool has_lease() {
+  return coarse_clock() < load<const volatile Constants>(value_of<MapNumber::constants>()).lease_end_ns;
+}
+
 AZIMUTH_INLINE Reason answer(Lane* lane) {
+  if (!has_lease()) return passed_settings;
   const auto& control = load<const volatile ControlBlock>(value_of<MapNumber::control>());
   lane->root = control.root;
   lane->epoch = control.epoch;

@@ -77,8 +77,10 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
     environment: readonly string[],
     descriptors: Int32Array,
   ) => readonly [pid: number, link: number] | number;
-  /** Sends one datagram to a Unix socket; 0 or an errno. */
-  readonly sendNotice: (path: string, text: string) => number;
+  /** Sends one datagram to a Unix socket, with at most 253 descriptors; 0 or an errno. */
+  readonly sendNotice: (path: string, text: string, descriptors: Int32Array) => number;
+  /** The descriptor of an empty file in memory, or a negative errno. */
+  readonly createMemoryFile: () => number;
   /** For src/dataplane/icmp.ts. */
   readonly IcmpSocket: new () => NativeIcmpHandle;
   /** The twin of src/table/open/open-image.ts. `fault` is 0 for a sound table. */
@@ -105,6 +107,7 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
   /** The program at XDP and its ground, for src/dataplane/xdp/program.ts and mapped.ts, which check arguments. */
   readonly layMemory: (memory: Uint8Array, name: string, octets: number) => number;
   readonly waitForRuns: () => number;
+  readonly detachLink: (link: number) => number;
   readonly Xdp: new () => NativeXdpHandle;
   /** Made by createNativeKernel of src/dataplane/native-kernel.ts, which checks its arguments. */
   readonly Kernel: new (
@@ -163,7 +166,9 @@ export interface NativeXdpHandle {
   askNetlink(protocol: number, request: Uint8Array, sizeMax: number): Buffer | number;
   hasNetworkChanged(): boolean;
   attach(interfaceIndex: number, native: boolean): number;
-  detach(): void;
+  enterLink(link: number): number;
+  renewLease(ms: number): void;
+  leave(): void;
   addCounters(counters: Float64Array, outcomes: Float64Array): void;
   takeBusiest(): number;
   setTime(unixSecs: number): void;
@@ -276,7 +281,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
   const { layoutFingerprint, cpuAt, pinThread, slabSize, slowAt, slowMax, Pump, Kernel } = exported;
   const { layMemory, packShard, sendNotice, startProgram, trimMemory, waitForRuns, Xdp } = exported;
   const { Sessions, StreamPump, signEcdsa, stampFiles, verifyImage, ZoneCompiler } = exported;
-  const { IcmpSocket } = exported;
+  const { createMemoryFile, detachLink, IcmpSocket } = exported;
   if (
     typeof layoutFingerprint !== "function" ||
     typeof cpuAt !== "function" ||
@@ -293,6 +298,8 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
     typeof layMemory !== "function" ||
     typeof packShard !== "function" ||
     typeof sendNotice !== "function" ||
+    typeof createMemoryFile !== "function" ||
+    typeof detachLink !== "function" ||
     typeof signEcdsa !== "function" ||
     typeof startProgram !== "function" ||
     typeof stampFiles !== "function" ||
@@ -325,6 +332,8 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
       packShard,
       verifyImage,
       sendNotice,
+      createMemoryFile,
+      detachLink,
       signEcdsa,
       startProgram,
       stampFiles,

@@ -185,6 +185,13 @@ export interface XdpStatus {
   readonly outcomes?: Float64Array;
 }
 
+/** Connects the program with an interface. It lasts while any process has it open. */
+export interface XdpLink {
+  readonly interfaceIndex: number;
+  readonly mode: "native" | "generic";
+  readonly descriptor: number;
+}
+
 /** What the thread of that program is started with. */
 export interface XdpData {
   readonly memory: SharedMemory;
@@ -196,19 +203,23 @@ export interface XdpData {
   readonly listen: readonly BoundAddress[];
   readonly udpSizeMax: number;
   readonly outcomes: Float64Array;
+  /** Of the thread or the server before it. */
+  readonly links: readonly XdpLink[];
 }
 
 /** Main → that thread. Any other message ends it. */
-export interface XdpAddresses {
-  readonly kind: "addresses";
-  readonly listen: readonly BoundAddress[];
-}
+export type XdpOrder =
+  | { readonly kind: "addresses"; readonly listen: readonly BoundAddress[] }
+  /** To try each interface once more. */
+  | { readonly kind: "retry" }
+  | Extract<ReaderOrder, { readonly kind: "count" }>;
 
-/** That thread → main, at its start and when an interface gains or loses the program. */
-export interface XdpReport {
-  readonly kind: "ready";
-  readonly status: XdpStatus;
-}
+/** That thread → main. */
+export type XdpReport =
+  /** The program can take the place of the one in the links at any moment. */
+  | { readonly kind: "loaded" }
+  /** At its start and when an interface gains or loses the program. `links` are all that it uses. */
+  | { readonly kind: "ready"; readonly status: XdpStatus; readonly links: readonly XdpLink[] };
 
 export interface ReaderInfo {
   readonly name: string;

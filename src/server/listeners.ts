@@ -48,7 +48,7 @@ export interface ListenerOptions {
   readonly node: Pick<NodeConfig, "listen" | "tls" | "proxy">;
   /** The server has never run, here or on the machine of its backup. */
   readonly isFirst: boolean;
-  readonly inheritance: Pick<Inheritance, "unbound"> | null;
+  readonly inheritance: Pick<Inheritance, "unbound" | "isRelief"> | null;
 }
 
 /** One address of one entry of the configuration. */
@@ -217,7 +217,7 @@ function endsStart(
   { isFirst, inheritance }: ListenerOptions,
 ): boolean {
   const isMissing = (cause as NodeJS.ErrnoException).code === "EADDRNOTAVAIL";
-  if (isWildcard) return !isMissing && isActive && inheritance === null;
+  if (isWildcard) return !isMissing && isActive && !inheritance?.isRelief;
   return !isMissing || isFirst;
 }
 

@@ -16,6 +16,8 @@
  *       would replace each other's control socket and saved table.
  *   M5  With a saved table a start is no stricter than a reload: errors of the configuration, and a
  *       state folder that cannot be written, are reported and do not end the start.
+ *   M6  While the XDP program of the previous server answers, the control thread waits until that of
+ *       this server is loaded. Otherwise changes would be confirmed that XDP does not serve.
  */
 
 import type { Worker } from "node:worker_threads";
@@ -23,6 +25,7 @@ import { BUCKET_SWEEP_MS, sweepBuckets } from "../answer/limit.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { Memory } from "../dataplane/memory.ts";
+import { loadCurrentNative } from "../dataplane/native-sources.ts";
 import { sweepSaved } from "../dataplane/saved/saved.ts";
 import { needsTransfer } from "../dataplane/transfer-link.ts";
 import { CONTROL_BLOCK_STOP } from "../layout/gen/control.ts";
@@ -33,12 +36,15 @@ import { monotonicMs } from "../system/clock.ts";
 import { setKeepPriorities } from "../system/priority.ts";
 import { sweepScratchFolders } from "../system/scratch.ts";
 import { version } from "../system/version.ts";
+import { chooseDataPlane } from "./data-plane.ts";
 import { openListeners } from "./listeners.ts";
 import type { DaemonOptions } from "./options.ts";
+import { adoptStored, describeTuning } from "./restart/adopt.ts";
+import { connectDescriptorStore } from "./restart/descriptor-store.ts";
 import { createClaim } from "./state-claim.ts";
 import { startReaders } from "./threads/start-readers.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
-import type { Inheritance } from "./upgrade/inheritance.ts";
+import { createInheritance, type Inheritance } from "./upgrade/inheritance.ts";
 import type { Upgrader } from "./upgrade/upgrade.ts";
 import { refuseSystem } from "./usable.ts";
 import { type Wiring, wireServer } from "./wiring.ts";
@@ -70,18 +76,28 @@ type Bound = Pick<Daemon, "udp" | "tcp" | "tls" | "https" | "proxy">;
 export async function startDaemon(given: DaemonOptions): Promise<Daemon> {
   refuseSystem(process.platform);
   setKeepPriorities(given.node.keepPriorities ?? false);
-  const inheritance = await takeOver(given);
+  const handed = await takeOver(given);
   const options = { ...given, node: withApiPort(given.node, given.predecessor) };
-  const { node } = options;
+  const { node, log } = options;
   const claim = createClaim(options);
   await claim.take();
   try {
+    const native = loadCurrentNative();
+    const choice = chooseDataPlane(node, native, process.env);
+    const tuning = describeTuning(node, choice.dataPlane.pump);
+    const store = connectDescriptorStore(process.env, (text) => log.warn(text), native.addon);
+    const stored = await adoptStored(node, tuning, store);
+    const inheritance = handed ?? (stored && createInheritance(stored.sockets, null));
+    const inheritedLinks = (given.predecessor?.offer ?? stored)?.links ?? [];
+
     const isFirst = isFirstStart(node.stateFolder);
     const listeners = await openListeners({ node, isFirst, inheritance });
     sweepSaved(node.stateFolder);
     // The server that hands over may still be using its own.
-    if (inheritance === null) sweepScratchFolders(node.stateFolder);
-    const server = wireServer(options, { claim, listeners, inheritance });
+    if (handed === null) sweepScratchFolders(node.stateFolder);
+
+    const ground = { claim, listeners, inheritance, inheritedLinks, store, tuning, native, choice };
+    const server = wireServer(options, ground);
     return daemonOf(options, server, await startThreads(options, server));
   } catch (error) {
     claim.giveBack();
@@ -93,11 +109,17 @@ export async function startDaemon(given: DaemonOptions): Promise<Daemon> {
 async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bound> {
   const { node, lastGood, early } = options;
   const { threads, listeners, loading, inheritance } = server;
-  const { control, raft, readers, supervised, transfer, xdp } = threads;
+  const { control, raft, readers, supervised, transfer, xdp, links } = threads;
+  const isRelief = inheritance?.isRelief ?? false;
   try {
-    const { udp, others } = await startReaders(options, listeners, loading, threads, inheritance);
+    const { udp, others } = await startReaders(options, listeners, loading, threads, isRelief);
     const transferReader = readers.reserve("transfer");
     const xdpReader = node.xdp.interfaces.length === 0 ? null : readers.reserve("xdp");
+    // In an upgrade the store belongs to the previous server until this one answers.
+    if (!isRelief) void readers.receiving().then(server.storeDescriptors);
+
+    const isXdpAnswering = xdpReader !== null && links.list().length > 0;
+    if (isXdpAnswering) await xdp.start(xdpReader, udp);
 
     // These start side by side, but no transfer begins before TCP listens.
     if (needsTransfer(lastGood?.state.zones ?? [])) transfer.need();
@@ -110,8 +132,8 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
     server.api.addresses = apiAddresses;
     inheritance?.closeRest();
 
-    // XDP passes some queries on to the sockets, so it starts after them and stops before them.
-    if (xdpReader !== null) xdp.start(xdpReader, udp);
+    // XDP passes some queries on to the sockets, so it starts after them.
+    if (xdpReader !== null && !isXdpAnswering) void xdp.start(xdpReader, udp);
     raft.start();
     server.watch.start(readers, () => {
       server.sendAddresses();
@@ -125,14 +147,19 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
 }
 
 /** The threads that answer are the last to end. */
-async function stopThreads({ threads, memory, watch, upgrader }: Wiring): Promise<void> {
+async function stopThreads({ threads, memory, watch, upgrader, store }: Wiring): Promise<void> {
+  // The unit may have got its store since the start.
+  store.update();
+  store.leave();
   watch.close();
   void upgrader.then(({ close }) => close());
   threads.control.close();
   // Its requests under way need the others: an update is confirmed when it is served.
   await threads.supervised.stopFirst("transfer");
   Atomics.store(memory.control, CONTROL_BLOCK_STOP >> 2, 1);
-  await threads.supervised.stop(["raft", "control", "xdp"]);
+  // The XDP program goes on reading the table, so its thread ends when nothing is published any more.
+  await threads.supervised.stop(["raft", "control"]);
+  threads.links.close();
 }
 
 /** After a handover the store belongs to the next program. */
@@ -190,7 +217,6 @@ async function takeOver({ predecessor = null, node }: DaemonOptions): Promise<In
   if (stateFolder !== node.stateFolder) {
     throw new Error("node.state has changed; restart the server to use another state folder");
   }
-  const { createInheritance } = await import("./upgrade/inheritance.ts");
   return createInheritance(sockets, await predecessor.take(version));
 }
 

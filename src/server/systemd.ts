@@ -2,22 +2,17 @@
 /**
  * Reports to systemd that the server is ready, is stopping, hands over, and still answers.
  *
- * Node.js has no datagrams over Unix sockets, so the addon sends them, or the command
- * `systemd-notify` where there is no addon. To start a command the system copies the page tables of
- * this process, and the threads that answer wait meanwhile. With the addon there is no such delay.
- *
  * The watchdog is reset only after the server has answered a query that it sends to its own
  * address. So systemd also restarts a server whose threads run but do not answer.
  *
  * sd_notify(3), systemd.service(5) Type=notify, WatchdogSec=.
  */
-import { execFile } from "node:child_process";
-import { getSystemErrorMessage } from "node:util";
 import { loadNative, type NativeAddon } from "../dataplane/native.ts";
 import { composeQuery } from "../dns/compose.ts";
 import type { UpgradeStatus } from "../documents/documents.ts";
 import { askUdp } from "../net/ask-udp.ts";
 import type { BoundAddress } from "../system/address.ts";
+import { createNotifier, type Environment } from "./notify.ts";
 
 export interface ServiceManager {
   /**
@@ -35,8 +30,6 @@ const QUERIES = 6;
 
 const ANSWERING = ["READY=1", "STATUS=Answering queries"] as const;
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
 /**
  * For a program with NOTIFY_SOCKET in its environment; `onError` gets the first failure only. `addon` is
  * null where there is none.
@@ -46,22 +39,8 @@ export function connectServiceManager(
   onError: (text: string) => void,
   addon: Pick<NativeAddon, "sendNotice"> | null = loadNative().addon,
 ): ServiceManager {
-  let hasFailed = false;
-  const fail = (reason: string): void => {
-    if (!hasFailed) onError(`systemd cannot be notified: ${reason}`);
-    hasFailed = true;
-  };
-  const run = async (values: readonly string[]): Promise<void> => {
-    if (addon === null) return runCommand(env, values, fail);
-    const error = addon.sendNotice(env["NOTIFY_SOCKET"] ?? "", values.join("\n"));
-    if (error !== 0) fail(getSystemErrorMessage(-error));
-  };
-  // One after the other: systemd counts the last word.
-  let sent = Promise.resolve();
-  const notify = (...values: readonly string[]): Promise<void> => {
-    sent = sent.then(() => run(values));
-    return sent;
-  };
+  const send = createNotifier(env, onError, addon);
+  const notify = (...values: readonly string[]): Promise<void> => send(values);
   let isEnding = false;
   let timer: NodeJS.Timeout | undefined;
   return {
@@ -92,19 +71,6 @@ export function connectServiceManager(
       return notify("STOPPING=1", "STATUS=Sending the last answers");
     },
   };
-}
-
-function runCommand(
-  env: Environment,
-  values: readonly string[],
-  fail: (reason: string) => void,
-): Promise<void> {
-  return new Promise((resolve) => {
-    execFile("systemd-notify", values, { env, timeout: 5000 }, (error) => {
-      if (error !== null) fail(error.message.trim());
-      resolve();
-    });
-  });
 }
 
 /** Time after which systemd ends a silent server, or null: it sets the variable for one process. */

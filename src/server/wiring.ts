@@ -6,18 +6,18 @@
 
 import { type Memory, withReaders } from "../dataplane/memory.ts";
 import type { LoadedNative } from "../dataplane/native.ts";
-import { loadCurrentNative } from "../dataplane/native-sources.ts";
-import type { TlsReport } from "../dataplane/threads.ts";
+import type { TlsReport, XdpLink } from "../dataplane/threads.ts";
 import { chanceSecret, createNodeSettings } from "../service-host/node-settings.ts";
 import { engineGivesWay } from "../system/priority.ts";
 import { createSupervisedThreads } from "../threads/supervised-threads.ts";
-import { chooseDataPlane } from "./data-plane.ts";
+import type { Choice } from "./data-plane.ts";
 import { connectionsWithin, descriptorLimit } from "./descriptor-limit.ts";
 import { createListenerWatch } from "./listener-watch.ts";
 import type { Listeners } from "./listeners.ts";
 import { beginLoading } from "./loading.ts";
 import { guardThreads } from "./memory-guard.ts";
 import type { DaemonOptions } from "./options.ts";
+import type { DescriptorStore } from "./restart/descriptor-store.ts";
 import type { Claim } from "./state-claim.ts";
 import { createRaftThread } from "./threads/cluster.ts";
 import { type ControlThread, createControlThread } from "./threads/control.ts";
@@ -25,6 +25,7 @@ import { createReaderThreads } from "./threads/readers.ts";
 import { spareOf } from "./threads/start-readers.ts";
 import { createTransferThread } from "./threads/transfer.ts";
 import { createXdpThread, prepareXdp, type XdpGround } from "./threads/xdp.ts";
+import { createXdpLinks } from "./threads/xdp-links.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
 import type { Inheritance } from "./upgrade/inheritance.ts";
 import type { Upgrader } from "./upgrade/upgrade.ts";
@@ -33,8 +34,14 @@ import type { Upgrader } from "./upgrade/upgrade.ts";
 export interface Ground {
   readonly claim: Claim;
   readonly listeners: Listeners;
-  /** Null without a server that hands over. */
+  /** Null without a previous server that has left its sockets. */
   readonly inheritance: Inheritance | null;
+  readonly inheritedLinks: readonly XdpLink[];
+  readonly store: DescriptorStore;
+  /** Of the sockets, for the store. */
+  readonly tuning: string;
+  readonly native: LoadedNative;
+  readonly choice: Choice;
 }
 
 export type Wiring = ReturnType<typeof wireServer>;
@@ -42,10 +49,9 @@ export type Wiring = ReturnType<typeof wireServer>;
 /** Only the reading of the saved table begins here. */
 export function wireServer(options: DaemonOptions, ground: Ground) {
   const { node, log, early = null, predecessor = null } = options;
-  const { claim, listeners, inheritance } = ground;
+  const { claim, listeners, native, store, tuning } = ground;
   const { stateFolder, limits } = node;
   const startedAtMs = Date.now();
-  const native = loadCurrentNative();
   const xdpGround = prepareXdp(node, native);
   const loading =
     early?.take(stateFolder, limits.tableMiB) ??
@@ -59,14 +65,20 @@ export function wireServer(options: DaemonOptions, ground: Ground) {
   const sendAddresses = (): void => threads.control.send({ kind: "listening", ...watch.report() });
   const limited = withinDescriptors(options, listeners);
   const later = { upgrader: (): Promise<Upgrader> => upgrader, sendAddresses };
-  const threads = createThreads(limited, memory, native, xdpGround, inheritance, later);
+  const threads = createThreads(limited, memory, ground, xdpGround, later);
+  const storeDescriptors = (): void =>
+    store.follow(() => ({
+      sockets: threads.readers.sockets(),
+      links: threads.links.list(),
+      tuning,
+    }));
   /** Known once the control thread listens. */
   const api = { addresses: [] as readonly string[] };
   // Imported after the start, which it would delay, but before an upgrade replaces the files.
   const upgrader = threads.serving.then(async () => {
     const { createUpgrader } = await import("./upgrade/upgrade.ts");
-    const estate = { ...threads, memory, claim, cookieSecret, api: () => api.addresses };
-    return createUpgrader(options, estate);
+    const estate = { ...threads, memory, claim, cookieSecret, store, storeDescriptors };
+    return createUpgrader(options, { ...estate, api: () => api.addresses });
   });
   return {
     ...ground,
@@ -77,6 +89,7 @@ export function wireServer(options: DaemonOptions, ground: Ground) {
     startedAtMs,
     watch,
     sendAddresses,
+    storeDescriptors,
     api,
     upgrader,
   };
@@ -85,16 +98,15 @@ export function wireServer(options: DaemonOptions, ground: Ground) {
 function createThreads(
   { node, entries, log }: DaemonOptions,
   memory: Memory,
-  native: LoadedNative,
+  { native, choice, inheritance, inheritedLinks, store }: Ground,
   ground: XdpGround,
-  inheritance: Inheritance | null,
   { upgrader, sendAddresses }: { upgrader(): Promise<Upgrader>; sendAddresses(): void },
 ) {
-  const { dataPlane, notes } = chooseDataPlane(node, native, process.env);
+  const { dataPlane, notes } = choice;
   for (const { level, text } of notes) log[level](text);
   const { promise: serving, resolve: onServing } = Promise.withResolvers<void>();
   // The start needs every thread, unless another program answers meanwhile.
-  void (inheritance === null ? serving : Promise.resolve()).then(engineGivesWay);
+  void (inheritance?.isRelief ? Promise.resolve() : serving).then(engineGivesWay);
   const supervised = createSupervisedThreads(log, (threads) =>
     control.send({ kind: "threads", threads }),
   );
@@ -111,13 +123,19 @@ function createThreads(
       void upgrader().then(({ controlIsUp }) => controlIsUp());
     },
     onConfigured: () => readers.reloadTls(),
+    onReload() {
+      xdp.retry();
+      // The unit may have got its store since the start.
+      store.update();
+    },
     onTransfers: transfer.need,
     toCluster: (report) => raft.send(report),
     onUpgrade: (order) => void upgrader().then(({ upgrade }) => upgrade(order)),
     onLosses: (losses) => void upgrader().then(({ takeLosses }) => takeLosses(losses)),
   });
   const raft = createRaftThread(entries, node, supervised, control.send);
-  const xdp = createXdpThread(entries.xdp, node, memory, supervised, log, ground, (status) =>
+  const links = createXdpLinks(inheritedLinks, native.addon, store.update);
+  const xdp = createXdpThread(entries.xdp, node, memory, supervised, log, ground, links, (status) =>
     control.send({ kind: "xdp", status }),
   );
   const onTls = (thread: string, { fingerprint, refusal }: TlsReport): void => {
@@ -125,8 +143,8 @@ function createThreads(
     else log.error({ thread, fingerprint }, `the previous certificate stays in use: ${refusal}`);
   };
   const given = [node, memory, dataPlane, supervised, transfer, onTls, inheritance] as const;
-  const readers = createReaderThreads(...given);
-  return { supervised, control, readers, transfer, raft, xdp, serving, dataPlane };
+  const readers = createReaderThreads(...given, store.update);
+  return { supervised, control, readers, transfer, raft, xdp, links, serving, dataPlane };
 }
 
 /** Lowers the number of TCP connections to what the limit of open files allows. */

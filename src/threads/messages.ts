@@ -210,6 +210,8 @@ export type ControlReport =
   | { readonly kind: "takes-transfers" }
   /** A heartbeat. One is sent at once when the first table is in force. */
   | { readonly kind: "alive"; readonly serving: boolean }
+  /** An operator has requested a reload. */
+  | { readonly kind: "reload" }
   /** An operator has requested an upgrade. */
   | { readonly kind: "upgrade"; readonly order: UpgradeOrder }
   /** What the new program would not serve, as text. It is sent once more when the thread stops. */

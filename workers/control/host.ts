@@ -412,6 +412,7 @@ function findServedSerial(image: TableImage, apex: string): number | undefined {
 /** An operator's reload confirms that catalogs remove most zones, also catalogs that it has just read. */
 async function reloadConfirming(host: ControlHost): Promise<ReloadResult> {
   retrySetbacks(host);
+  host.post({ kind: "reload" });
   const result = await host.reloadFiles();
   host.checkCatalogs();
   host.catalogs.confirm();

@@ -4,43 +4,71 @@
  * (src/dataplane/xdp) runs in the Linux kernel.
  *
  * It needs a thread of its own, because the system takes a second or more to verify the program.
- * When this thread ends, the program is removed, and the sockets get all queries.
+ * If this thread dies, the program passes all queries to the sockets. After a stop it goes on answering
+ * until its lease ends, for the time between two servers.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
+import { version } from "node:os";
+import { setTimeout as pause } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
 import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
 import { loadNative } from "../../src/dataplane/native.ts";
-import type { XdpAddresses, XdpData, XdpReport, XdpStatus } from "../../src/dataplane/threads.ts";
-import { loadXdp, type XdpProgram } from "../../src/dataplane/xdp/program.ts";
+import type {
+  XdpData,
+  XdpLink,
+  XdpOrder,
+  XdpReport,
+  XdpStatus,
+} from "../../src/dataplane/threads.ts";
+import { isRealTime, loadXdp, type XdpProgram } from "../../src/dataplane/xdp/program.ts";
 import { startXdpReader, type XdpReader } from "../../src/dataplane/xdp/reader.ts";
+import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../src/layout/gen/control.ts";
+import { currentRoot } from "../../src/table/publish.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
+
+const REAL_TIME_FILE = "/sys/kernel/realtime";
+/** How long the program of the previous server may go on answering from its table. Milliseconds. */
+const OVERLAP_MS_MAX = 3000;
+const OVERLAP_POLL_MS = 2;
 
 guardThread("xdp");
 const port = parentPort!;
 const data = workerData as XdpData;
 const memory = mapMemory(data.memory);
+const counters = counterBlock(data.memory, data.reader);
 
-const { reader, status } = start();
-report(status);
-port.on("message", async (order: XdpAddresses | { readonly kind: "stop" }) => {
+const reader = await start();
+port.on("message", async (order: XdpOrder | { readonly kind: "stop" }) => {
   if (order.kind === "addresses") return reader?.setAddresses(order.listen);
+  if (order.kind === "retry") return reader?.retry();
+  if (order.kind === "count") {
+    for (const [i, value] of order.words.entries()) counters[i]! += value;
+    return;
+  }
   await reader?.close();
   port.close();
 });
 
-function start(): { reader: XdpReader | null; status: XdpStatus } {
+async function start(): Promise<XdpReader | null> {
   const program = load();
   if (typeof program === "string") {
-    return { reader: null, status: { mode: data.mode, refusal: program, interfaces: [] } };
+    report({ mode: data.mode, refusal: program, interfaces: [] }, []);
+    return null;
   }
-  const counters = counterBlock(data.memory, data.reader);
+
+  if (data.links.length > 0) {
+    port.postMessage({ kind: "loaded" } satisfies XdpReport);
+    await waitForLiveTable();
+  }
   const settings = { ...data, overload: memory.overload };
-  const reader = startXdpReader(program, memory.control, counters, data.reader, settings, report);
-  return { reader, status: reader.status };
+  const started = startXdpReader(program, memory.control, counters, data.reader, settings, report);
+  report(started.status, started.links);
+  return started;
 }
 
 function load(): XdpProgram | string {
-  if (isRealTime()) return "real-time kernels (PREEMPT_RT) are not supported";
+  const flag = existsSync(REAL_TIME_FILE) ? readFileSync(REAL_TIME_FILE, "utf8") : "";
+  if (isRealTime(version(), flag)) return "real-time kernels (PREEMPT_RT) are not supported";
   const { maps = null, table } = data.memory;
   const native = loadNative();
   if (native.addon === null) return native.reason;
@@ -48,15 +76,15 @@ function load(): XdpProgram | string {
   return loadXdp(native.addon, maps, table.byteLength, data.udpSizeMax, data.reader);
 }
 
-function report(status: XdpStatus): void {
-  port.postMessage({ kind: "ready", status } satisfies XdpReport);
+/** With a saved table the new program would pass all EDNS queries, which the previous one still answers. */
+async function waitForLiveTable(): Promise<void> {
+  const { control } = memory;
+  const isLive = (): boolean =>
+    currentRoot(control) !== 0 && Atomics.load(control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2) === 0;
+  const deadline = performance.now() + OVERLAP_MS_MAX;
+  while (!isLive() && performance.now() < deadline) await pause(OVERLAP_POLL_MS);
 }
 
-/** Whether one run may begin while another is halfway on the same processor: they share its memory. */
-function isRealTime(): boolean {
-  try {
-    return readFileSync("/sys/kernel/realtime", "utf8").trim() === "1";
-  } catch {
-    return false;
-  }
+function report(status: XdpStatus, links: readonly XdpLink[]): void {
+  port.postMessage({ kind: "ready", status, links } satisfies XdpReport);
 }

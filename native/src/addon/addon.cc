@@ -102,11 +102,18 @@ Napi::Value StartProgram(const Napi::CallbackInfo& info) {
   return both;
 }
 
-// sendNotice(path: string, text: string): 0 or an errno.
+// sendNotice(path: string, text: string, descriptors: Int32Array): 0 or an errno.
 Napi::Value SendNotice(const Napi::CallbackInfo& info) {
   const std::string path = info[0].As<Napi::String>();
   const std::string text = info[1].As<Napi::String>();
-  return Napi::Number::New(info.Env(), send_notice(path, text));
+  const auto descriptors = info[2].As<Napi::Int32Array>();
+  const int error = send_notice(path, text, {descriptors.Data(), descriptors.ElementLength()});
+  return Napi::Number::New(info.Env(), error);
+}
+
+// createMemoryFile(): a descriptor, or a negative errno.
+Napi::Value CreateMemoryFile(const Napi::CallbackInfo& info) {
+  return Napi::Number::New(info.Env(), create_memory_file());
 }
 
 template <Napi::Value (*function)(const Napi::CallbackInfo&)>
@@ -128,11 +135,13 @@ static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
   set<PackShard>(exports, "packShard");
   set<StartProgram>(exports, "startProgram");
   set<SendNotice>(exports, "sendNotice");
+  set<CreateMemoryFile>(exports, "createMemoryFile");
   set<stamp_files>(exports, "stampFiles");
   set<sign_ecdsa>(exports, "signEcdsa");
   set<verify_image>(exports, "verifyImage");
   set<lay_memory_call>(exports, "layMemory");
   set<wait_for_runs_call>(exports, "waitForRuns");
+  set<detach_link_call>(exports, "detachLink");
   exports.Set("slabSize", Napi::Number::New(env, slab_size));
   exports.Set("slowAt", Napi::Number::New(env, slow_at));
   exports.Set("slowMax", Napi::Number::New(env, slow_max));

@@ -24,6 +24,8 @@ enum class Command : long {
   program_run = 10,
   types_load = 18,
   link_create = 28,
+  link_update = 29,
+  link_detach = 34,
 };
 
 constexpr uint32_t flag_no_preallocation = 1u << 0;
@@ -107,6 +109,11 @@ struct LinkCreate {
   uint32_t flags;
 };
 
+struct LinkUpdate {
+  uint32_t link;
+  uint32_t program;
+};
+
 uint64_t pointer(const void* at) noexcept { return reinterpret_cast<uintptr_t>(at); }
 
 // What the system gives, or a negative errno.
@@ -122,6 +129,20 @@ int load_types(std::span<const uint8_t> types) noexcept {
   arguments.types = pointer(types.data());
   arguments.types_size = static_cast<uint32_t>(types.size());
   return call(Command::types_load, arguments);
+}
+
+// A program without maps that passes every frame.
+int load_idle_program() noexcept {
+  constexpr uint64_t set_result_to_pass = uint64_t{2} << 32 | 0xb7;
+  constexpr uint64_t end = 0x95;
+  const uint64_t instructions[] = {set_result_to_pass, end};
+  ProgramLoad arguments = {};
+  arguments.type = program_type_xdp;
+  arguments.instruction_count = 2;
+  arguments.instructions = pointer(instructions);
+  arguments.licence = pointer("Apache-2.0");
+  arguments.attach_type = attach_type_xdp;
+  return call(Command::program_load, arguments);
 }
 
 int change_entry(Command command, int map, const void* key, const void* value) noexcept {
@@ -218,6 +239,19 @@ int link_program(int program, uint32_t interface, bool native) noexcept {
   arguments.attach_type = attach_type_xdp;
   arguments.flags = native ? mode_native : mode_generic;
   return call(Command::link_create, arguments);
+}
+
+int update_link(int link, int program) noexcept {
+  LinkUpdate arguments = {static_cast<uint32_t>(link), static_cast<uint32_t>(program)};
+  return -call(Command::link_update, arguments);
+}
+
+int detach_link(int link) noexcept {
+  // A detached link still holds its program, and that its maps, while any process has the link open.
+  const Descriptor idle(load_idle_program());
+  if (idle.get() >= 0) update_link(link, idle.get());
+  auto arguments = static_cast<uint32_t>(link);
+  return -call(Command::link_detach, arguments);
 }
 
 int wait_for_runs() noexcept {

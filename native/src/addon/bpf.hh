@@ -66,8 +66,12 @@ struct TestRun {
 int run_program(int program, std::span<const uint8_t> frame, std::span<uint8_t> out,
                 uint32_t repeat, TestRun& result) noexcept;
 
-// Has the program see what an interface receives, until the descriptor is closed.
+// Has the program see what an interface receives, until the last descriptor of the link is closed.
 int link_program(int program, uint32_t interface, bool native) noexcept;
+// Puts the program in the place of that of a link, between two frames. 0 or an errno.
+int update_link(int link, int program) noexcept;
+// Frees the interface at once, although other processes may have the link open. 0 or an errno.
+int detach_link(int link) noexcept;
 
 // Waits until every run of a program that has begun is over. 0 or an errno.
 int wait_for_runs() noexcept;

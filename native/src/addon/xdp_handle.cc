@@ -24,6 +24,10 @@ Napi::Value wait_for_runs_call(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), wait_for_runs());
 }
 
+Napi::Value detach_link_call(const Napi::CallbackInfo& info) {
+  return Napi::Number::New(info.Env(), detach_link(descriptor(info[0])));
+}
+
 Napi::Function XdpHandle::define(Napi::Env env) {
   return DefineClass(env, "Xdp",
                      {InstanceMethod<&XdpHandle::Load>("load"),
@@ -32,7 +36,9 @@ Napi::Function XdpHandle::define(Napi::Env env) {
                       InstanceMethod<&XdpHandle::AskNetlink>("askNetlink"),
                       InstanceMethod<&XdpHandle::HasNetworkChanged>("hasNetworkChanged"),
                       InstanceMethod<&XdpHandle::Attach>("attach"),
-                      InstanceMethod<&XdpHandle::Detach>("detach"),
+                      InstanceMethod<&XdpHandle::EnterLink>("enterLink"),
+                      InstanceMethod<&XdpHandle::RenewLease>("renewLease"),
+                      InstanceMethod<&XdpHandle::Leave>("leave"),
                       InstanceMethod<&XdpHandle::AddCounters>("addCounters"),
                       InstanceMethod<&XdpHandle::SetTime>("setTime"),
                       InstanceMethod<&XdpHandle::TakeBusiest>("takeBusiest"),
@@ -77,6 +83,12 @@ Napi::Value XdpHandle::Attach(const Napi::CallbackInfo& info) {
   const bool native = info[1].As<Napi::Boolean>().Value();
   return Napi::Number::New(info.Env(), program_.attach(number(info[0]), native));
 }
+
+Napi::Value XdpHandle::EnterLink(const Napi::CallbackInfo& info) {
+  return Napi::Number::New(info.Env(), program_.enter_link(descriptor(info[0])));
+}
+
+void XdpHandle::RenewLease(const Napi::CallbackInfo& info) { program_.renew_lease(number(info[0])); }
 
 void XdpHandle::AddCounters(const Napi::CallbackInfo& info) {
   auto counters = info[0].As<Napi::Float64Array>();

@@ -13,6 +13,8 @@ namespace azimuth {
 Napi::Value lay_memory_call(const Napi::CallbackInfo& info);
 // waitForRuns(): 0 or an errno.
 Napi::Value wait_for_runs_call(const Napi::CallbackInfo& info);
+// detachLink(link): 0 or an errno.
+Napi::Value detach_link_call(const Napi::CallbackInfo& info);
 
 class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
  public:
@@ -33,9 +35,13 @@ class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
   Napi::Value AskNetlink(const Napi::CallbackInfo& info);
   // hasNetworkChanged(): since the last call.
   Napi::Value HasNetworkChanged(const Napi::CallbackInfo& info);
-  // attach(interface, native): 0 or a negative errno.
+  // attach(interface, native): the descriptor of the link, or a negative errno.
   Napi::Value Attach(const Napi::CallbackInfo& info);
-  void Detach(const Napi::CallbackInfo&) { program_.detach(); }
+  // enterLink(link): 0 or an errno.
+  Napi::Value EnterLink(const Napi::CallbackInfo& info);
+  // renewLease(ms)
+  void RenewLease(const Napi::CallbackInfo& info);
+  void Leave(const Napi::CallbackInfo&) { program_.leave(); }
   // addCounters(counters: Float64Array, outcomes: Float64Array)
   void AddCounters(const Napi::CallbackInfo& info);
   // takeBusiest(): queries of the busiest processor since the last call.

@@ -8,7 +8,9 @@
 #include <atomic>
 #include <bit>
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
+#include <ctime>
 #include <random>
 
 #include "gen/layout.hh"
@@ -26,6 +28,19 @@ constexpr size_t log_size = 64 * 1024;
 
 std::string failure(const char* what, int error) {
   return std::string(what) + ": " + std::strerror(error);
+}
+
+constexpr int64_t second_ns = 1'000'000'000;
+
+// What a time namespace adds to the monotonic clock of this process. The program reads it without.
+int64_t read_clock_offset_ns() noexcept {
+  std::FILE* file = std::fopen("/proc/self/timens_offsets", "re");
+  if (file == nullptr) return 0;
+  long long secs = 0;
+  long long nanos = 0;
+  const int found = std::fscanf(file, "%*s %lld %lld", &secs, &nanos);
+  std::fclose(file);
+  return found == 2 ? secs * second_ns + nanos : 0;
 }
 
 // The memory of a map, or an empty span.
@@ -76,6 +91,7 @@ int lay_memory(std::span<uint8_t> memory, const char* name, uint32_t octets) noe
 }
 
 XdpProgram::~XdpProgram() {
+  if (!is_left_ && !constants_.empty()) std::atomic_ref(constants_[0].lease_end_ns).store(0);
   forget(lanes_);
   forget(tallies_);
   forget(cursors_);
@@ -114,6 +130,7 @@ std::string XdpProgram::make_maps(uint32_t answer_size_max) {
   std::copy(std::begin(log2_steps), std::end(log2_steps), constants_[0].log2_steps);
   constants_[0].answer_size_max = answer_size_max;
   constants_[0].clock_mask = ~uint64_t{0};
+  constants_[0].lease_end_ns = ~uint64_t{0};
   taken_.resize(lanes_.size());
   std::random_device chance;
   for (xdp::Lane& lane : lanes_) lane.chance = chance();
@@ -127,6 +144,7 @@ std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
   std::string refusal = make_maps(answer_size_max);
   if (!refusal.empty()) return refusal;
   constants_[0].worker = worker;
+  clock_offset_ns_ = read_clock_offset_ns();
   std::array<int, static_cast<size_t>(MapNumber::count)> maps;
   for (size_t i = 0; i < maps.size(); i += 1) maps[i] = own_[i].get();
   maps[static_cast<size_t>(MapNumber::table)] = memory.table;
@@ -162,11 +180,11 @@ int XdpProgram::change_entry(MapNumber number, const void* key, const void* valu
   return error;
 }
 
-int XdpProgram::attach(uint32_t interface, bool native) noexcept {
-  Descriptor link(link_program(program_.get(), interface, native));
-  if (link.get() < 0) return link.get();
-  links_.push_back(std::move(link));
-  return 0;
+void XdpProgram::renew_lease(uint32_t ms) noexcept {
+  timespec now = {};
+  clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+  const auto now_ns = static_cast<uint64_t>(now.tv_sec * second_ns + now.tv_nsec - clock_offset_ns_);
+  std::atomic_ref(constants_[0].lease_end_ns).store(now_ns + uint64_t{ms} * 1'000'000);
 }
 
 void XdpProgram::set_time(uint32_t unix_secs) noexcept {

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The program at XDP as the server holds it: its maps, its links, what it has counted. The program
+// The program at XDP as the server holds it: its maps, and what it has counted. The program
 // itself is native/xdp; what it is compiled to, native/gen/xdp.hh.
 //
 // Invariants
-//   L1  Nothing is pinned: program and links end with this object, and with the process, however that
-//       dies. A program that outlived its server would answer from a table that nobody writes.
+//   L1  A link outlives this object, and may outlive the process. So the program answers only while it
+//       has a lease: nobody writes the table of a server that has died. The lease ends with this object,
+//       unless `leave` was called.
 //   L2  An interface that has a program keeps it: then there is no link.
 #pragma once
 #include <array>
@@ -50,10 +51,17 @@ class XdpProgram {
   // Sets a door or a route, or deletes it if there is no value. 0 or an errno.
   int change_entry(xdp::MapNumber number, const void* key, const void* value) noexcept;
 
-  // A negative errno, or 0.
-  int attach(uint32_t interface, bool native) noexcept;
-  // Ends all links. Runs may still be under way until wait_for_runs has returned.
-  void detach() noexcept { links_.clear(); }
+  // The descriptor of a new link, which the caller owns, or a negative errno.
+  int attach(uint32_t interface, bool native) noexcept {
+    return link_program(program_.get(), interface, native);
+  }
+  // Takes the place of the program of a link. 0 or an errno.
+  int enter_link(int link) noexcept { return update_link(link, program_.get()); }
+
+  // The program answers for so long from now on. Before the first call there is no limit.
+  void renew_lease(uint32_t ms) noexcept;
+  // Lets the lease run out by itself. Nobody may reuse memory of the table afterwards.
+  void leave() noexcept { is_left_ = true; }
 
   // Adds what was counted since the last call: to the words of a reader, tallies behind its Counters,
   // and by interface to `outcomes`, as a Lane has them.
@@ -76,7 +84,8 @@ class XdpProgram {
 
   std::array<Descriptor, static_cast<size_t>(xdp::MapNumber::count)> own_;
   Descriptor program_;
-  std::vector<Descriptor> links_;
+  bool is_left_ = false;
+  int64_t clock_offset_ns_ = 0;
   std::string log_;
   std::span<xdp::Lane> lanes_;
   std::vector<uint32_t> taken_;

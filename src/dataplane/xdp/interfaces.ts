@@ -4,14 +4,12 @@ import type { BoundAddress } from "../../system/address.ts";
 import type { XdpStatus } from "../threads.ts";
 import { type DoorSettings, planDoors } from "./doors.ts";
 import { DoorMaps } from "./entries.ts";
-import { createLink, type KeepLink } from "./links.ts";
+import type { LinkSet } from "./links.ts";
 import { probeGateway, readNetwork } from "./network.ts";
 import type { XdpProgram } from "./program.ts";
 
 /** Linux announces most changes, but not all: routes vanish silently with their next hop. */
 const QUIET_MS_MAX = 5000;
-/** Nor does it announce that another program has left an interface, as in an upgrade. */
-const RETRY_MS = 750;
 /** Routes that change all the time take at most this part of a processor. */
 const BUSY_PART_MAX = 0.2;
 
@@ -22,17 +20,22 @@ export class InterfaceKeeper {
   #dueAt = 0;
   readonly #program: XdpProgram;
   readonly #maps: DoorMaps;
-  readonly #links: readonly KeepLink[];
+  readonly #links: LinkSet;
 
-  constructor(program: XdpProgram, settings: DoorSettings) {
+  constructor(program: XdpProgram, settings: DoorSettings, links: LinkSet) {
     this.#program = program;
     this.#settings = settings;
     this.#maps = new DoorMaps(program);
-    this.#links = settings.interfaces.map(() => createLink(program, settings.mode));
+    this.#links = links;
   }
 
   setAddresses(listen: readonly BoundAddress[]): void {
     this.#settings = { ...this.#settings, listen };
+    this.#dueAt = 0;
+  }
+
+  retry(): void {
+    this.#links.retry();
     this.#dueAt = 0;
   }
 
@@ -47,14 +50,14 @@ export class InterfaceKeeper {
     } catch (error) {
       // Outdated routes would lose answers, which the sockets can still give.
       this.#maps.write({ doors: [], tables: new Map() });
+      this.#links.dropUnentered();
       this.#states = this.#settings.interfaces.map((name) => ({
         name,
         refusal: (error as Error).message,
       }));
       this.#earliestAt = now + QUIET_MS_MAX;
     }
-    const isRefused = this.#states.some(({ refusal }) => refusal !== null);
-    this.#dueAt = now + (isRefused ? RETRY_MS : QUIET_MS_MAX);
+    this.#dueAt = now + QUIET_MS_MAX;
     return this.#states;
   }
 
@@ -67,10 +70,13 @@ export class InterfaceKeeper {
     const pauseMs = (performance.now() - startedAt) / BUSY_PART_MAX;
     this.#earliestAt = startedAt + Math.min(pauseMs, QUIET_MS_MAX);
 
-    return this.#settings.interfaces.map((name, i) => {
-      const card = network.interfaces.find((candidate) => candidate.name === name);
+    const { interfaces: names } = this.#settings;
+    const cards = network.interfaces.filter(({ name }) => names.includes(name));
+    this.#links.keepOnly(cards.map(({ index }) => index));
+    return names.map((name) => {
+      const card = cards.find((candidate) => candidate.name === name);
       const ports = network.interfaces.filter(({ master }) => master === card?.index);
-      return { name, refusal: this.#links[i]!(card ?? null, ports) };
+      return { name, refusal: this.#links.keep(card ?? null, ports) };
     });
   }
 }

@@ -2,35 +2,98 @@
 /**
  * Keeps the XDP program attached to the interfaces with the configured names. An interface may come
  * after the start, and one that is made anew has another index and no program.
+ *
+ * Most drivers reset the card when an interface gains or loses its program, but not when one program
+ * replaces another. So links belong to the process, and go from one thread or server to the next.
+ *
+ * Invariants
+ *   K1  An interface that has a link keeps it: the program is replaced inside.
+ *   K2  An interface that had another program is not tried again unless the operator asks. That program
+ *       may only be restarting, and could not return.
+ *   K3  A driver that has refused is asked again only after a change of the interface, or on request.
  */
-import type { XdpStatus } from "../threads.ts";
+import type { XdpLink, XdpStatus } from "../threads.ts";
 import type { Interface } from "./network.ts";
 import type { XdpProgram } from "./program.ts";
 
-/** Attaches the program to `at` if that is needed. Gives the reason why it has none, or null. */
-export type KeepLink = (at: Interface | null, ports?: readonly Interface[]) => string | null;
+type Linker = Pick<XdpProgram, "attach" | "enterLink" | "detachLink">;
+
+interface Attempt {
+  /** The interface and its ports at that time. */
+  readonly shape: string;
+  /** Name of the error; null if the program runs there. */
+  readonly code: string | null;
+}
 
 const USUAL_MTU = 1500;
 
-/** For one name. */
-export function createLink(program: Pick<XdpProgram, "attach">, mode: XdpStatus["mode"]): KeepLink {
-  const attached = new Set<number>();
-  let tried = "";
-  let code: string | null = null;
-  return (at, ports = []) => {
-    const shape = JSON.stringify([at, ports]);
-    // A driver may reset the interface at each try, but is not asked while any program is there.
-    const isWorthTrying = shape !== tried || isBusy(code);
-    tried = shape;
-    if (at === null) return "there is no Ethernet interface of this name";
-    if (isWorthTrying) {
-      code = program.attach(at.index, mode);
-      // It still has this program, as after a change of its name or its MTU.
-      if (isBusy(code) && attached.has(at.index)) code = null;
-      if (code === null) attached.add(at.index);
+/** The main thread closes the descriptors of links that leave the list. */
+export class LinkSet {
+  readonly #program: Linker;
+  readonly #mode: XdpStatus["mode"];
+  /** Both by the index of the interface. */
+  readonly #links: Map<number, XdpLink>;
+  readonly #attempts = new Map<number, Attempt>();
+
+  constructor(program: Linker, mode: XdpStatus["mode"], earlier: readonly XdpLink[]) {
+    this.#program = program;
+    this.#mode = mode;
+    this.#links = new Map(earlier.map((link) => [link.interfaceIndex, link]));
+  }
+
+  list(): readonly XdpLink[] {
+    return [...this.#links.values()];
+  }
+
+  /** Attaches the program to `card` if that is needed. Gives the reason why it has none, or null. */
+  keep(card: Interface | null, ports: readonly Interface[] = []): string | null {
+    if (card === null) return "there is no Ethernet interface of this name";
+
+    const shape = JSON.stringify([card, ports]);
+    let attempt = this.#attempts.get(card.index);
+    if (attempt === undefined || (attempt.shape !== shape && !isBusy(attempt.code))) {
+      attempt = { shape, code: this.#attach(card.index) };
+      this.#attempts.set(card.index, attempt);
     }
-    return code === null ? null : explain(code, at, mode);
-  };
+    return attempt.code === null ? null : explainRefusal(attempt.code, card, this.#mode);
+  }
+
+  /** Frees all interfaces but these. */
+  keepOnly(indexes: readonly number[]): void {
+    for (const index of [...this.#attempts.keys(), ...this.#links.keys()]) {
+      if (indexes.includes(index)) continue;
+      this.#attempts.delete(index);
+      this.#detach(index);
+    }
+  }
+
+  /** Frees the interfaces whose links still have the program of an earlier thread or server. */
+  dropUnentered(): void {
+    this.keepOnly([...this.#attempts.keys()]);
+  }
+
+  /** Each interface gets one more attempt. */
+  retry(): void {
+    for (const index of this.#attempts.keys()) this.#attempts.set(index, { shape: "", code: null });
+  }
+
+  #attach(interfaceIndex: number): string | null {
+    const link = this.#links.get(interfaceIndex);
+    if (link !== undefined && this.#program.enterLink(link.descriptor) === null) return null;
+
+    // That link has lost its interface, or the driver refuses this program.
+    this.#detach(interfaceIndex);
+    const descriptor = this.#program.attach(interfaceIndex, this.#mode);
+    if (typeof descriptor === "string") return descriptor;
+    this.#links.set(interfaceIndex, { interfaceIndex, mode: this.#mode, descriptor });
+    return null;
+  }
+
+  #detach(interfaceIndex: number): void {
+    const link = this.#links.get(interfaceIndex);
+    if (link !== undefined) this.#program.detachLink(link.descriptor);
+    this.#links.delete(interfaceIndex);
+  }
 }
 
 function isBusy(code: string | null): boolean {
@@ -38,15 +101,21 @@ function isBusy(code: string | null): boolean {
 }
 
 /** What the system's words mean here. */
-function explain(code: string, { kind, mtu }: Interface, mode: XdpStatus["mode"]): string {
-  if (isBusy(code)) return "another XDP program is attached to the interface";
-  if (mode === "generic") return `Linux refuses the program (${code})`;
-
-  const fallback = "set node.xdp.mode: generic";
-  if (kind === "vlan") return "it is a VLAN; name its parent interface in node.xdp.interfaces";
-  if (mtu > USUAL_MTU) {
-    return `its driver refuses XDP (${code}); lower its MTU of ${mtu}, or ${fallback}`;
+function explainRefusal(
+  code: string,
+  { name, kind, mtu }: Interface,
+  mode: XdpStatus["mode"],
+): string {
+  if (isBusy(code)) {
+    return "another XDP program is attached to the interface; remove it and run azimuth reload";
   }
-  if (code === "ENOTSUP") return `its driver does not support XDP; ${fallback}`;
-  return `its driver refuses XDP (${code}); use fewer queues (ethtool -L), or ${fallback}`;
+  if (mode === "generic") return `Linux refuses the program (${code})`;
+  if (kind === "vlan") return "it is a VLAN; name its parent interface in node.xdp.interfaces";
+
+  const rest = "and run azimuth reload, or set node.xdp.mode: generic";
+  const lro = `turn off LRO (ethtool -K ${name} lro off)`;
+  if (mtu > USUAL_MTU) return `its driver refuses XDP (${code}); lower its MTU of ${mtu} ${rest}`;
+  // Some drivers give this error while LRO is on.
+  if (code === "ENOTSUP") return `its driver does not support XDP, or not with LRO; ${lro} ${rest}`;
+  return `its driver refuses XDP (${code}); use fewer queues (ethtool -L) or ${lro}, ${rest}`;
 }

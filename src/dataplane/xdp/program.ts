@@ -48,10 +48,16 @@ export interface XdpProgram {
   readonly askNetlink: AskNetlink;
   /** Whether an interface, a neighbour, a route or a rule has changed since the last call. */
   hasNetworkChanged(): boolean;
-  /** Null, or why the interface has no program of ours now. */
-  attach(interfaceIndex: number, mode: "native" | "generic"): string | null;
-  /** No frame is seen any more; runs end with the next waitForRuns. */
-  detach(): void;
+  /** The descriptor of a new link, which the caller owns, or the name of the error. */
+  attach(interfaceIndex: number, mode: "native" | "generic"): number | string;
+  /** Takes the place of the program of a link. Null, or the name of the error. */
+  enterLink(link: number): string | null;
+  /** Frees the interface of a link, whoever else has the link open. */
+  detachLink(link: number): void;
+  /** It passes every query on after this time, or when this thread ends. */
+  renewLease(ms: number): void;
+  /** The lease outlasts this thread. Nobody may reuse memory of the table afterwards. */
+  leave(): void;
   /** Adds what was counted since the last call to the block of a reader, and by interface. */
   addCounters(counters: Float64Array, outcomes: Float64Array): void;
   /** Queries that the busiest processor has answered or passed since the last call. */
@@ -64,6 +70,14 @@ export interface XdpProgram {
   run(frame: Uint8Array, out: Uint8Array, options?: RunOptions): RunResult;
   /** Steps of picker `wrr` for a plan row. */
   cursor(row: number): number;
+}
+
+/**
+ * Whether one run may begin while another is halfway on the same processor: they share its memory. `version`
+ * is the text of `uname -v`. `flag` is /sys/kernel/realtime, which only patched kernels have.
+ */
+export function isRealTime(version: string, flag: string): boolean {
+  return /\bPREEMPT[_ ]RT\b/.test(version) || flag.trim() === "1";
 }
 
 /**
@@ -103,9 +117,15 @@ export function loadXdp(
     hasNetworkChanged: () => handle.hasNetworkChanged(),
     attach(interfaceIndex, mode) {
       const given = handle.attach(interfaceIndex, mode === "native");
-      return given === 0 ? null : getSystemErrorName(given);
+      return given >= 0 ? given : getSystemErrorName(given);
     },
-    detach: () => handle.detach(),
+    enterLink(link) {
+      const error = handle.enterLink(link);
+      return error === 0 ? null : getSystemErrorName(-error);
+    },
+    detachLink: (link) => void addon.detachLink(link),
+    renewLease: (ms) => handle.renewLease(ms),
+    leave: () => handle.leave(),
     addCounters(counters, outcomes) {
       assert(counters.length >= POLICY_TALLIES_AT, "the counters are a whole block");
       assert(outcomes.length >= XDP_OUTCOME_WORDS, "there is a place for every interface");

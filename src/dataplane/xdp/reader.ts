@@ -11,8 +11,8 @@
  * Invariants
  *   R1  A run reads the root once, at its beginning. A run with an older root than that of `e`
  *       began before the wait, so it has ended when `observed` is `e`: P3 of table/publish.ts.
- *   R2  `observed` is set before the first frame is processed, and marks the reader as offline only
- *       when no run is possible any more.
+ *   R2  `observed` is set before the first frame is processed. The main thread marks the reader as
+ *       offline when this thread has ended: its lease has ended with it, or nothing is published any more.
  *   R3  The counts of all runs are in the reader's block before it leaves their epoch, because the
  *       words for answers by policy and POP are then reused for others.
  */
@@ -20,29 +20,36 @@ import { isDeepStrictEqual } from "node:util";
 import { CONTROL_BLOCK_EPOCH } from "../../layout/gen/control.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
 import type { BoundAddress } from "../../system/address.ts";
-import { currentEpoch, encodeEpoch, goOffline, observeEpoch } from "../../table/publish.ts";
-import type { XdpStatus } from "../threads.ts";
+import { currentEpoch, encodeEpoch, observeEpoch } from "../../table/publish.ts";
+import type { XdpLink, XdpStatus } from "../threads.ts";
 import { createBudgetKeeper, lostFrames } from "./budget.ts";
 import type { DoorSettings } from "./doors.ts";
 import { InterfaceKeeper } from "./interfaces.ts";
+import { LinkSet } from "./links.ts";
 import type { XdpProgram } from "./program.ts";
 
 const EPOCH = CONTROL_BLOCK_EPOCH >> 2;
 /** How old counters and the time may be. Milliseconds. */
 const POLL_MS = 250;
+/** How long the program answers without a server, and so without failover. Milliseconds. */
+const LEASE_MS = 9000;
 
 export interface XdpSettings extends DoorSettings {
   /** What became of queries, by interface. */
   readonly outcomes: Float64Array;
   readonly overload: Uint32Array;
+  readonly links: readonly XdpLink[];
 }
 
 export interface XdpReader {
-  /** At the start. */
+  /** Both at the start. */
   readonly status: XdpStatus;
+  readonly links: readonly XdpLink[];
   /** The sockets have other addresses now. */
   setAddresses(listen: readonly BoundAddress[]): void;
-  /** Ends the links, and waits for what still runs. */
+  /** Tries each interface once more. */
+  retry(): void;
+  /** Leaves the program in its links, where it answers until its lease ends. */
   close(): Promise<void>;
 }
 
@@ -53,10 +60,11 @@ export function startXdpReader(
   counters: Float64Array,
   reader: number,
   settings: XdpSettings,
-  onChange: (status: XdpStatus) => void = () => {},
+  onChange: (status: XdpStatus, links: readonly XdpLink[]) => void = () => {},
 ): XdpReader {
   const { interfaces: names, mode, outcomes } = settings;
-  const keeper = new InterfaceKeeper(program, settings);
+  const linkSet = new LinkSet(program, mode, settings.links);
+  const keeper = new InterfaceKeeper(program, settings, linkSet);
   const keepInterfaces = (): XdpStatus => ({
     mode,
     refusal: null,
@@ -73,7 +81,9 @@ export function startXdpReader(
   let seen = currentEpoch(control);
   observeEpoch(control, reader, seen);
   program.setTime(Date.now() / 1000);
+  program.renewLease(LEASE_MS);
   let status = keepInterfaces();
+  let links = linkSet.list();
 
   let isOpen = true;
   const follow = async (): Promise<void> => {
@@ -82,28 +92,29 @@ export function startXdpReader(
       const epoch = currentEpoch(control);
       if (epoch !== seen) program.waitForRuns();
       program.setTime(Date.now() / 1000);
+      program.renewLease(LEASE_MS);
       program.addCounters(counters, settings.outcomes);
       if (epoch !== seen) observeEpoch(control, reader, epoch);
       seen = epoch;
       keepBudget();
       if (!isOpen) continue;
-      const before = status;
+      const before = [status.interfaces, links];
       status = keepInterfaces();
-      if (!isDeepStrictEqual(status.interfaces, before.interfaces)) onChange(status);
+      links = linkSet.list();
+      if (!isDeepStrictEqual([status.interfaces, links], before)) onChange(status, links);
     }
   };
   const following = follow();
   return {
     status,
+    links,
     setAddresses: (listen) => keeper.setAddresses(listen),
+    retry: () => keeper.retry(),
     async close() {
       isOpen = false;
-      program.detach();
+      program.leave();
       Atomics.notify(control, EPOCH);
       await following;
-      program.waitForRuns();
-      program.addCounters(counters, settings.outcomes);
-      goOffline(control, reader);
     },
   };
 }

@@ -71,6 +71,8 @@ export interface ControlHandlers {
   readonly onLosses?: (losses: readonly string[]) => void;
   /** Another configuration came into force. */
   readonly onConfigured?: () => void;
+  /** The operator has asked for a reload. */
+  readonly onReload?: () => void;
   /** A transfer thread is missing. */
   readonly onTransfers?: () => void;
   /** A report for the other servers of the cluster. */
@@ -259,6 +261,7 @@ function passOn(report: ControlReport, handlers: ControlHandlers): void {
   else if (report.kind === "takes-transfers") handlers.onTakesTransfers?.();
   else if (isClusterReport(report)) handlers.toCluster?.(report);
   else if (report.kind === "upgrade") handlers.onUpgrade?.(report.order);
+  else if (report.kind === "reload") handlers.onReload?.();
   else if (report.kind === "losses") handlers.onLosses?.(report.losses);
   else if (report.kind === "alive" && report.serving) handlers.onServing();
 }

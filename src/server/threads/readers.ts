@@ -84,8 +84,9 @@ export function createReaderThreads(
   transfer: Pick<TransferThread, "need" | "readerIsUp"> | null = null,
   onTls: (thread: string, report: TlsReport) => void = () => {},
   inheritance: Inheritance | null = null,
+  onSockets: () => void = () => {},
 ): ReaderThreads {
-  const books = createSocketBooks();
+  const books = createSocketBooks(onSockets);
   const admitted = createAdmitted(node.limits.tcpConnections, node.streamWorkers);
   let ticketKeys = newTicketKeys();
   const { infos, counting, reserve, numberOf } = createNumbers(memory, inheritance);
@@ -186,7 +187,7 @@ interface SocketBook {
 }
 
 /** The sockets of each thread. */
-function createSocketBooks(): Pick<ReaderThreads, "sockets" | "receiving"> & {
+function createSocketBooks(onChange: () => void): Pick<ReaderThreads, "sockets" | "receiving"> & {
   open(thread: string): SocketBook;
   of(thread: string): readonly OpenSocket[];
 } {
@@ -203,6 +204,7 @@ function createSocketBooks(): Pick<ReaderThreads, "sockets" | "receiving"> & {
         write(sockets) {
           opened.set(thread, sockets);
           if (sockets.length > 0) resolve();
+          onChange();
         },
       };
     },
@@ -237,7 +239,7 @@ function shared(
   return {
     listen: inheritance.share(role, listen, index, count),
     streams: isUdp ? streams : inheritance.shareStreams(streams, index, count),
-    isRelief: true,
+    isRelief: inheritance.isRelief,
   };
 }
 

@@ -16,7 +16,6 @@ import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
 import type { Listeners } from "../listeners.ts";
 import { type Loading, verify, withdraw } from "../loading.ts";
 import type { DaemonOptions } from "../options.ts";
-import type { Inheritance } from "../upgrade/inheritance.ts";
 import type { ReaderThreads } from "./readers.ts";
 
 /**
@@ -41,35 +40,36 @@ export interface StartedReaders {
 
 /**
  * Starts the data plane, from the saved table if there is one. Resolves when the first thread answers, and
- * that table is verified or out of force; without one as soon as the ports are known.
+ * that table is verified or out of force; without one as soon as the ports are known. `isRelief`: another
+ * program answers meanwhile.
  */
 export async function startReaders(
   options: DaemonOptions,
   listeners: Listeners,
   loading: Loading,
   { readers, serving, supervised }: Threads,
-  inheritance: Inheritance | null,
+  isRelief: boolean,
 ): Promise<StartedReaders> {
   const { workers, streamWorkers } = options.node;
   const names = [...namesOf("udp", workers), ...namesOf("stream", streamWorkers)];
   readers.expect(names);
   const start = createStarter(options, listeners, readers);
   // Chosen for all threads, and for those that are started again.
-  const reserved = inheritance === null ? await reservePorts(listeners.addresses().udp) : null;
+  const reserved = isRelief ? null : await reservePorts(listeners.addresses().udp);
   if (reserved !== null) listeners.usePorts("udp", reserved.addresses);
   const firstStream = spareOf(options, "stream-0");
   const read = await loading.read;
   if (read.header !== null) publishTable(loading.memory, read.header);
   // While another program answers, there is time to verify the table first.
-  if (inheritance !== null) await settle(loading, read, options);
+  if (isRelief) await settle(loading, read, options);
   const first = start("stream-0", firstStream)
     .finally(reserved?.releaseTcp)
     .then(supervised.throwIfStopping)
     .then(() => start("udp-0", loading.reader))
     .finally(reserved?.releaseUdp);
-  const isNew = read.header === null && inheritance === null;
+  const isNew = read.header === null && !isRelief;
   if (!isNew) await first.then(engineGivesWay);
-  const settled = inheritance === null ? settle(loading, read, options) : Promise.resolve();
+  const settled = isRelief ? Promise.resolve() : settle(loading, read, options);
   const turn = isNew
     ? first.then(() => Promise.race([serving, pause(OTHERS_AFTER_MS)]))
     : nextTurn();

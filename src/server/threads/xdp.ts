@@ -10,14 +10,15 @@ import type { NodeConfig } from "../../config/node.ts";
 import { createSeenMemory } from "../../dataplane/mapped.ts";
 import type { Memory, SharedMemory } from "../../dataplane/memory.ts";
 import type { LoadedNative } from "../../dataplane/native.ts";
-import type { XdpAddresses, XdpData, XdpReport, XdpStatus } from "../../dataplane/threads.ts";
+import type { XdpData, XdpOrder, XdpReport, XdpStatus } from "../../dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS } from "../../dataplane/xdp/program.ts";
 import type { BoundAddress } from "../../system/address.ts";
 import { parseCapabilities } from "../../system/capabilities.ts";
 import { sizeHeap } from "../../system/heap.ts";
 import { goOffline } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";
-import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
+import type { SupervisedThread, SupervisedThreads } from "../../threads/supervised-threads.ts";
+import type { XdpLinks } from "./xdp-links.ts";
 
 /** What the program stands on. */
 export interface XdpGround {
@@ -61,10 +62,17 @@ export function listMissingCapabilities(processStatus: string): string[] {
 }
 
 export interface XdpThread {
-  /** Begins to load the program; the start does not wait for it. `reader` is its number among the readers. */
-  start(reader: number, listen: readonly BoundAddress[]): void;
+  /**
+   * Begins to load the program. `reader` is its number among the readers. Resolves when it is loaded, or
+   * cannot be. Never rejects.
+   */
+  start(reader: number, listen: readonly BoundAddress[]): Promise<void>;
   /** The sockets have other addresses now. */
   setAddresses(listen: readonly BoundAddress[]): void;
+  /** Puts the program of this server on each interface that lacks it, if it can. */
+  retry(): void;
+  /** Adds what another process has counted in its place. */
+  count(words: Float64Array): void;
   /** The control thread takes messages now. */
   controlIsUp(): void;
 }
@@ -77,8 +85,12 @@ export function createXdpThread(
   supervised: SupervisedThreads,
   log: Log,
   { refusal, waitForRuns }: XdpGround,
+  links: XdpLinks,
   sendStatus: (status: XdpStatus) => void,
 ): XdpThread {
+  const isPossible = xdp.interfaces.length > 0 && refusal === null;
+  links.keepOnly(links.list().filter(({ mode }) => isPossible && mode === xdp.mode));
+
   let addresses: readonly BoundAddress[] = [];
   let status: XdpStatus | null = null;
   // Kept here: a counter must not begin anew with the thread.
@@ -86,54 +98,67 @@ export function createXdpThread(
   const setStatus = (next: XdpStatus): void => {
     status = next;
     sendStatus(next);
-    if (next.refusal !== null) log.error(`XDP is not used: ${next.refusal}`);
-    for (const { name, refusal: why } of next.interfaces) {
-      if (why === null) log.info({ interface: name, mode: next.mode }, "answering at XDP");
-      else log.error(`XDP is not used on ${name}: ${why}`);
-    }
+    logStatus(log, next);
   };
+  const send = (order: XdpOrder): void => supervised.threads.get("xdp")?.postMessage(order);
+
+  const startWorker = (reader: number, onReady: () => void): Worker => {
+    const workerData: XdpData = {
+      ...xdp,
+      memory: memory.shared,
+      reader,
+      udpSizeMax: udpPayloadSizeMax,
+      outcomes,
+      listen: addresses,
+      links: links.list(),
+    };
+    const worker = new Worker(entry, {
+      workerData,
+      name: "xdp",
+      resourceLimits: sizeHeap("light"),
+    });
+    return worker.on("message", (report: XdpReport) => {
+      if (report.kind !== "ready") return;
+      links.keepOnly(report.links);
+      onReady();
+      setStatus(report.status);
+    });
+  };
+
   return {
-    start(reader, listen) {
+    async start(reader, listen) {
       if (xdp.interfaces.length === 0) return;
       if (refusal !== null) return setStatus({ mode: xdp.mode, refusal, interfaces: [] });
+
       addresses = listen;
-      const data: Omit<XdpData, "listen"> = {
-        memory: memory.shared,
-        reader,
-        ...xdp,
-        udpSizeMax: udpPayloadSizeMax,
-        outcomes,
-      };
-      const thread = supervised.add(
+      const thread: SupervisedThread = supervised.add(
         "xdp",
-        () => {
-          const worker = new Worker(entry, {
-            workerData: { ...data, listen: addresses },
-            name: "xdp",
-            resourceLimits: sizeHeap("light"),
-          });
-          worker.on("message", (report: XdpReport) => {
-            supervised.running(thread);
-            setStatus(report.status);
-          });
-          return worker;
-        },
-        // Its links ended with it, its last run maybe not yet.
+        () => startWorker(reader, () => supervised.running(thread)),
+        // R2 of reader.ts. Its last run may not have ended yet.
         () => {
           waitForRuns();
           goOffline(memory.control, reader);
         },
       );
-      supervised.run(thread);
+      const worker = supervised.run(thread);
+      await new Promise((resolve) => worker.once("message", resolve).once("exit", resolve));
     },
     setAddresses(listen) {
       addresses = listen;
-      supervised.threads
-        .get("xdp")
-        ?.postMessage({ kind: "addresses", listen } satisfies XdpAddresses);
+      send({ kind: "addresses", listen });
     },
+    retry: () => send({ kind: "retry" }),
+    count: (words) => send({ kind: "count", words }),
     controlIsUp() {
       if (status !== null) sendStatus(status);
     },
   };
+}
+
+function logStatus(log: Log, { refusal, interfaces, mode }: XdpStatus): void {
+  if (refusal !== null) log.error(`XDP is not used: ${refusal}`);
+  for (const { name, refusal: why } of interfaces) {
+    if (why === null) log.info({ interface: name, mode }, "answering at XDP");
+    else log.error(`XDP is not used on ${name}: ${why}`);
+  }
 }

@@ -3,7 +3,7 @@
  * How one server hands over to the next one: the messages between the two processes.
  *
  *   old ── starts the new program with its sockets ──► new
- *   old ── offer ──► new      sockets, and secrets that clients know
+ *   old ── offer ──► new      sockets, XDP links, and secrets that clients know
  *   old ◄── prepared ── new   the program runs and can serve the configuration; its abilities
  *   old ── yours ──► new      state folder, control socket and port of the API are free
  *   old ◄── serving ── new    it answers from a table, and its API listens
@@ -15,7 +15,8 @@
  */
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { OpenSocket } from "../../dataplane/threads.ts";
+import { currentAddon } from "../../dataplane/native-sources.ts";
+import type { OpenSocket, XdpLink } from "../../dataplane/threads.ts";
 import { TABLE_FINGERPRINT } from "../../layout/gen/enums.ts";
 import { EARLIER_LAYOUTS } from "../../table/migrate.ts";
 import { ABILITIES } from "../../threads/abilities.ts";
@@ -25,7 +26,7 @@ import { ABILITIES } from "../../threads/abilities.ts";
  * bin/azimuth.mjs hands them on as well.
  */
 export const HANDOVER_VARIABLE = "AZIMUTH_HANDOVER";
-/** The socket between the two programs; those of clients follow. */
+/** The socket between the two programs; those of clients follow, then the XDP links. */
 export const LINK_DESCRIPTOR = 3;
 
 /** Counters by the name of the thread, then by their own. */
@@ -38,6 +39,8 @@ export interface Offer {
   readonly version: string;
   readonly stateFolder: string;
   readonly sockets: readonly OpenSocket[];
+  /** Not given up to release 0.5.0. */
+  readonly links?: readonly XdpLink[];
   /** Port that the API listens on; 0 without one. */
   readonly apiPort: number;
   /** Hexadecimal; makes the cookies of a configuration without a secret. */
@@ -61,6 +64,8 @@ export interface Prepared {
   readonly layouts?: readonly number[];
   /** It reads a table in which several policies have the same rows. Not given up to release 0.4.0. */
   readonly readsSharedRows?: true;
+  /** It takes over the XDP links, and the descriptors that systemd keeps. Not given up to release 0.5.0. */
+  readonly keepsDescriptors?: boolean;
 }
 
 export type ToPredecessor =
@@ -159,6 +164,7 @@ export async function meetPredecessor(env: NodeJS.ProcessEnv): Promise<Predecess
         abilities: ABILITIES,
         layouts,
         readsSharedRows: true,
+        keepsDescriptors: currentAddon() !== null,
       });
       return (await link.next("yours"))?.counts ?? {};
     },

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the threads of this server get from the previous one in an upgrade: bound sockets, and
+ * What the threads of this server get from the previous one: bound sockets, and in an upgrade
  * counters.
  *
  * Open sockets are passed on instead of binding new ones, because the queries in the queue of a
@@ -19,6 +19,8 @@ import type { ListenAddress } from "../../system/address.ts";
 import type { Counts } from "./handover.ts";
 
 export interface Inheritance {
+  /** The previous server still answers, as in an upgrade. */
+  readonly isRelief: boolean;
   /**
    * What thread `index` of `count` is to listen on: the addresses in their order, with a socket where
    * there is one, then what is left for it.
@@ -39,7 +41,11 @@ export interface Inheritance {
   closeRest(): void;
 }
 
-export function createInheritance(sockets: readonly OpenSocket[], counts: Counts): Inheritance {
+/** `counts` is null if the previous server has ended, and systemd has kept its sockets. */
+export function createInheritance(
+  sockets: readonly OpenSocket[],
+  counts: Counts | null,
+): Inheritance {
   const free = new Set(sockets.map(({ descriptor }) => descriptor));
   const at = (role: SocketRole, { host, port }: ListenAddress): readonly OpenSocket[] => {
     const all = sockets.filter((one) => one.role === role && one.host === host);
@@ -61,6 +67,7 @@ export function createInheritance(sockets: readonly OpenSocket[], counts: Counts
     return [...first, ...more];
   };
   return {
+    isRelief: counts !== null,
     share,
     shareStreams: (streams, index, count) => ({
       ...streams,
@@ -70,7 +77,7 @@ export function createInheritance(sockets: readonly OpenSocket[], counts: Counts
       listenProxyUdp: share("proxy-udp", streams.listenProxy, index, count),
     }),
     unbound: (role, addresses) => addresses.filter((address) => at(role, address).length === 0),
-    count: (thread, words) => addCounters(words, counts[thread] ?? {}),
+    count: (thread, words) => addCounters(words, counts?.[thread] ?? {}),
     closeRest() {
       for (const descriptor of free) closeSync(descriptor);
       free.clear();

@@ -8,8 +8,9 @@ import type { Duplex } from "node:stream";
 import { getSystemErrorName } from "node:util";
 import { reasonOf } from "../../base/reason.ts";
 import { loadNative } from "../../dataplane/native.ts";
-import type { OpenSocket } from "../../dataplane/threads.ts";
+import type { OpenSocket, XdpLink } from "../../dataplane/threads.ts";
 import type { UpgradeRequest } from "../../documents/documents.ts";
+import type { Descriptors } from "../restart/descriptor-store.ts";
 import { compileForTrial } from "./fitness.ts";
 import {
   createLink,
@@ -21,8 +22,10 @@ import {
 } from "./handover.ts";
 
 /** Descriptors as the new program has them: behind the link, in their order. */
-export function renumbered(sockets: readonly OpenSocket[]): readonly OpenSocket[] {
-  return sockets.map((one, i) => ({ ...one, descriptor: LINK_DESCRIPTOR + 1 + i }));
+export function renumber({ sockets, links }: Descriptors): Descriptors {
+  let last = LINK_DESCRIPTOR;
+  const move = <T extends OpenSocket | XdpLink>(one: T): T => ({ ...one, descriptor: ++last });
+  return { sockets: sockets.map(move), links: links.map(move) };
 }
 
 export interface Successor {
@@ -44,11 +47,11 @@ export interface Successor {
  */
 const ORPHAN = '"$0" "$@" &';
 
-/** Starts the program that is requested, with the sockets of this one. */
+/** Starts the program that is requested, with these descriptors of this one. */
 export function startSuccessor(
   configFile: string,
   { program, node, waitMs }: UpgradeRequest,
-  sockets: readonly OpenSocket[],
+  descriptors: readonly number[],
 ): Successor {
   const env: NodeJS.ProcessEnv = { ...process.env };
   // It stands for this process there, and would keep the new one from feeding the watchdog.
@@ -61,8 +64,8 @@ export function startSuccessor(
   const command = ["/bin/sh", "-c", ORPHAN, ...words, "serve", configFile];
   const { pid, stream, failure } = launch(
     command,
-    { ...env, [HANDOVER_VARIABLE]: String(1 + sockets.length) },
-    sockets.map(({ descriptor }) => descriptor),
+    { ...env, [HANDOVER_VARIABLE]: String(1 + descriptors.length) },
+    descriptors,
   );
   const link = createLink<ToSuccessor, ToPredecessor>(stream);
   // Runs while something is expected of the new program, and not while this one saves its table.

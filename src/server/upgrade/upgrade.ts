@@ -12,6 +12,8 @@
  *   U4  With a full or read-only state folder no thread is ended: it would forget what it cannot save.
  *   U5  Nothing is handed to a program that would serve less (fitness.ts). That is asked before any thread
  *       is ended, and once more when nothing can change any more.
+ *   U6  A program that does not take over XDP links and stored descriptors finds none: they would keep it
+ *       from its interfaces, and after a restart from its addresses.
  */
 
 import { randomUUID } from "node:crypto";
@@ -27,15 +29,22 @@ import { requireRoom, serverIn, untilReleased } from "../../threads/claim.ts";
 import type { UpgradeOrder } from "../../threads/messages.ts";
 import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
 import type { DaemonOptions } from "../options.ts";
+import {
+  type DescriptorStore,
+  type Descriptors,
+  listNumbers,
+} from "../restart/descriptor-store.ts";
 import type { Claim } from "../state-claim.ts";
 import type { ControlThread } from "../threads/control.ts";
 import type { ReaderThreads } from "../threads/readers.ts";
+import type { XdpThread } from "../threads/xdp.ts";
+import type { XdpLinks } from "../threads/xdp-links.ts";
 import { missingAbilities, readsTable, refuseLosses } from "./fitness.ts";
 import type { Counts, Offer, Prepared } from "./handover.ts";
-import { renumbered, type Successor, startSuccessor } from "./successor.ts";
+import { renumber, type Successor, startSuccessor } from "./successor.ts";
 
 /** Threads that write into the state folder, or need what does, in the order in which they end. */
-const WRITERS = ["transfer", "raft", "control", "failover", "prober", "xdp"] as const;
+const WRITERS = ["transfer", "raft", "control", "failover", "prober"] as const;
 /** The old program takes requests on open connections that long. Milliseconds. */
 const DRAIN_MS_MAX = 10_000;
 /** A program that was killed has ended by then, on a busy machine too. Milliseconds. */
@@ -49,6 +58,11 @@ export interface Estate {
   readonly supervised: SupervisedThreads;
   readonly control: ControlThread;
   readonly readers: ReaderThreads;
+  readonly xdp: XdpThread;
+  readonly links: XdpLinks;
+  readonly store: DescriptorStore;
+  /** Has the store follow the sockets and links of this server. */
+  readonly storeDescriptors: () => void;
   readonly memory: Memory;
   readonly claim: Claim;
   readonly cookieSecret: Uint8Array;
@@ -101,24 +115,24 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
       await readers.receiving();
       const { id, version: from } = predecessor.offer;
       const ended = predecessor.relieve();
+      estate.storeDescriptors();
       isOnTrial = false;
       status = { state: "done", id, from, to: version, reason: "" };
       sendStatus();
-      for (const [thread, counts] of Object.entries(await ended)) {
-        const words = new Float64Array(COUNTER_BLOCK_WORDS);
-        addCounters(words, counts);
-        readers.count(thread, words);
-      }
+      addLastCounts(estate, await ended);
+      // Until its end the previous server could hold an interface, or put its own program back.
+      estate.xdp.retry();
     },
     async upgrade(order = usualOrder()) {
       if (successor !== null) return;
       setStatus({ state: "running", id: order.id, from: version, to: "", reason: "" });
       log.info({ program: order.program }, "upgrade: starting the new program");
-      const offer = offerOf(options, estate, order.id);
+      const handed = { sockets: readers.sockets(), links: estate.links.list() };
+      const offer = offerOf(options, estate, order.id, handed);
       const counts = createCounting(estate);
       try {
         if (process.pid === 1) throw new Error(FIRST_PROCESS);
-        successor = startSuccessor(configFile, order, offer.sockets);
+        successor = startSuccessor(configFile, order, listNumbers(handed));
         const prepared = await prepare(successor, offer);
         setStatus({ to: prepared.version });
         const found = await Promise.all([
@@ -126,7 +140,7 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
           readsTable(prepared, estate.memory) ? [] : successor.tryFiles(offer.stateFolder),
         ]);
         refuseLosses(found.flat());
-        await handOver(successor, offer, estate, counts, losses);
+        await handOver(successor, prepared, offer, estate, counts, losses);
       } catch (error) {
         losses.forget();
         await successor?.end();
@@ -194,7 +208,7 @@ function createLosses(send: () => void): Losses {
 
 /** Resolves when the new program is ready to take over; rejects with a reason. */
 async function prepare({ link, receive, tryFiles }: Successor, offer: Offer): Promise<Prepared> {
-  await link.send({ ...offer, sockets: renumbered(offer.sockets) });
+  await link.send(offer);
   try {
     return await receive("prepared");
   } catch (error) {
@@ -207,15 +221,23 @@ async function prepare({ link, receive, tryFiles }: Successor, offer: Offer): Pr
 /** Resolves when the new program answers; rejects with a reason. */
 async function handOver(
   { link, receive }: Successor,
+  { keepsDescriptors = false }: Prepared,
   offer: Offer,
-  { supervised, control, claim }: Estate,
+  { supervised, control, claim, links, store }: Estate,
   counts: () => Counts,
   losses: Losses,
 ): Promise<void> {
   if (!claim.isTaken()) throw new Error("the state folder cannot be written");
   // U4
   requireRoom(offer.stateFolder);
-  await supervised.hold(WRITERS);
+  await supervised.hold(keepsDescriptors ? WRITERS : [...WRITERS, "xdp"]);
+  store.leave();
+  if (!keepsDescriptors) {
+    // U6
+    links.keepOnly([]);
+    await store.replace(null);
+  }
+
   const unsaved = control.unsaved();
   if (unsaved !== null) throw new Error(`the table cannot be handed over: ${unsaved}`);
   refuseLosses(losses.latest());
@@ -225,8 +247,10 @@ async function handOver(
 }
 
 /** Takes the state folder back, and starts what was ended for the new program. */
-async function goOn({ node, log }: DaemonOptions, { claim, supervised }: Estate): Promise<void> {
+async function goOn({ node, log }: DaemonOptions, estate: Estate): Promise<void> {
+  const { claim, supervised } = estate;
   if (!supervised.isHolding) return;
+  if (!supervised.isStopping) estate.storeDescriptors();
   try {
     // The new program closes its end of the link a moment before the system has ended it.
     const isHeld = !claim.isTaken() && serverIn(node.stateFolder) !== null;
@@ -235,6 +259,8 @@ async function goOn({ node, log }: DaemonOptions, { claim, supervised }: Estate)
     // Threads of another version would read other things in the same memory.
     if (findVersion() !== version) throw new Error("another version was installed over this one");
     supervised.release();
+    // The new program may have put its own XDP program into the links.
+    estate.xdp.retry();
   } catch (error) {
     log.error(
       { reason: reasonOf(error) },
@@ -243,17 +269,26 @@ async function goOn({ node, log }: DaemonOptions, { claim, supervised }: Estate)
   }
 }
 
-function offerOf({ node }: DaemonOptions, estate: Estate, id: string): Offer {
+function offerOf({ node }: DaemonOptions, estate: Estate, id: string, handed: Descriptors): Offer {
   const url = estate.api().find((address) => /^https?:/.test(address));
   return {
     kind: "offer",
     id,
     version,
     stateFolder: node.stateFolder,
-    sockets: estate.readers.sockets(),
+    ...renumber(handed),
     apiPort: url === undefined ? 0 : Number(new URL(url).port) || 443,
     cookieSecret: Buffer.from(estate.cookieSecret).toString("hex"),
   };
+}
+
+function addLastCounts({ readers, xdp }: Estate, last: Counts): void {
+  for (const [thread, counts] of Object.entries(last)) {
+    const words = new Float64Array(COUNTER_BLOCK_WORDS);
+    addCounters(words, counts);
+    if (thread === "xdp") xdp.count(words);
+    else readers.count(thread, words);
+  }
 }
 
 /** Gives what was counted since the last call, by thread. */

@@ -34,8 +34,8 @@ if (typeof seen === "string") throw new Error(seen);
 const program = loadXdp(addon!, seen.maps, 16 * 1024 * 1024, 1232);
 if (typeof program === "string") throw new Error(program);
 const index = Number(readFileSync(`/sys/class/net/${process.argv[2]}/ifindex`, "utf8"));
-const refusal = program.attach(index, "native");
-if (refusal !== null) throw new Error(refusal);
+const link = program.attach(index, "native");
+if (typeof link === "string") throw new Error(link);
 
 async function ask(host: string, port: number, message: Uint8Array): Promise<string> {
   const socket = createSocket(host.includes(":") ? "udp6" : "udp4");

@@ -44,6 +44,7 @@ const counters = new Float64Array(POLICY_TALLIES_AT);
 const reader = startXdpReader(program, memory.control, counters, READER, {
   ...{ interfaces: [interfaceName], mode: "native", listen: [{ host, port: 53 }] },
   replyTo: "sender",
+  links: [],
   overload: memory.overload,
   outcomes: new Float64Array(XDP_OUTCOME_WORDS),
 });

@@ -18,12 +18,12 @@ import os, socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 s.bind(sys.argv[1])
 while True:
-    text, fds, *_ = socket.recv_fds(s, 4096, 8)
+    text, fds, *_ = socket.recv_fds(s, 4096, 253)
     for fd in fds: os.close(fd)
     print(text.decode().replace("\\n", " "), flush=True)
 `;
 
-/** A socket in the place of systemd; `path` goes into NOTIFY_SOCKET, `said` gives what came. */
+/** A socket in the place of systemd; `path` goes into NOTIFY_SOCKET, `said` gives what came, but for stored descriptors. */
 export async function receiveNotices(
   t: TestContext,
 ): Promise<{ readonly path: string; said(): readonly string[] }> {
@@ -39,5 +39,5 @@ export async function receiveNotices(
     rmSync(folder, { recursive: true });
   });
   await until("the socket is there", () => existsSync(path));
-  return { path, said: () => text.split("\n").filter((line) => !/^(BARRIER=1)?$/.test(line)) };
+  return { path, said: () => text.split("\n").filter((line) => !/^(BARRIER=1|FDSTORE.*)?$/.test(line)) };
 }

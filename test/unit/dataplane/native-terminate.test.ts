@@ -12,7 +12,7 @@ const CALLER = `
   const { parentPort, workerData } = require("node:worker_threads");
   const handle = new (require(workerData).Xdp)();
   parentPort.postMessage("calls");
-  for (;;) handle.detach();`;
+  for (;;) handle.leave();`;
 
 test("a thread that is terminated while it calls the addon does not end the process", {
   skip,

@@ -8,7 +8,6 @@ import { startXdpReader } from "../../../../src/dataplane/xdp/reader.ts";
 import {
   CONTROL_MEMORY_SIZE,
   initControl,
-  OFFLINE,
   observedBy,
   publishRoot,
 } from "../../../../src/table/publish.ts";
@@ -95,7 +94,7 @@ test("R1 is needed: observed before the wait is caught, and so is an epoch read 
   assert.throws(() => explore(["wait", "epoch", "observed"]), /was freed/);
 });
 
-test("the code takes its steps in that order, and leaves nothing behind", async () => {
+test("the code takes its steps in that order, and leaves the program in its links", async () => {
   const control = new Int32Array(new SharedArrayBuffer(CONTROL_MEMORY_SIZE));
   initControl(control);
   publishRoot(control, 64 as Ref);
@@ -107,8 +106,11 @@ test("the code takes its steps in that order, and leaves nothing behind", async 
     changeEntry: () => assert.fail(),
     askNetlink: () => EPERM,
     hasNetworkChanged: () => false,
-    attach: () => null,
-    detach: () => note("detach"),
+    attach: () => assert.fail(),
+    enterLink: () => assert.fail(),
+    detachLink: () => assert.fail(),
+    renewLease: (ms) => assert.ok(ms < 10_000),
+    leave: () => note("leave"),
     addCounters: () => {},
     takeBusiest: () => 0,
     setTime: (secs) => assert.ok(secs > 1_700_000_000),
@@ -122,6 +124,7 @@ test("the code takes its steps in that order, and leaves nothing behind", async 
     interfaces: ["no-such-one"],
     mode: "native",
     listen: [],
+    links: [],
     outcomes,
     overload,
   } as const;
@@ -133,6 +136,6 @@ test("the code takes its steps in that order, and leaves nothing behind", async 
   await until("the epoch is observed", () => observedBy(control, 5) === 2);
   assert.deepEqual(steps, ["wait at 1"]);
   await reader.close();
-  assert.deepEqual(steps, ["wait at 1", "detach at 2", "wait at 2"]);
-  assert.equal(observedBy(control, 5), OFFLINE);
+  assert.deepEqual(steps, ["wait at 1", "leave at 2"]);
+  assert.equal(observedBy(control, 5), 2);
 });

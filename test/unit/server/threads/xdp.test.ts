@@ -11,12 +11,14 @@ import {
   listMissingCapabilities,
   prepareXdp,
 } from "../../../../src/server/threads/xdp.ts";
+import { createXdpLinks } from "../../../../src/server/threads/xdp-links.ts";
 import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createSupervisedThreads } from "../../../../src/threads/supervised-threads.ts";
 import { until } from "../../../support/daemon.ts";
 
 const log = createLog({ thread: "test", level: "silent" });
+const links = createXdpLinks([], null, assert.fail);
 const node = (...interfaces: readonly string[]) =>
   ({
     xdp: { interfaces, mode: "native" },
@@ -28,7 +30,7 @@ const THREAD = new URL(
   import { parentPort, workerData } from "node:worker_threads";
   const { mode, reader } = workerData;
   const interfaces = [{ name: String(reader), refusal: null }];
-  parentPort.postMessage({ kind: "ready", status: { mode, refusal: null, interfaces } });
+  parentPort.postMessage({ kind: "ready", status: { mode, refusal: null, interfaces }, links: [] });
   parentPort.on("message", () => process.exit());`)}`,
 );
 
@@ -49,13 +51,12 @@ test("what the thread says goes to control, now and when that comes up again", a
   const heard: XdpStatus[] = [];
   const waits: string[] = [];
   const ground = { seen: {}, refusal: null, waitForRuns: () => void waits.push("wait") };
-  const xdp = createXdpThread(THREAD, node("eth0"), memory, supervised, log, ground, (status) =>
+  const xdp = createXdpThread(THREAD, node("eth0"), memory, supervised, log, ground, links, (status) =>
     heard.push(status),
   );
   xdp.controlIsUp();
   assert.equal(heard.length, 0, "there is nothing to say yet");
-  xdp.start(9, []);
-  await until("it speaks", () => heard.length === 1);
+  await xdp.start(9, []);
   assert.equal(heard[0]!.interfaces[0]!.name, "9");
   xdp.controlIsUp();
   assert.equal(heard.length, 2);
@@ -76,9 +77,10 @@ test("without ground there is no thread, and one reason", () => {
     supervised,
     log,
     ground,
+    links,
     (status) => heard.push(status),
   );
-  xdp.start(9, []);
+  void xdp.start(9, []);
   assert.deepEqual(heard, [{ mode: "native", refusal: "no rights", interfaces: [] }]);
   assert.equal(supervised.threads.size, 0);
 });

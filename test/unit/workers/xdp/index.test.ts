@@ -7,7 +7,7 @@ import { Worker } from "node:worker_threads";
 import { createMemory, type SharedMemory } from "../../../../src/dataplane/memory.ts";
 import type { XdpData, XdpReport } from "../../../../src/dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS } from "../../../../src/dataplane/xdp/program.ts";
-import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
+import { observedBy } from "../../../../src/table/publish.ts";
 import { threadEntries } from "../../../../src/threads/entries.ts";
 import { seenMemory, xdpReason } from "../../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../../support/native.ts";
@@ -21,11 +21,12 @@ async function start(memory: SharedMemory) {
     interfaces: ["no-such-one"],
     mode: "generic",
     listen: [],
+    links: [],
     udpSizeMax: 1232,
     outcomes: new Float64Array(XDP_OUTCOME_WORDS),
   };
   const worker = new Worker(threadEntries().xdp, { workerData });
-  const [{ status }] = (await once(worker, "message")) as [XdpReport];
+  const [{ status }] = (await once(worker, "message")) as [XdpReport & { kind: "ready" }];
   const stop = async () => {
     worker.postMessage({ kind: "stop" });
     await once(worker, "exit");
@@ -39,7 +40,7 @@ test("memories that no program sees are a reason, and no end of the thread", asy
   assert.match(status.refusal!, addon === null ? /addon|azimuth\.node/ : /not allocated for XDP/);
 });
 
-test("it loads the program, and goes offline when it is stopped", {
+test("it loads the program, and is a reader of the table", {
   skip: xdpReason(addon, reason),
 }, async () => {
   const seen = seenMemory(addon!);
@@ -49,5 +50,4 @@ test("it loads the program, and goes offline when it is stopped", {
   assert.equal(status.interfaces[0]!.refusal, "there is no Ethernet interface of this name");
   assert.equal(observedBy(seen.memory.control, 2), 0);
   await stop();
-  assert.equal(observedBy(seen.memory.control, 2), OFFLINE);
 });
