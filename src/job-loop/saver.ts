@@ -12,6 +12,8 @@
  *   S2  After close(), the table that was in force at the call is on disk, or the log has the
  *       reason why not. It has no increments then, so a release without them can read it too.
  *   S3  A failed save is repeated automatically, so after a full disk no edit is needed.
+ *   S4  A failover is saved without the usual pause. After a crash the saved plans answer, and would
+ *       send clients back to the dead endpoint.
  */
 import { statSync } from "node:fs";
 import { join } from "node:path";
@@ -30,12 +32,16 @@ const SHARE_MAX = 1 / 20;
 const SMALL_PAUSE_MS_MAX = 3000;
 /** Octets in a millisecond, on a slow disk. A save that was slower has waited for something else. */
 const RATE_MIN = 20_000;
+/** The plans of a failover are written within this time of its report. Milliseconds. */
+const HURRY_MS = 1000;
 /** From a save that failed to the next one. Milliseconds. */
 const RETRY_MS = 10_000;
 
 export interface Saver {
   /** The table changed. */
   soon(): void;
+  /** An endpoint has left the answers, or is about to. */
+  hurry(): void;
   /** Why the last save failed; null if it did not. */
   readonly problem: () => string | null;
   /** Saves what is not saved yet; nothing is saved afterwards. */
@@ -64,6 +70,9 @@ export function createSaver(
   let timer: NodeJS.Timeout | null = null;
   let running: Promise<void> | null = null;
   let pauseMs = PAUSE_MS;
+  /** Only a large save delays the next one then. */
+  let hurriedPauseMs = 0;
+  let hurriesUntil = 0;
   let dirty = false;
   /** When the table last changed: from then on clients got what is saved next. */
   let changedAtSecs = 0;
@@ -81,6 +90,7 @@ export function createSaver(
       await Promise.all([saveRules?.(), onSaved()]);
       const tookMs = performance.now() - startedAt;
       pauseMs = pauseAfter(tookMs, octets);
+      hurriedPauseMs = Math.min(pauseMs, octets / RATE_MIN);
       if (problem !== null) log.info({ file }, "the table could be saved again");
       problem = null;
       log.debug({ octets, tookMs: Math.round(tookMs) }, "table saved");
@@ -94,7 +104,8 @@ export function createSaver(
 
   const wake = (): void => {
     if (closed || !dirty || timer !== null || running !== null) return;
-    timer = setTimeout(begin, problem === null ? pauseMs : retryMs);
+    const waitMs = performance.now() < hurriesUntil ? hurriedPauseMs : pauseMs;
+    timer = setTimeout(begin, problem === null ? waitMs : retryMs);
   };
 
   const begin = (): void => {
@@ -109,6 +120,16 @@ export function createSaver(
     soon() {
       changedAtSecs = nowSecs();
       dirty = true;
+      wake();
+    },
+    hurry() {
+      const now = performance.now();
+      const isHurrying = now < hurriesUntil;
+      hurriesUntil = now + HURRY_MS;
+      if (isHurrying || timer === null || problem !== null) return;
+
+      clearTimeout(timer);
+      timer = null;
       wake();
     },
     problem: () => problem,

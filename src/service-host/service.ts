@@ -169,6 +169,8 @@ export interface Results {
   readonly explainer: () => Explainer;
   /** Why the state folder cannot be written; null if it can. */
   readonly unsaved: () => string | null;
+  /** Has the table saved without the usual pause. */
+  readonly hurrySave: () => void;
   /** Passes a report to the services and to the core. */
   readonly reportProbes: (report: ProberReport) => void;
 }

@@ -3,8 +3,8 @@
  * Decides when a state file is written that changes often.
  *
  * Invariants
- *   W1  Between two writes there is at least the interval, and they never overlap. Only `close`
- *       does not wait for the interval.
+ *   W1  Between two writes there is at least the interval, and they never overlap. Only `hurry` and
+ *       `close` do not wait for the interval.
  *   W2  A failed write is repeated after the interval. Its reason is logged once, so a full disk
  *       does not fill the log.
  */
@@ -29,6 +29,8 @@ export interface WriteScheduleOptions {
 export interface WriteSchedule {
   /** Writes if that is needed and due. */
   tick(): void;
+  /** Writes without waiting for the interval, unless the last write has failed. */
+  hurry(): void;
   /** Writes if that is needed: the server stops. A blocking write is done on return. Never rejects. */
   close(): Promise<void>;
 }
@@ -58,6 +60,9 @@ export function scheduleWrites(options: WriteScheduleOptions): WriteSchedule {
   return {
     tick() {
       if (running === null && now() >= dueAt && isNeeded()) write();
+    },
+    hurry() {
+      if (running === null && failure === "" && isNeeded()) write();
     },
     async close() {
       while (running !== null) await running;

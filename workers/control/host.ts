@@ -123,6 +123,7 @@ export function openHost(
     earlierPoints,
     explainer: () => (explainer ??= createExplainer(memory, loop.core, udpPayloadSizeMax)),
     unsaved: saver.problem,
+    hurrySave: saver.hurry,
     reportProbes: (report) => reportProbes(host, report),
   };
 

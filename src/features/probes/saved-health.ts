@@ -2,7 +2,7 @@
 /**
  * Remembers over a restart which targets are down or have just recovered, and what single regions believe
  * (src/planning/earlier.ts). It is read at the start, and written when it changes, at most once a second.
- * What changes all the time has a file of its own (saved-learned.ts).
+ * An endpoint that goes down is written at once, so that it stays down through a crash. What changes all the time has a file of its own (saved-learned.ts).
  */
 
 import { sameValue } from "../../base/same-value.ts";
@@ -22,7 +22,9 @@ export interface SavedHealth {
   readonly recall: SavedLearned["take"];
   /** Writes what has changed. */
   tick(): void;
-  /** The same, at once: the server ends. */
+  /** An endpoint has gone down. One write covers all calls of a turn. */
+  hurry(): void;
+  /** Writes what has changed, at once: the server ends. */
   close(): Promise<void>;
 }
 
@@ -46,8 +48,17 @@ export function createSavedHealth(options: SavedDelaysOptions): SavedHealth {
       written = rows;
     },
   });
+  let isHurrying = false;
   return {
     earlier,
+    hurry() {
+      if (isHurrying) return;
+      isHurrying = true;
+      queueMicrotask(() => {
+        isHurrying = false;
+        writes.hurry();
+      });
+    },
     recall: learned.take,
     tick() {
       writes.tick();

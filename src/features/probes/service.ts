@@ -54,7 +54,12 @@ export const service = defineService("probes", (host): ProbeService => {
   const changes = countChanges(core);
   const startedAtMs = Date.now();
   return {
-    onTransition: changes.note,
+    onTransition(transition) {
+      changes.note(transition);
+      if (transition.kind !== "endpoint" || transition.to !== "down") return;
+      host.hurrySave();
+      health.hurry();
+    },
     restored: () => ({ earlier: health.earlier, recalled: health.recall() }),
     onProbes(report) {
       if (report.kind === "stats") watch.report(report);

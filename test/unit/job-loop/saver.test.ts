@@ -124,3 +124,26 @@ test("a small save that had to wait does not put off the next one", async (t) =>
   saver.soon();
   await until("it is saved again", () => saves === 2);
 });
+
+test("S4: a failover is saved without the pause, before or after its plans are written", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(performance, "now", () => 1);
+  const log = createLog({ thread: "test", level: "silent" });
+  const orders = [["soon"], ["soon", "hurry"], ["hurry", "soon"]] as const;
+
+  const begun = [];
+  for (const calls of orders) {
+    let hasBegun = false;
+    const onSaving = () => {
+      hasBegun = true;
+      return async () => {};
+    };
+    const publisher = createPublisher(createMemory(16));
+    const saver = createSaver(publisher, createFolder(t).folder, log, { onSaving });
+    for (const call of calls) saver[call]();
+    t.mock.timers.tick(1);
+    begun.push(hasBegun);
+    await saver.close();
+  }
+  assert.deepEqual(begun, [false, true, true]);
+});
