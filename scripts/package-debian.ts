@@ -149,6 +149,7 @@ function stageSystem(stage: string): void {
   const place = { command: ["/usr/bin/azimuth"], manualFolder: "/usr/share/doc/azimuth" };
   for (const { path, text, mode } of listSystemdFiles(ROOT, place))
     put(`lib/systemd/${path}`, text, mode);
+  put("usr/lib/sysctl.d/30-azimuth.conf", read("deploy/debian/30-azimuth.conf"));
 
   for (const name of MONITORING) put(`usr/share/azimuth/${name}`, read(`deploy/${name}`));
   for (const shell of shells)
