@@ -114,6 +114,9 @@ export function installPrograms(checkout: string, dist: string, folder: string):
       canJoin,
       canMove: existsSync(join(checkout, "src/features/setup/move.ts")),
       canSteer,
+      canStoreSockets: [addon, "src/server/restart"].every((one) =>
+        existsSync(join(checkout, one)),
+      ),
       canInviteOnce: existsSync(join(checkout, "src/features/setup/invitations.ts")),
       canExportByApi: existsSync(join(checkout, "src/features/export/routes.ts")),
       canReplace: existsSync(join(checkout, "src/features/resources/machine-plan.ts")),

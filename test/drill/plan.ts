@@ -31,6 +31,7 @@ import { machineTroubles } from "./troubles/machine.ts";
 import { otherTroubles } from "./troubles/others.ts";
 import { outsideTroubles } from "./troubles/outside.ts";
 import { processTroubles } from "./troubles/process.ts";
+import { restartTroubles } from "./troubles/restarts.ts";
 import { storeTroubles } from "./troubles/store.ts";
 import { threadTroubles } from "./troubles/threads.ts";
 import { WEEK_STEPS } from "./week-steps.ts";
@@ -62,6 +63,7 @@ export const TROUBLES: readonly Row[] = [
   ...threadTroubles,
   ...outsideTroubles,
   ...addressTroubles,
+  ...restartTroubles,
 ];
 
 export interface Shape {

@@ -77,12 +77,17 @@ function commandLine(world: World, server: Server, args: readonly string[], prog
   return [...server.host.enter, process.execPath, world.programs[program]!.launcher, ...args];
 }
 
+export function composeVerbLine(world: World, server: Server, verb: "serve" | "announce") {
+  const line = commandLine(world, server, [verb, server.config], server.program);
+  return ["prlimit", `--nofile=${DESCRIPTORS_MAX}`, ...line];
+}
+
 /** Starts a verb that keeps running, as a supervisor does. */
 export function spawnVerb(world: World, server: Server, verb: "serve" | "announce"): void {
-  const line = commandLine(world, server, [verb, server.config], server.program);
+  const [program, ...words] = composeVerbLine(world, server, verb);
   const log = openSync(server.log, "a");
   const env = { ...process.env, ...server.env };
-  spawn("prlimit", [`--nofile=${DESCRIPTORS_MAX}`, ...line], { stdio: ["ignore", log, log], env });
+  spawn(program!, words, { stdio: ["ignore", log, log], env });
   closeSync(log);
 }
 

@@ -49,7 +49,7 @@ exec setpriv --pdeathsig KILL unshare --cgroup --mount --net --pid --mount-proc 
 
 /** `root` is from `buildRoot`. `mounts` are further options of nspawn, such as `--bind=HOST:GUEST`. */
 export async function bootGuest(
-  t: TestContext,
+  t: Pick<TestContext, "after" | "diagnostic">,
   root: string,
   mounts: readonly string[],
 ): Promise<Guest> {

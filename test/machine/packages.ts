@@ -9,12 +9,17 @@ import { buildOnce } from "../support/build-once.ts";
 const ROOT = join(import.meta.dirname, "../..");
 const run = promisify(execFile);
 
-/** Returns its file. That of an earlier `commit` is made by the script of that commit, and has no addon. */
-export async function buildDebianPackage(commit?: string): Promise<string> {
-  const built = await buildOnce(`debian-${commit ?? "present"}`, async (folder) => {
+/**
+ * Returns its file. That of an earlier `commit` is made by the script of that commit. It has no addon unless
+ * `buildsAddon` is set, which takes minutes.
+ */
+export async function buildDebianPackage(commit?: string, buildsAddon = false): Promise<string> {
+  const name = `debian-${commit ?? "present"}${buildsAddon ? "-addon" : ""}`;
+  const built = await buildOnce(name, async (folder) => {
     if (commit !== undefined) {
       await run("sh", ["-c", 'git archive "$0" | tar -x -C "$1"', commit, folder], { cwd: ROOT });
       symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
+      if (buildsAddon) await run(process.execPath, ["scripts/build-native.ts"], { cwd: folder });
     }
 
     const words = ["scripts/package-debian.ts", folder, "--compress", "none"];

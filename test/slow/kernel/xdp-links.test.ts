@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Which program an interface has, with a server in this process and a native link. The file runs itself in a
+ * network namespace. test/slow/packages/restarts.test.ts follows a link from process to process.
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { closeSync, readdirSync, readFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { loadXdp, type XdpProgram } from "../../../src/dataplane/xdp/program.ts";
+import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
+import { seenMemory, xdpReason } from "../../support/kernel/xdp.ts";
+import { nativeForTests } from "../../support/native.ts";
+import { isAlone, netnsReason, runAlone } from "../../support/netns.ts";
+
+const { addon, reason } = nativeForTests();
+
+const ip = (words: string): string => execFileSync("ip", words.split(" "), { encoding: "utf8" });
+
+function readCard(): { readonly index: number; readonly program: number | undefined } {
+  const [{ ifindex, xdp }] = JSON.parse(ip("-json link show card"));
+  return { index: ifindex, program: xdp?.prog.id };
+}
+
+function listLinks(): { readonly descriptor: number; readonly id: string }[] {
+  return readdirSync("/proc/self/fdinfo").flatMap((name) => {
+    try {
+      const id = /^link_id:\s(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${name}`, "utf8"))?.[1];
+      return id === undefined ? [] : { descriptor: Number(name), id };
+    } catch {
+      // It was closed meanwhile.
+      return [];
+    }
+  });
+}
+
+function loadOtherProgram(): XdpProgram {
+  const seen = seenMemory(addon!);
+  assert.ok(typeof seen !== "string");
+  const program = loadXdp(addon!, seen.maps, 16 * 2 ** 20, 1232);
+  assert.ok(typeof program !== "string");
+  return program;
+}
+
+async function followInterface(t: TestContext): Promise<void> {
+  ip("link add card up type veth peer name far");
+  const other = loadOtherProgram();
+  const otherLink = other.attach(readCard().index, "native") as number;
+  const site = createSite(t, {
+    node: { xdp: { interfaces: ["card", "later"] }, limits: { tableMiB: 16 } },
+    zones: { "example.org.": { file: "org.zone" } },
+  });
+  site.write("org.zone", zoneText(1));
+  const { daemon, api, stop } = await startTestDaemon(site);
+  const readRefusal = async (place: number): Promise<string | null | undefined> =>
+    (await api("/api/v1/status")).body.xdp?.interfaces[place].refusal;
+
+  await t.test("it is not taken while another program is away, but on a reload", async () => {
+    assert.match(await until("it is refused", () => readRefusal(0)), /^another XDP program/);
+    closeSync(otherLink);
+
+    // The server has looked at all interfaces again when it has attached to this one.
+    ip("link set card mtu 1400");
+    ip("link add later up type veth peer name later-far");
+    await until("the new interface has the program", async () => (await readRefusal(1)) === null);
+    assert.equal(readCard().program, undefined);
+
+    daemon.reload();
+    await until("the first interface has it", async () => (await readRefusal(0)) === null);
+    assert.notEqual(readCard().program, undefined);
+  });
+
+  await t.test("a new thread replaces the program inside the link", async () => {
+    const [links, { program }] = [listLinks(), readCard()];
+    assert.equal(links.length, 2);
+
+    await daemon.threads.get("xdp")!.terminate();
+    await until("the interface has another program", () => readCard().program !== program);
+    assert.notEqual(readCard().program, undefined);
+    assert.deepEqual(listLinks(), links);
+  });
+
+  await t.test("the server can put its program back, as after a failed upgrade", async () => {
+    const [links, { program }] = [listLinks(), readCard()];
+    for (const { descriptor } of links) assert.equal(other.enterLink(descriptor), null);
+    assert.notEqual(readCard().program, program);
+
+    daemon.reload();
+    await until("the interface has the program again", () => readCard().program === program);
+    assert.deepEqual(listLinks(), links);
+  });
+
+  await t.test("the link of a deleted interface is closed, and all are at a stop", async () => {
+    ip("link delete later");
+    await until("one link is left", () => listLinks().length === 1);
+
+    await stop();
+    assert.deepEqual([listLinks(), readCard().program], [[], undefined]);
+  });
+}
+
+const skip = xdpReason(addon, reason) || (!isAlone && netnsReason());
+
+test("a server and the interface of its XDP program", { skip }, async (t) => {
+  if (isAlone) return followInterface(t);
+  const { code, text } = await runAlone(t, import.meta.filename, []);
+  assert.equal(code, 0, text);
+});

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The Debian package under a real systemd: what restarts, kills, upgrades and stops do to queries and to XDP. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { bootGuest, type Guest, skipGuests } from "../../machine/nspawn.ts";
+import { buildDebianPackage } from "../../machine/packages.ts";
+import { waitForOutput } from "../../machine/pop.ts";
+import {
+  AT_CLIENT,
+  awaitReturn,
+  CLIENT_MOUNTS,
+  configureServer,
+  connectClient,
+  countQueries,
+  DROP_INS,
+  grantXdp,
+  hasLargeBuffers,
+  readMainPid,
+  SERVER,
+  XDP,
+} from "../../machine/restarts.ts";
+import { buildRoot } from "../../machine/root.ts";
+import { untilPasses } from "../../support/daemon.ts";
+import { xdpReason } from "../../support/kernel/xdp.ts";
+import { isLong, rounds } from "../../support/long.ts";
+import { nativeForTests } from "../../support/native.ts";
+import { lacksCommit } from "../../support/packages/earlier-version.ts";
+
+/** Release 0.5.0, the last one that knows neither the store nor the links of another server. */
+const EARLIER = "ff0fcb575";
+const { addon, reason } = nativeForTests();
+const skip = skipGuests || (addon === null && reason) || lacksCommit(EARLIER);
+
+const RESTART = "systemctl restart azimuth";
+const DIG = `${AT_CLIENT} dig @${SERVER} +short +tries=1 www.example.org`;
+const ANSWER = "192.0.2.80";
+/** Half of what a socket of 4 MiB holds. */
+const WAITING = "--waiting-max 4000";
+
+async function assertNoLoss(guest: Guest, script: string, options = ""): Promise<void> {
+  const { sent, lost, wrong } = await countQueries(guest, `${WAITING} ${options}`, script);
+  assert.deepEqual({ lost, wrong }, { lost: 0, wrong: 0 }, `${script}: ${sent} were sent`);
+  assert.ok(sent > 0);
+}
+
+async function assertKillLosesNothing(guest: Guest, options = ""): Promise<void> {
+  const pid = await readMainPid(guest);
+  await assertNoLoss(guest, awaitReturn("azimuth", pid), `${options} --kill ${pid}`);
+}
+
+/** A kill before the first save would find no table to answer from. */
+async function waitForTable(guest: Guest): Promise<void> {
+  await waitForOutput(guest, "ls /var/lib/azimuth", /^table\.azimuth$/m);
+}
+
+async function countStored({ run }: Guest): Promise<number> {
+  return Number(await run("systemctl show --value --property=NFileDescriptorStore azimuth"));
+}
+
+async function assertReleased(guest: Guest): Promise<void> {
+  await waitForOutput(guest, `ss -Hlntu src ${SERVER}; ip link show eth0 | grep xdp`, /^$/);
+}
+
+/** Further starts of the server wait until the function is called that this gives. */
+async function holdStarts({ run, write }: Guest): Promise<() => Promise<unknown>> {
+  const wait = "ExecStartPre=/bin/sh -c 'while [ -e /run/hold ]; do sleep 0.1; done'";
+  await write(`${DROP_INS}/hold.conf`, `[Service]\n${wait}\n`);
+  await run("touch /run/hold; systemctl daemon-reload");
+  return () => run(`rm /run/hold ${DROP_INS}/hold.conf; systemctl daemon-reload`);
+}
+
+async function upgradeFromEarlier(guest: Guest): Promise<void> {
+  await guest.run(`dpkg --install /srv/earlier.deb; mkdir -p ${DROP_INS}`);
+  if (!hasLargeBuffers()) await grantXdp(guest);
+  await configureServer(guest, { workers: 2 });
+  await guest.run(RESTART);
+
+  await assertNoLoss(guest, "dpkg --install /srv/present.deb");
+  await waitForTable(guest);
+  await assertKillLosesNothing(guest);
+}
+
+async function restartAndKill(guest: Guest): Promise<void> {
+  for (let i = 0; i < rounds(1, 10); i += 1) {
+    await assertNoLoss(guest, RESTART);
+    await assertKillLosesNothing(guest);
+  }
+  assert.equal(await guest.run(`${DIG} +tcp`), ANSWER);
+}
+
+async function changeSockets(guest: Guest): Promise<void> {
+  const { run } = guest;
+  await configureServer(guest, { workers: 3, listen: [`${SERVER}:53`, `${SERVER}:5300`] });
+  await assertNoLoss(guest, RESTART);
+  assert.equal(await run(`${DIG} -p 5300`), ANSWER);
+
+  await configureServer(guest, { workers: 1, listen: ["0.0.0.0:53"], api: `127.0.0.1:5300` });
+  await run("systemctl stop systemd-resolved");
+  await assertNoLoss(guest, RESTART);
+  assert.equal(await run(`ss -Hlntu src ${SERVER}:5300`), "");
+
+  // Other options need new sockets, and one start is enough for that.
+  await configureServer(guest, { workers: 1, udp: { bufferKiB: 8192 } });
+  await run(RESTART);
+  assert.match(await run(`ss -Hlnu src ${SERVER}`), /^UNCONN[^\n]*$/);
+  await assertNoLoss(guest, RESTART);
+}
+
+async function stop(guest: Guest): Promise<void> {
+  for (const command of ["systemctl stop azimuth", "cd /; runuser -u azimuth -- azimuth stop"]) {
+    assert.notEqual(await countStored(guest), 0);
+    await guest.run(command);
+    await assertReleased(guest);
+    await guest.run("systemctl start azimuth");
+  }
+}
+
+/** Waits until the program of the running server has answered a query. Gives the id of its link. */
+async function waitForXdp(guest: Guest): Promise<string> {
+  const countAnswers = async (): Promise<number> =>
+    JSON.parse(await guest.run("azimuth status --json")).xdp.answers;
+  const before = await untilPasses("XDP has a status", countAnswers);
+  await untilPasses("XDP has answered", async () => {
+    await guest.run(`${DIG}; sleep 0.3`);
+    assert.ok((await countAnswers()) > before);
+  });
+
+  // A server may also have links that have lost their interface.
+  const files = `$(grep -l '^ifindex:\\s[1-9]' /proc/${await readMainPid(guest)}/fdinfo/*)`;
+  return guest.run(`grep -h ^link_id ${files}`);
+}
+
+async function keepLink(guest: Guest): Promise<void> {
+  await grantXdp(guest);
+  await configureServer(guest, { workers: 1, xdp: XDP, limits: { tableMiB: 16 } });
+  await guest.run(RESTART);
+  const link = await waitForXdp(guest);
+
+  const rate = "--rate 50000";
+  for (let i = 0; i < rounds(1, 5); i += 1) {
+    await assertNoLoss(guest, RESTART, rate);
+    assert.equal(await waitForXdp(guest), link);
+    await assertNoLoss(guest, "azimuth upgrade", rate);
+    assert.equal(await waitForXdp(guest), link);
+    await assertKillLosesNothing(guest, rate);
+    assert.equal(await waitForXdp(guest), link);
+  }
+}
+
+async function endLease(guest: Guest): Promise<void> {
+  const { run } = guest;
+  const link = await waitForXdp(guest);
+  const release = await holdStarts(guest);
+  const pid = await readMainPid(guest);
+
+  const gone = `while [ -e /proc/${pid} ]; do sleep 0.05; done`;
+  assert.equal(await run(`kill -9 ${pid}; ${gone}; ${DIG}`), ANSWER);
+  // The announcer asks from the machine itself, where only a server can answer.
+  await run(`dig @${SERVER} +tries=1 +time=1 www.example.org`, 9);
+  await run(`sleep 9; ${DIG} +time=1`, 9);
+
+  await release();
+  assert.equal(await waitForXdp(guest), link);
+}
+
+async function rollBackByHandover(guest: Guest): Promise<void> {
+  const { run } = guest;
+  await run("dpkg --extract /srv/earlier.deb /opt/earlier");
+  const earlier = "/opt/earlier/usr/lib/azimuth/package";
+  await assertNoLoss(guest, `/srv/node ${earlier}/bin/azimuth.mjs upgrade`);
+  assert.equal(await countStored(guest), 0);
+  if (isLong) await waitForXdp(guest);
+  else assert.doesNotMatch(await run("ip link show eth0"), /xdp/);
+
+  await assertNoLoss(guest, "azimuth upgrade");
+  await waitForXdp(guest);
+}
+
+async function rollBackByRestart(guest: Guest): Promise<void> {
+  const { run } = guest;
+  const pid = await readMainPid(guest);
+  await run(`cd /usr/lib/azimuth; cp -P current present
+    ln -sfn /opt/earlier/usr/lib/azimuth/package current`);
+  // The first start finds its addresses in use, and systemd starts it again.
+  await run(`${RESTART} || true; ${awaitReturn("azimuth", pid)}`);
+  assert.equal(await run(DIG), ANSWER);
+  if (isLong) await waitForXdp(guest);
+
+  await run(`cd /usr/lib/azimuth; mv -T present current; ${RESTART}`);
+}
+
+async function useEarlierUnit(guest: Guest): Promise<void> {
+  await guest.run(`cp /opt/earlier/lib/systemd/system/azimuth.service /etc/systemd/system
+    systemctl daemon-reload; ${RESTART}`);
+  await waitForXdp(guest);
+  await assertNoLoss(guest, "azimuth upgrade");
+
+  await guest.run("systemctl stop azimuth");
+  await assertReleased(guest);
+}
+
+async function boot(t: TestContext): Promise<Guest> {
+  const [root, present, earlier] = await Promise.all([
+    buildRoot(),
+    buildDebianPackage(),
+    buildDebianPackage(EARLIER, isLong),
+  ]);
+  const packages = [
+    `--bind-ro=${present}:/srv/present.deb`,
+    `--bind-ro=${earlier}:/srv/earlier.deb`,
+  ];
+  const guest = await bootGuest(t, root, [...CLIENT_MOUNTS, ...packages]);
+  await connectClient(guest);
+  return guest;
+}
+
+test("sockets and XDP outlive the server", { skip }, async (t) => {
+  const guest = await boot(t);
+  const noXdp = xdpReason(addon, reason);
+  const steps = [
+    ["an upgrade from 0.5.0, and a kill after it, lose no query", upgradeFromEarlier, false],
+    ["a restart and a kill lose none of 2,000 queries per second", restartAndKill, false],
+    ["addresses, workers and socket options can change", changeSockets, false],
+    ["XDP keeps its link and loses no query in a restart, an upgrade and a kill", keepLink, noXdp],
+    ["XDP answers without a server, but not after ten seconds", endLease, noXdp],
+    ["a stop releases sockets and interface", stop, false],
+    ["0.5.0 takes over under the new unit, and hands back", rollBackByHandover, noXdp],
+    ["0.5.0 starts under the new unit", rollBackByRestart, noXdp],
+    ["the unit of 0.5.0 works", useEarlierUnit, noXdp],
+  ] as const;
+
+  for (const [title, step, skip] of steps) {
+    await t.test(title, { skip }, async (t) => {
+      await step(guest).catch(async (error) => {
+        t.diagnostic(await guest.run("journalctl -u azimuth --lines=30 -o cat | cut -c-300"));
+        throw error;
+      });
+    });
+  }
+});
