@@ -21,6 +21,7 @@ import {
   zoneRows,
 } from "./part-rows.ts";
 import { PART_NAMES } from "./parts.ts";
+import { type RestartFigures, tabulateRestarts } from "./restarts-table.ts";
 import { type Results, readPublished } from "./results.ts";
 import { countText, mediansOf, peerRows, SERVER_OF, transferRows, updateRows } from "./rows.ts";
 import { signedSteeringTable, signingTable } from "./signing-tables.ts";
@@ -90,6 +91,7 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     failover: failoverTable(results),
     load: loadTable(results),
     upgrade: upgradeText(results),
+    restarts: "restarts" in results ? restartsTable(results) : notMeasured("restarts"),
     cdn: cdnTable(results) ?? notMeasured("cdn"),
     xdp: xdpTable(results),
     http:
@@ -178,6 +180,15 @@ function upgradeText(results: Results): string {
   const run = results.upgrade.results as Record<Key, number>;
   const [sent, lost, wrong] = [run.sent, run.lost, run.wrong].map(countText);
   return `In ${run.upgrades} upgrades of about ${figureText(run.medianTookMs / 1000)} s, ${lost} of ${sent} queries were lost and ${wrong} answers were wrong. The longest latency was ${figureText(run.maxLatencyMicros / 1000)} ms.`;
+}
+
+function restartsTable(results: Results): string {
+  const { sides } = results.restarts.results as { sides: readonly RestartFigures[] };
+  const { head, rows } = tabulateRestarts(sides);
+  return markdownTable(
+    head,
+    rows.map((row) => row.map(String)),
+  );
 }
 
 const httpOf = (results: Results): HttpFigures =>

@@ -153,6 +153,7 @@ export const PARTS = {
     seconds: 300,
   },
   upgrade: { command: "upgrade.ts --store", full: "--times 5", smoke: "--times 1", seconds: 45 },
+  restarts: { command: "restarts.ts", full: "5", smoke: "1", seconds: 600 },
   load: { command: "load-loop.ts --store", full: "--real", smoke: "--only preset", seconds: 370 },
 } as const satisfies Record<string, Part>;
 
