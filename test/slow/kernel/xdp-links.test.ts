@@ -4,15 +4,18 @@
  * network namespace. test/slow/packages/restarts.test.ts follows a link from process to process.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { closeSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
 import { loadXdp, type XdpProgram } from "../../../src/dataplane/xdp/program.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { seenMemory, xdpReason } from "../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../support/native.ts";
 import { isAlone, netnsReason, runAlone } from "../../support/netns.ts";
 
+const CLIENT = join(import.meta.dirname, "../../machine/steady-queries.ts");
 const { addon, reason } = nativeForTests();
 
 const ip = (words: string): string => execFileSync("ip", words.split(" "), { encoding: "utf8" });
@@ -22,11 +25,14 @@ function readCard(): { readonly index: number; readonly program: number | undefi
   return { index: ifindex, program: xdp?.prog.id };
 }
 
+/** Those of the client's end, which are not the server's. */
+const farLinks = new Set<number>();
+
 function listLinks(): { readonly descriptor: number; readonly id: string }[] {
   return readdirSync("/proc/self/fdinfo").flatMap((name) => {
     try {
       const id = /^link_id:\s(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${name}`, "utf8"))?.[1];
-      return id === undefined ? [] : { descriptor: Number(name), id };
+      return id === undefined || farLinks.has(Number(name)) ? [] : { descriptor: Number(name), id };
     } catch {
       // It was closed meanwhile.
       return [];
@@ -42,16 +48,38 @@ function loadOtherProgram(): XdpProgram {
   return program;
 }
 
+/** Gives the namespace of the client. A native answer reaches it only if its end has a program too. */
+function connectClient(t: TestContext, program: XdpProgram): string {
+  const client = `azimuth-links-${process.pid}`;
+  ip(`netns add ${client}`);
+  t.after(() => void ip(`netns delete ${client}`));
+
+  ip("link add card up type veth peer name far address 02:00:00:00:00:01");
+  const [{ ifindex }] = JSON.parse(ip("-json link show far"));
+  const link = program.attach(ifindex, "native") as number;
+  farLinks.add(link);
+  ip(`link set far netns ${client}`);
+  ip(`-n ${client} link set far up`);
+  ip(`-n ${client} address add 192.0.2.1/24 dev far`);
+  ip("address add 192.0.2.53/24 dev card");
+  ip("neighbour add 192.0.2.1 lladdr 02:00:00:00:00:01 dev card");
+  return client;
+}
+
 async function followInterface(t: TestContext): Promise<void> {
-  ip("link add card up type veth peer name far");
   const other = loadOtherProgram();
+  const client = connectClient(t, other);
   const otherLink = other.attach(readCard().index, "native") as number;
   const site = createSite(t, {
-    node: { xdp: { interfaces: ["card", "later"] }, limits: { tableMiB: 16 } },
+    node: {
+      listen: ["192.0.2.53:53"],
+      xdp: { interfaces: ["card", "later"] },
+      limits: { tableMiB: 16 },
+    },
     zones: { "example.org.": { file: "org.zone" } },
   });
-  site.write("org.zone", zoneText(1));
-  const { daemon, api, stop } = await startTestDaemon(site);
+  site.write("org.zone", zoneText(1, "www A 192.0.2.80"));
+  const { daemon, api, metrics, stop } = await startTestDaemon(site);
   const readRefusal = async (place: number): Promise<string | null | undefined> =>
     (await api("/api/v1/status")).body.xdp?.interfaces[place].refusal;
 
@@ -70,15 +98,31 @@ async function followInterface(t: TestContext): Promise<void> {
     assert.notEqual(readCard().program, undefined);
   });
 
-  await t.test("a new thread replaces the program inside the link", async () => {
-    const [links, { program }] = [listLinks(), readCard()];
-    assert.equal(links.length, 2);
+  await t.test(
+    "the sockets answer for a dead thread, and the next one keeps the link",
+    async () => {
+      const [links, { program }] = [listLinks(), readCard()];
+      assert.equal(links.length, 2);
 
-    await daemon.threads.get("xdp")!.terminate();
-    await until("the interface has another program", () => readCard().program !== program);
-    assert.notEqual(readCard().program, undefined);
-    assert.deepEqual(listLinks(), links);
-  });
+      await daemon.threads.get("xdp")!.terminate();
+      const words = `netns exec ${client} ${process.execPath} ${CLIENT} --server 192.0.2.53`.split(
+        " ",
+      );
+      const options = ["--name", "www.example.org", "--waiting-max", "100", "true"];
+      const { sent, lost } = JSON.parse(
+        (await promisify(execFile)("ip", [...words, ...options])).stdout,
+      );
+      assert.equal(lost, 0);
+      // Nobody would count an answer of the dead thread's program, whose table may be reused meanwhile.
+      await until("all queries are counted", async () => {
+        return (await metrics()).get('azimuth_queries_total{transport="udp"}') === sent;
+      });
+
+      await until("the interface has another program", () => readCard().program !== program);
+      assert.notEqual(readCard().program, undefined);
+      assert.deepEqual(listLinks(), links);
+    },
+  );
 
   await t.test("the server can put its program back, as after a failed upgrade", async () => {
     const [links, { program }] = [listLinks(), readCard()];

@@ -39,5 +39,8 @@ export async function receiveNotices(
     rmSync(folder, { recursive: true });
   });
   await until("the socket is there", () => existsSync(path));
-  return { path, said: () => text.split("\n").filter((line) => !/^(BARRIER=1|FDSTORE.*)?$/.test(line)) };
+  return {
+    path,
+    said: () => text.split("\n").filter((line) => !/^(BARRIER=1|FDSTORE.*)?$/.test(line)),
+  };
 }

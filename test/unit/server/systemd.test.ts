@@ -61,5 +61,6 @@ test("the addon tells where the socket is not", { skip: addon === null && reason
   await manager.ready([{ host: "127.0.0.1", port: 1 }]);
   await manager.stopping();
   assert.deepEqual(errors, ["systemd cannot be notified: no such file or directory"]);
-  for (const path of ["", "x".repeat(108)]) assert.notEqual(addon!.sendNotice(path, "x", new Int32Array()), 0);
+  for (const path of ["", "x".repeat(108)])
+    assert.notEqual(addon!.sendNotice(path, "x", new Int32Array()), 0);
 });

@@ -51,8 +51,15 @@ test("what the thread says goes to control, now and when that comes up again", a
   const heard: XdpStatus[] = [];
   const waits: string[] = [];
   const ground = { seen: {}, refusal: null, waitForRuns: () => void waits.push("wait") };
-  const xdp = createXdpThread(THREAD, node("eth0"), memory, supervised, log, ground, links, (status) =>
-    heard.push(status),
+  const xdp = createXdpThread(
+    THREAD,
+    node("eth0"),
+    memory,
+    supervised,
+    log,
+    ground,
+    links,
+    (status) => heard.push(status),
   );
   xdp.controlIsUp();
   assert.equal(heard.length, 0, "there is nothing to say yet");
