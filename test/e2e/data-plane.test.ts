@@ -139,6 +139,7 @@ test("an addon of another layout is refused and logged once, and TypeScript serv
     `module.exports = { layoutFingerprint: () => 1, cpuAt() {}, pinThread() {}, slabSize: 0,
       slowAt: 0, slowMax: 0, Pump: class {}, StreamPump: class {}, Sessions: class {}, Kernel: class {}, Xdp: class {}, layMemory() {},
       waitForRuns() {}, trimMemory() {}, packShard() {}, sendNotice() {}, stampFiles() {}, verifyImage() {},
+      createMemoryFile() {}, detachLink() {},
       ZoneCompiler: class {}, IcmpSocket: class {}, startProgram() {}, signEcdsa() {} };`,
   );
   withEnv(t, "AZIMUTH_NATIVE", site.path("other.cjs"));

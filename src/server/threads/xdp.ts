@@ -112,12 +112,8 @@ export function createXdpThread(
       listen: addresses,
       links: links.list(),
     };
-    const worker = new Worker(entry, {
-      workerData,
-      name: "xdp",
-      resourceLimits: sizeHeap("light"),
-    });
-    return worker.on("message", (report: XdpReport) => {
+    const options = { workerData, name: "xdp", resourceLimits: sizeHeap("light") };
+    return new Worker(entry, options).on("message", (report: XdpReport) => {
       if (report.kind !== "ready") return;
       links.keepOnly(report.links);
       onReady();

@@ -32,6 +32,9 @@ const { addon, reason } = nativeForTests();
 const skip = skipGuests || (addon === null && reason) || lacksCommit(EARLIER);
 
 const RESTART = "systemctl restart azimuth";
+const EARLIER_FOLDER = "/opt/earlier/usr/lib/azimuth/package";
+const ROLL_BACK = `/srv/node ${EARLIER_FOLDER}/bin/azimuth.mjs upgrade`;
+const WITH_XDP = { workers: 1, xdp: XDP, limits: { tableMiB: 16 } };
 const DIG = `${AT_CLIENT} dig @${SERVER} +short +tries=1 www.example.org`;
 const ANSWER = "192.0.2.80";
 /** Half of what a socket of 4 MiB holds. */
@@ -94,7 +97,7 @@ async function changeSockets(guest: Guest): Promise<void> {
   await assertNoLoss(guest, RESTART);
   assert.equal(await run(`${DIG} -p 5300`), ANSWER);
 
-  await configureServer(guest, { workers: 1, listen: ["0.0.0.0:53"], api: `127.0.0.1:5300` });
+  await configureServer(guest, { workers: 1, listen: ["0.0.0.0:53"] });
   await run("systemctl stop systemd-resolved");
   await assertNoLoss(guest, RESTART);
   assert.equal(await run(`ss -Hlntu src ${SERVER}:5300`), "");
@@ -132,7 +135,7 @@ async function waitForXdp(guest: Guest): Promise<string> {
 
 async function keepLink(guest: Guest): Promise<void> {
   await grantXdp(guest);
-  await configureServer(guest, { workers: 1, xdp: XDP, limits: { tableMiB: 16 } });
+  await configureServer(guest, WITH_XDP);
   await guest.run(RESTART);
   const link = await waitForXdp(guest);
 
@@ -163,11 +166,27 @@ async function endLease(guest: Guest): Promise<void> {
   assert.equal(await waitForXdp(guest), link);
 }
 
+/** The new program finds an address in use, when the old one has given everything up for it. */
+async function failHandovers(guest: Guest): Promise<void> {
+  const { run } = guest;
+  const [link, stored] = [await waitForXdp(guest), await countStored(guest)];
+  await run(`systemd-run --unit=other systemd-socket-activate --listen=${SERVER}:5353 true`);
+  await waitForOutput(guest, "ss -Hlnt sport 5353", /LISTEN/);
+  await configureServer(guest, { ...WITH_XDP, listen: [`${SERVER}:53`, `${SERVER}:5353`] });
+
+  assert.match(await run("azimuth upgrade", 1), /another program uses this address/);
+  assert.equal(await waitForXdp(guest), link);
+  assert.match(await run(ROLL_BACK, 1), /another program uses this address/);
+  await waitForXdp(guest);
+  assert.equal(await countStored(guest), stored);
+
+  await configureServer(guest, WITH_XDP);
+  await run("systemctl stop other");
+}
+
 async function rollBackByHandover(guest: Guest): Promise<void> {
   const { run } = guest;
-  await run("dpkg --extract /srv/earlier.deb /opt/earlier");
-  const earlier = "/opt/earlier/usr/lib/azimuth/package";
-  await assertNoLoss(guest, `/srv/node ${earlier}/bin/azimuth.mjs upgrade`);
+  await assertNoLoss(guest, ROLL_BACK);
   assert.equal(await countStored(guest), 0);
   if (isLong) await waitForXdp(guest);
   else assert.doesNotMatch(await run("ip link show eth0"), /xdp/);
@@ -180,7 +199,7 @@ async function rollBackByRestart(guest: Guest): Promise<void> {
   const { run } = guest;
   const pid = await readMainPid(guest);
   await run(`cd /usr/lib/azimuth; cp -P current present
-    ln -sfn /opt/earlier/usr/lib/azimuth/package current`);
+    ln -sfn ${EARLIER_FOLDER} current`);
   // The first start finds its addresses in use, and systemd starts it again.
   await run(`${RESTART} || true; ${awaitReturn("azimuth", pid)}`);
   assert.equal(await run(DIG), ANSWER);
@@ -211,6 +230,7 @@ async function boot(t: TestContext): Promise<Guest> {
   ];
   const guest = await bootGuest(t, root, [...CLIENT_MOUNTS, ...packages]);
   await connectClient(guest);
+  await guest.run("dpkg --extract /srv/earlier.deb /opt/earlier");
   return guest;
 }
 
@@ -224,6 +244,7 @@ test("sockets and XDP outlive the server", { skip }, async (t) => {
     ["XDP keeps its link and loses no query in a restart, an upgrade and a kill", keepLink, noXdp],
     ["XDP answers without a server, but not after ten seconds", endLease, noXdp],
     ["a stop releases sockets and interface", stop, false],
+    ["after a failed upgrade or rollback, XDP and the store are back", failHandovers, noXdp],
     ["0.5.0 takes over under the new unit, and hands back", rollBackByHandover, noXdp],
     ["0.5.0 starts under the new unit", rollBackByRestart, noXdp],
     ["the unit of 0.5.0 works", useEarlierUnit, noXdp],

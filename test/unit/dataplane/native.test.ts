@@ -96,6 +96,7 @@ test("without an addon there is a reason and no exception", (t) => {
     `module.exports = { layoutFingerprint: () => ${fingerprint}, cpuAt() {}, pinThread() {}, slabSize: 0, slowAt: 0, slowMax: 0,
       Pump: class {}, StreamPump: class {}, Sessions: class {}, Kernel: class {}, Xdp: class {}, layMemory() {}, waitForRuns() {}, trimMemory() {}, packShard() {},
       sendNotice() {}, stampFiles() {}, verifyImage() {},
+      createMemoryFile() {}, detachLink() {},
       ZoneCompiler: class {}, IcmpSocket: class {}, startProgram() {}, signEcdsa() {} };`;
   assert.match(
     reasonOf("older.cjs", fake(1)),
