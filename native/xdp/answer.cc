@@ -97,12 +97,7 @@ AZIMUTH_INLINE Reason read_query(Lane* lane) {
   return allowed != go_on ? allowed : checked;
 }
 
-AZIMUTH_INLINE bool has_lease() {
-  return coarse_clock() < load<const volatile Constants>(value_of<MapNumber::constants>()).lease_end_ns;
-}
-
 AZIMUTH_INLINE Reason answer(Lane* lane) {
-  if (!has_lease()) return passed_settings;
   const auto& control = load<const volatile ControlBlock>(value_of<MapNumber::control>());
   lane->root = control.root;
   lane->epoch = control.epoch;
@@ -171,7 +166,14 @@ AZIMUTH_INLINE void draw(Lane* lane) {
   lane->chance = lane->chance * 1664525 + 1013904223;
 }
 
+AZIMUTH_INLINE bool has_lease() {
+  const auto& constants = load<const volatile Constants>(value_of<MapNumber::constants>());
+  return coarse_clock() < constants.lease_end_ns;
+}
+
 extern "C" __attribute__((section("xdp"))) int serve(xdp_md* context) {
+  // Not as a reason of `answer`: there it nearly doubles the steps of the verifier of Linux 6.1.
+  if (!has_lease()) return action_pass;
   const uint32_t processor = processor_id();
   auto* lane = static_cast<Lane*>(map_lookup(map_of<MapNumber::lanes>(), &processor));
   if (lane == nullptr) return action_pass;
