@@ -40,3 +40,6 @@ export function parseCapabilities(processStatus: string, set: "CapAmb" | "CapEff
   const mask = BigInt(`0x${digits ?? 0}`);
   return [...Array(64).keys()].filter((number) => (mask >> BigInt(number)) & 1n);
 }
+
+/** What a server needs for XDP, with the numbers of capabilities(7). */
+export const XDP_CAPABILITY_NUMBERS = { CAP_BPF: 39, CAP_PERFMON: 38, CAP_NET_ADMIN: 12 };

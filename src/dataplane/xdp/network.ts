@@ -79,7 +79,7 @@ const AF = { 4: 2, 6: 10 } as const;
 const RTM = { GETLINK: 18, GETROUTE: 26, NEWNEIGH: 28, GETNEIGH: 30, GETRULE: 34 } as const;
 
 /** Every change of the network reads all of them again. */
-const ROUTES_MAX = 10_000;
+export const ROUTES_MAX = 10_000;
 export const TOO_MANY_ROUTES =
   "the machine has too many routes to track; set node.xdp.replyTo: sender if the routers that send queries also forward the answers";
 

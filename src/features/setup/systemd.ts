@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The service: its units and its user. The Debian package has brought both. */
+
 import { execFileSync, spawnSync } from "node:child_process";
 import {
   chmodSync,
@@ -17,6 +18,7 @@ import { dirname, join } from "node:path";
 import { KEYS_FOLDER } from "../../system/credentials.ts";
 import { makeFolder } from "../../system/folder.ts";
 import type { Actions } from "../../terminal/actions.ts";
+import { raiseBufferLimit } from "./socket-buffers.ts";
 import { listSystemdFiles, type SystemdFile } from "./units.ts";
 
 export const SYSTEM_CONFIG = "/etc/azimuth/azimuth.yaml";
@@ -87,7 +89,7 @@ export function installService(program: Actions["program"]): string[] {
   if (readProperty("DynamicUser") === "yes")
     refuse(`${present} uses DynamicUser: replace it by hand with deploy/${UNIT}`);
 
-  return installFiles(planUnits(program));
+  return [...installFiles(planUnits(program)), ...raiseBufferLimit()];
 }
 
 function installFiles(files: readonly SystemdFile[]): string[] {
@@ -141,8 +143,10 @@ export function removeDropIn({ path }: SystemdFile): void {
 
 /** Does not wait: systemd would try a server that fails for ever. */
 export function startService(program: Actions["program"]): void {
-  if (!hasUnit())
+  if (!hasUnit()) {
     installFiles(planUnits(program).filter(({ path }) => !existsSync(join(SYSTEMD_FOLDER, path))));
+    raiseBufferLimit();
+  }
 
   run("systemctl", "enable", UNIT);
   run("systemctl", "restart", "--no-block", UNIT);

@@ -3,10 +3,12 @@
  * Decides at a start which of the stored descriptors this server goes on with. The configuration may have
  * changed in any way since they were stored, and what does not fit must be closed before anything is bound.
  */
+
 import { closeSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import type { NodeConfig } from "../../config/node.ts";
 import type { OpenSocket } from "../../dataplane/threads.ts";
+import { measureRoom } from "../../system/budget/room.ts";
 import { claimAddresses } from "../../threads/claim.ts";
 import {
   type DescriptorStore,
@@ -80,7 +82,7 @@ export function selectSockets(
 /** A link holds the maps of the previous server. They must not get each new server killed at its start. */
 function hasMemoryForBoth({ limits }: NodeConfig): boolean {
   const tableMiB = 2 ** Math.ceil(Math.log2(limits.tableMiB));
-  return process.availableMemory() > (tableMiB + OTHER_MEMORY_MIB) * 2 ** 20;
+  return measureRoom() > (tableMiB + OTHER_MEMORY_MIB) * 2 ** 20;
 }
 
 /** If one stays open, the start reports it where it needs the address. */

@@ -13,7 +13,7 @@ import type { LoadedNative } from "../../dataplane/native.ts";
 import type { XdpData, XdpOrder, XdpReport, XdpStatus } from "../../dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS } from "../../dataplane/xdp/program.ts";
 import type { BoundAddress } from "../../system/address.ts";
-import { parseCapabilities } from "../../system/capabilities.ts";
+import { parseCapabilities, XDP_CAPABILITY_NUMBERS } from "../../system/capabilities.ts";
 import { sizeHeap } from "../../system/heap.ts";
 import { goOffline } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";
@@ -49,14 +49,13 @@ export function prepareXdp(
   return { seen, refusal: null, waitForRuns: () => addon.waitForRuns() };
 }
 
-const CAPABILITIES = { CAP_BPF: 39, CAP_PERFMON: 38, CAP_NET_ADMIN: 12 };
 const CAP_SYS_ADMIN = 21;
 
 /** Linux would only say EPERM, or without CAP_PERFMON reject the program in the words of its verifier. */
 export function listMissingCapabilities(processStatus: string): string[] {
   const effective = parseCapabilities(processStatus, "CapEff");
   if (effective.includes(CAP_SYS_ADMIN)) return [];
-  return Object.entries(CAPABILITIES).flatMap(([name, bit]) =>
+  return Object.entries(XDP_CAPABILITY_NUMBERS).flatMap(([name, bit]) =>
     effective.includes(bit) ? [] : [name],
   );
 }

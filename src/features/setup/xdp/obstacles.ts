@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds XDP to the configuration of a site, and finds what is in its way before anything is changed. */
+import { ROUTES_MAX } from "../../../dataplane/xdp/network.ts";
 import type { StatusDocument } from "../../../documents/documents.ts";
 import type { Call } from "../../../terminal/command.ts";
 import { printable } from "../../../terminal/table.ts";
@@ -17,8 +18,6 @@ export interface XdpOptions {
   readonly force?: true;
 }
 
-/** As many as the server tracks (src/dataplane/xdp/network.ts). */
-const ROUTES_MAX = 10_000;
 /** Rules that a message lists. */
 const NAMED_MAX = 10;
 const MIB = 2 ** 20;

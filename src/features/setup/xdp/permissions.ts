@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The capabilities that a server needs for XDP, and the drop-in that grants them to the service. */
 import { readFileSync } from "node:fs";
-import { parseCapabilities } from "../../../system/capabilities.ts";
+import { parseCapabilities, XDP_CAPABILITY_NUMBERS } from "../../../system/capabilities.ts";
 import type { SystemdFile } from "../units.ts";
 
-/** With their numbers in capabilities(7). */
-const CAPABILITIES = { CAP_BPF: 39, CAP_PERFMON: 38, CAP_NET_ADMIN: 12 };
-
-export const XDP_CAPABILITIES = Object.keys(CAPABILITIES);
+export const XDP_CAPABILITIES = Object.keys(XDP_CAPABILITY_NUMBERS);
 
 /** systemd adds each of these lists to that of the unit, and to those of other drop-ins. */
 export const XDP_DROP_IN: SystemdFile = {
@@ -23,5 +20,5 @@ SystemCallFilter=bpf
 
 export function hasXdpCapabilities(pid: number): boolean {
   const effective = parseCapabilities(readFileSync(`/proc/${pid}/status`, "latin1"), "CapEff");
-  return Object.values(CAPABILITIES).every((number) => effective.includes(number));
+  return Object.values(XDP_CAPABILITY_NUMBERS).every((number) => effective.includes(number));
 }
