@@ -7,7 +7,7 @@
 import { dirname, isAbsolute, join } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { STORE_FILE } from "../store/database.ts";
-import { estimateBuild, type Volume } from "../system/budget/estimates.ts";
+import { estimateBuild, measureScanned, type Volume } from "../system/budget/estimates.ts";
 import { requireRoom } from "../system/budget/room.ts";
 import { sha256 } from "../system/digest.ts";
 import { withDifferences } from "../zone/appended.ts";
@@ -85,6 +85,7 @@ function scanInChunks({ job, apex, text }: Reading, link: WorkLink | null): Scan
 
   const { zone, checkpoints, hashes } = joined;
   if (!fitsTable(zone, job)) return null;
+  requireRoom(estimateBuild(measureScanned(zone)));
   return { zone, faults: [], checkpoints, index: indexZone(zone, sharedBuffer, hashes) };
 }
 

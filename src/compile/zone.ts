@@ -26,6 +26,7 @@ import { checkFittedZone } from "../zone/check.ts";
 import { checkDates } from "../zone/check-dates.ts";
 import { fitZone } from "../zone/fit.ts";
 import type { ZoneIndex } from "../zone/owner-index.ts";
+import { valueSize } from "../zone/records.ts";
 import { FILES_MAX } from "../zone/state.ts";
 import type { SteeredIndex } from "../zone/steered.ts";
 import { failsStrictCheck, refusesStrict } from "../zone/strict.ts";
@@ -238,6 +239,9 @@ function addRunTimeChanges(
 
   const digest = job.isFromStore ? NO_FILE : digestOfFiles(digests);
   const file = { apex: job.apex, value: scanned.zone, index: scanned.index, digest, steered };
+  // The zone is copied with its rows, in steps that nothing can stop.
+  if (changes.hasRows)
+    requireRoom(valueSize(scanned.zone) + estimateBuild(measureScanned(scanned.zone)));
   const changed = applyChanges(job, changes, { ...file, exported: zoneExportOf(text) }, onSlow);
   if ("key" in changed) return changed;
 

@@ -70,7 +70,8 @@ const critical = {
     title: "Zone {id} has no data",
     many: "{n} zones have no data",
     effect: "Queries get SERVFAIL.",
-    advice: "Correct the zone file, or check the primary of a secondary zone.",
+    advice:
+      "Remove the cause: correct the zone file, check the primary of a secondary zone, or add memory.",
   },
   "zone-expired": {
     of: "zone",
@@ -478,7 +479,7 @@ const warning = {
   "thread-restarted": {
     title: "A thread was restarted in the last hour",
     effect: "Its work was interrupted.",
-    advice: "Read the log of the server, and report this as a bug.",
+    advice: "Read the log of the server. Unless memory had run out, report this as a bug.",
   },
   webhooks: {
     title: "A webhook fails",

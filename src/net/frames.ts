@@ -45,6 +45,7 @@ export function receiveFrames(
   socket: Duplex,
   sizeMax: number,
   onValue: (value: unknown) => void,
+  isAdmitted: (size: number) => boolean = () => true,
 ): void {
   let parts: Buffer[] = [];
   let size = 0;
@@ -57,7 +58,7 @@ export function receiveFrames(
     size -= count;
     return all.subarray(0, count);
   };
-  socket.on("data", (chunk: Buffer) => {
+  socket.on("data", function onData(chunk: Buffer) {
     parts.push(chunk);
     size += chunk.length;
     while (size >= wanted && !socket.destroyed) {
@@ -70,6 +71,8 @@ export function receiveFrames(
           );
           return;
         }
+        // The rest of the connection is read and dropped, so that its sender gets to read the refusal.
+        if (!isAdmitted(wanted)) return void socket.off("data", onData).resume();
       } else wanted = HEAD;
       isHead = !isHead;
       if (!isHead) continue;

@@ -25,7 +25,8 @@ import type { Joining } from "../runtime-config/joining.ts";
 import { faultLine, faultText } from "../runtime-config/unserved-text.ts";
 import { budgetFaults, budgetOf } from "../sign/budget.ts";
 import { awaitCollection } from "../system/budget/admission.ts";
-import { lacksMemory } from "../system/budget/room.ts";
+import { estimateZones } from "../system/budget/estimates.ts";
+import { explainShortage, lacksMemory } from "../system/budget/room.ts";
 import { estimateSteering, explainSteeringShortage } from "../system/budget/steering.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { TransitionRing } from "../telemetry/transitions.ts";
@@ -185,7 +186,10 @@ function refuseExtended(
   const [before, after] = [desired(), composer.extend(next.state)];
   // The members of catalogs count too: removing a catalog removes them, and their saved data.
   const removal = asked ? null : refuseRemoval(before, after, data.configFile);
-  const refusal = removal ?? refuseGrowth(before, after, data.configFile);
+  const refusal =
+    removal ??
+    refuseGrowth(before, after, data.configFile) ??
+    refuseZones(before, after, data.configFile);
   if (refusal !== null || after === next.state) return refusal;
 
   const placeOf = findPlaces(next, data.configFile);
@@ -211,6 +215,13 @@ function refuseGrowth(before: DesiredState, after: DesiredState, file: string): 
   const shortage = explainSteeringShortage(before, after);
   if (shortage === null) return null;
   return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to plan its policies, ${shortage}`);
+}
+
+/** The same for the number of its zones. Each zone's records are estimated when it is built. */
+function refuseZones(before: DesiredState, after: DesiredState, file: string): Fault | null {
+  const shortage = explainShortage(estimateZones(after.zones.length - before.zones.length));
+  if (shortage === null) return null;
+  return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to serve its new zones, ${shortage}`);
 }
 
 /** At a start: the refusal of steering that does not fit, if the last good configuration has less. */

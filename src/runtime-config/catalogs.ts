@@ -22,6 +22,7 @@
  *   G5  A version that would remove most zones of the server removes none until an operator
  *       confirms it (src/reconcile/removals.ts, RFC 9432 §6). Its other changes apply.
  */
+
 import { sameOctets } from "../base/octets.ts";
 import { reasonOf } from "../base/reason.ts";
 import { createFilter, type SortedList, withChanges } from "../base/sorted-list.ts";
@@ -32,8 +33,11 @@ import { savedFile } from "../resource/decode/decode-zones.ts";
 import { dnssecOf } from "../resource/signing.ts";
 import type { CatalogTemplates, DesiredState, MemberTemplate, Zone } from "../resource/types.ts";
 import { removeSavedZone } from "../state-files/saved-zone.ts";
+import { estimateCatalog, estimateZones } from "../system/budget/estimates.ts";
+import { explainShortage } from "../system/budget/room.ts";
 import { findZoneHeader } from "../table/find-zone.ts";
 import type { TableViews } from "../table/reader.ts";
+import { type ZoneHeader } from "../table/table-image.ts";
 import { sourceZone, zoneRRsets } from "../table/zone-records.ts";
 import type { Log } from "../telemetry/log.ts";
 import {
@@ -95,7 +99,7 @@ interface Seen {
   readonly serial: number;
   readonly digests: Uint8Array;
   readonly broken: string | null;
-  /** G5: members stay that it does not list. */
+  /** G5: members stay that it does not list. Also set while its new members do not fit into memory. */
   readonly isHeld?: boolean;
 }
 
@@ -254,9 +258,9 @@ function read(s: CatalogState, apex: string, views: TableViews, root: number): b
     seen.set(apex, { ...now, broken: null });
     return false;
   }
-  const catalog = readCatalog(name, zoneRRsets(views, header));
+  const catalog = readWithinMemory(views, header, known);
   if ("broken" in catalog) {
-    seen.set(apex, { ...now, broken: catalog.broken });
+    seen.set(apex, { ...now, broken: catalog.broken, isHeld: "isShort" in catalog });
     const text = "catalog cannot be used; its members stay as they were";
     log.warn({ zone: apex, serial, reason: catalog.broken }, text);
     return false;
@@ -277,6 +281,24 @@ function read(s: CatalogState, apex: string, views: TableViews, root: number): b
     log.warn(fields, "catalog would remove most zones; they stay in service");
   }
   return true;
+}
+
+/** A version whose new members do not fit counts as broken. An operator's reload reads it again. */
+function readWithinMemory(views: TableViews, header: ZoneHeader, known: CatalogList | undefined) {
+  const refuse = (shortage: string) => ({
+    broken: `to serve its members, ${shortage}`,
+    isShort: true,
+  });
+  const unreadable = explainShortage(estimateCatalog(header.ownerCount));
+  if (unreadable !== null) return refuse(unreadable);
+
+  const catalog = readCatalog(header.apex.slice(), zoneRRsets(views, header));
+  if ("broken" in catalog) return catalog;
+
+  const shortage = explainShortage(
+    estimateZones(catalog.members.length - (known?.members.length ?? 0)),
+  );
+  return shortage === null ? catalog : refuse(shortage);
 }
 
 /** Members of a catalog that neither its new version, nor another catalog, nor the configuration has. */

@@ -21,17 +21,24 @@ const BOUNDS = {
 /** A `job` thread ends after its work, and so returns its memory. */
 type ThreadKind = "light" | "control" | "job";
 
-export function isMemoryTight(): boolean {
-  // Without a cgroup's limit it is zero or huge.
-  const size = Math.min(process.constrainedMemory() || Infinity, totalmem());
-  return size <= TIGHT_SIZE;
-}
+/** Without a cgroup's limit, the constrained memory is zero or huge. */
+const measureSize = (): number => Math.min(process.constrainedMemory() || Infinity, totalmem());
+
+export const isMemoryTight = (): boolean => measureSize() <= TIGHT_SIZE;
+
+/** From this much memory on, the limit of the engine for old objects is far above what a thread needs. Bytes. */
+const AMPLE_SIZE = 4 * 1024 ** 3;
 
 const chooseBounds = () => (isMemoryTight() ? BOUNDS.tight : BOUNDS.roomy);
 
 /** The `resourceLimits` of a new thread. */
 export function sizeHeap(kind: ThreadKind): ResourceLimits {
-  return { maxYoungGenerationSizeMb: chooseBounds().youngMiB[kind] };
+  const maxYoungGenerationSizeMb = chooseBounds().youngMiB[kind];
+  const size = measureSize();
+  if (size >= AMPLE_SIZE) return { maxYoungGenerationSizeMb };
+
+  // The engine would end the thread at half of the memory, while the budget counts on all of it.
+  return { maxYoungGenerationSizeMb, maxOldGenerationSizeMb: Math.round(size / 2 ** 20) };
 }
 
 /**

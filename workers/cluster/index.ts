@@ -3,10 +3,13 @@
  * The cluster thread: agrees with other servers on a configuration, by Raft or through etcd, or
  * follows such a cluster (src/cluster). Logs and metrics call it `raft`.
  */
+
 import { parentPort, workerData } from "node:worker_threads";
 import { keepRenewed } from "../../src/cluster/identity/renewal.ts";
 import { withRoster } from "../../src/cluster/identity/roster.ts";
 import { runRaft } from "../../src/cluster/raft/run.ts";
+import { trimMemory } from "../../src/dataplane/spare-memory.ts";
+import { collectOnDemand } from "../../src/system/budget/collect.ts";
 import { collectAfterStartIfIdle } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { createLog } from "../../src/telemetry/log.ts";
@@ -16,6 +19,7 @@ guardThread("raft");
 
 const port = parentPort!;
 collectAfterStartIfIdle();
+collectOnDemand(trimMemory);
 const data = workerData as RaftData;
 const cluster = withRoster(data.cluster, data);
 const { roster } = cluster;

@@ -5,6 +5,7 @@
  * Any server accepts a change: first its files, in parts, and then the list of them. After a success
  * the change can be read on this server.
  */
+
 import { randomBytes } from "node:crypto";
 import { assert } from "../../base/assert.ts";
 import {
@@ -21,6 +22,9 @@ import {
 } from "../../revision/documents.ts";
 import { type FileDigest, parseTree, treeText } from "../../revision/revision.ts";
 import { type RolloutMove, type RolloutPlan, stagesTrouble } from "../../revision/rollout.ts";
+import { estimateRevision } from "../../system/budget/estimates.ts";
+import { findRefusal, requireRoom } from "../../system/budget/room.ts";
+import { REQUEST_WAIT_MS, type WorkOrder, withWork } from "../../system/budget/work.ts";
 import { UNKNOWN_FILE } from "../fixed-texts.ts";
 import type { Agreement } from "./agreement.ts";
 import { digestOf } from "./files.ts";
@@ -48,8 +52,9 @@ export function createChangeService(
 ): ChangeService {
   const change = async (options: ChangeRequest): Promise<ChangeResult> => {
     const request = newRequest();
-    const commands = await commandsFor(store, options, planFor(plan, options), request);
-    const found = await submit(commands, request);
+    const found = await withWork(await orderRevision(store, options), async () =>
+      submit(await commandsFor(store, options, planFor(plan, options), request), request),
+    ).catch(rewordRefusal);
     if (found.kind === "conflict") return { kind: "conflict", current: found.current };
     if (found.kind === "busy") {
       const { number, rollout } = found.rolledOut;
@@ -85,6 +90,8 @@ export function createChangeService(
           return { offset, ...(await store.piece(digest, offset, PART_MAX)) };
         }
         case "keep":
+          // The last part makes this thread read the whole file.
+          requireRoom(question.size);
           await store.keepPart(question.digest, question);
           return { kind: "done" };
       }
@@ -98,6 +105,30 @@ async function filesOf(store: Store, wanted: number | null): Promise<RevisionFil
   const revision = store.state.revisions.find((one) => one.number === number);
   if (revision === undefined) throw new Error(`there is no revision ${number}`);
   return { revision, files: [...(await store.treeOf(revision))] };
+}
+
+/** Its new files pass through the memory of every voter several times. The others are taken to be like this one. */
+async function orderRevision(store: Store, { files, contents }: ChangeRequest): Promise<WorkOrder> {
+  const present = new Set(store.state.tree.values());
+  const kept = new Set(
+    files.map(([, digest]) => digest).filter((digest) => !present.has(digest) && store.has(digest)),
+  );
+
+  let keptSize = 0;
+  for (const digest of kept) keptSize += (await store.piece(digest, 0, 0)).size;
+  const size = Math.max(
+    keptSize,
+    contents.reduce((sum, { length }) => sum + length, 0),
+  );
+
+  const name = { kind: "the agreement on", subject: "a revision", input: String(size) };
+  return { name, stage: "intake", need: estimateRevision(size), waitMsMax: REQUEST_WAIT_MS };
+}
+
+function rewordRefusal(error: Error): never {
+  throw findRefusal(error)
+    ? new Error(`the revision was not made, because ${error.message}`)
+    : error;
 }
 
 const newRequest = (): string => randomBytes(8).toString("hex");

@@ -5,12 +5,14 @@
  *
  * Requests are answered in the order in which they arrive. One with an `id` is answered when it is done.
  */
+
 import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { receiveFrames, sendFrame } from "../../net/frames.ts";
 import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
 import type { ClusterQuestion } from "../../revision/documents.ts";
+import { explainShortage } from "../../system/budget/room.ts";
 import type { InviteQuestion } from "../identity/invitations.ts";
 import type { VaultQuestion } from "../keys/vault.ts";
 import type { RecoverQuestion } from "../raft/recover.ts";
@@ -27,6 +29,8 @@ export type OperatorQuestion =
   | InviteQuestion;
 
 const RETRY_MS = 5000;
+/** A question is in memory as pieces, as a whole, and as the copy that is decoded. */
+const FRAME_COPIES = 3;
 
 /** Rejects if the socket cannot be had, unless the disk is the reason. Gives the function that closes it. */
 export async function listenToOperators(
@@ -40,7 +44,13 @@ export async function listenToOperators(
     socket.on("error", () => {});
     socket.on("close", () => sockets.delete(socket));
     let last: Promise<void> = Promise.resolve();
-    receiveFrames(socket, 2 * CHANGE_SIZE_MAX, (question) => {
+    const isAdmitted = (size: number): boolean => {
+      const shortage = explainShortage(FRAME_COPIES * size);
+      if (shortage !== null)
+        sendFrame(socket, { value: null, error: `the request is refused: ${shortage}` });
+      return shortage === null;
+    };
+    const onQuestion = (question: unknown): void => {
       const id = (question as { readonly id?: number } | null)?.id;
       const respond = async (): Promise<void> => {
         const reply = await answer(question).then(
@@ -55,7 +65,8 @@ export async function listenToOperators(
       };
       if (id === undefined) last = last.then(respond);
       else void respond();
-    });
+    };
+    receiveFrames(socket, 2 * CHANGE_SIZE_MAX, onQuestion, isAdmitted);
   });
   let retry: NodeJS.Timeout | undefined;
   const listen = async (): Promise<void> => {

@@ -13,6 +13,7 @@
  *   T4  An edited version is reported only when its difference is on disk.
  *   T5  A transfer that ends with a reused connection is repeated at once on a new one: a primary may
  *       limit the age of connections.
+ *   T6  Differences that do not fit into memory are replaced by the whole zone, which takes less for each record.
  */
 
 import { sameOctets } from "../../base/octets.ts";
@@ -84,11 +85,13 @@ export async function transferIn(
   context: TransferContext,
   job: IncomingTransfer,
 ): Promise<TransferEnd> {
+  const progress = { hasSteps: false };
   const attempt = async (work: RunningWork) => {
+    const onProgress = createProgress(job.zone.apex, work, progress);
     const draft = job.isUnsaved ? draftInMemory() : draftOnDisk(job.zone.file);
     const whole = beginWholeZone(context, job.zone, draft);
     try {
-      return await receive(context, job, { draft, whole, work });
+      return await receive(context, job, { draft, whole, work, onProgress });
     } finally {
       draft.discard();
       whole.release();
@@ -106,26 +109,46 @@ export async function transferIn(
   } catch (error) {
     // T3
     if (error instanceof DiskError) return transferIn(context, { ...job, isUnsaved: true });
-    return failed(
-      findRefusal(error) ? `the transfer was given up: ${reasonOf(error)}` : reasonOf(error),
-    );
+    if (findRefusal(error) === null) return failed(reasonOf(error));
+    // T6
+    if (progress.hasSteps) return transferIn(context, { ...job, have: null });
+    return failed(`the transfer was given up: ${reasonOf(error)}`);
   }
 }
 
+type OnProgress = (receiver: Readonly<Receiver>) => void;
+
+interface Attempt {
+  readonly draft: ZoneDraft;
+  readonly whole: WholeZone;
+  readonly work: RunningWork;
+  readonly onProgress: OnProgress;
+}
+
 /** Returns the function that tells the budget of memory how large the transfer has become. */
-function createProgress(apex: string, work: RunningWork): (receiver: Readonly<Receiver>) => void {
+function createProgress(
+  apex: string,
+  work: RunningWork,
+  progress: { hasSteps: boolean },
+): OnProgress {
   let isNamed = false;
 
   return (receiver) => {
-    if (!isNamed && receiver.newest !== null) {
-      const input = String(soaSerial(receiver.newest.rdata));
-      const name = { kind: "the transfer of", subject: apex, input };
+    progress.hasSteps = receiver.steps.length > 0;
+    // The second record tells which kind of transfer it is.
+    if (!isNamed && receiver.records > 1) {
+      const input = String(soaSerial(receiver.newest!.rdata));
+      const name = {
+        kind: progress.hasSteps ? "the incremental transfer of" : "the transfer of",
+        subject: apex,
+        input,
+      };
       work.check(name);
       work.rename(name);
       isNamed = true;
     }
     // Differences are kept as objects, and take far more memory than the records of a whole zone.
-    work.grow(receiver.steps.length > 0 ? estimateNewZone(receiver) : estimateTransfer(receiver));
+    work.grow(progress.hasSteps ? estimateNewZone(receiver) : estimateTransfer(receiver));
   };
 }
 
@@ -136,7 +159,7 @@ function failed(reason: string): TransferEnd {
 async function receive(
   context: TransferContext,
   job: IncomingTransfer,
-  { draft, whole, work }: { draft: ZoneDraft; whole: WholeZone; work: RunningWork },
+  { draft, whole, work, onProgress }: Attempt,
 ): Promise<TransferEnd | { readonly kind: "cut-short" }> {
   const { server, zone, have } = job;
   const apex = nameFromText(zone.apex)!;
@@ -151,7 +174,7 @@ async function receive(
   };
   // More than the table holds is never served: a message has hardly more than its records take there.
   const octetsMax = Math.min(CLIENT_LIMITS.octetsMax, 2 * context.memory.table.u8.length);
-  const limits = { ...CLIENT_LIMITS, octetsMax, onProgress: createProgress(zone.apex, work) };
+  const limits = { ...CLIENT_LIMITS, octetsMax, onProgress };
   const receipt = await fetchZone({ ...server, signal: work.signal }, apex, have, take, limits);
   work.signal.throwIfAborted();
   if (receipt.kind === "failed")

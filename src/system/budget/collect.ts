@@ -4,8 +4,8 @@ import { collectGarbage } from "../garbage.ts";
 import { findLedger } from "./ledger.ts";
 import { onSignal } from "./signals.ts";
 
-/** A collection of a large heap takes its time, and the guard asks several times a second. Milliseconds. */
-const PAUSE_MS = 1000;
+/** The guard asks several times a second. A pause keeps the collections of a large heap from taking up its thread. */
+const PAUSE = { msMin: 1000, ratio: 4 } as const;
 
 /** `afterwards` returns what the collection has freed to the system. */
 export function collectOnDemand(afterwards: () => void): void {
@@ -17,9 +17,12 @@ export function collectOnDemand(afterwards: () => void): void {
     nextAt = Infinity;
     // The signal may come from the middle of this thread's own work.
     setImmediate(() => {
+      const startedAt = performance.now();
       collectGarbage();
       afterwards();
-      nextAt = performance.now() + PAUSE_MS;
+
+      const now = performance.now();
+      nextAt = now + Math.max(PAUSE.msMin, PAUSE.ratio * (now - startedAt));
     });
   });
 }

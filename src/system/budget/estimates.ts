@@ -105,3 +105,12 @@ export const estimateConfiguration = (textOctets: number): number => 35 * textOc
 
 /** The slower parser, which finds the places of errors. */
 export const estimateYamlTree = (textOctets: number): number => 110 * textOctets;
+
+/** So many more zones, however small: what the threads keep of each, and the work of adding it. */
+export const estimateZones = (count: number): number => 3000 * count;
+
+/** Reading a catalog zone with so many names. */
+export const estimateCatalog = (names: number): number => 400 * names;
+
+/** The new files of a revision in the log of a cluster, in messages, and while they are put together again. */
+export const estimateRevision = (fileOctets: number): number => 8 * fileOctets;

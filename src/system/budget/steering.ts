@@ -3,7 +3,7 @@
  * Whether the plans of more policies fit. Planning cannot be stopped, and is needed again at each start, so steering
  * that is too large has to be refused before it is in force.
  */
-import type { DesiredState, Policy } from "../../resource/types.ts";
+import type { DesiredState, GeoMap, Policy } from "../../resource/types.ts";
 import { explainShortage, MIB, measureRoom } from "./room.ts";
 
 type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
@@ -12,28 +12,34 @@ type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
 const PER_REGION = { rule: 80, popOfRule: 0.7, popOfPool: 18 } as const;
 /** About as many as the built-in map and a city database have, and a country database. */
 const REGIONS = { states: 500, countries: 250 } as const;
+/** A map with a database, in the table. */
+const MAP_SIZE = 12 * MIB;
+/** A change plans the steering anew beside the present plans. This part of them must stay free for that. */
+const REPLAN_SHARE = 0.6;
+/** Less steering has room in the reserve. */
+const NOTABLE_SIZE = 32 * MIB;
 /** With so much room for each policy, no estimate is needed. */
 const PLENTY_PER_POLICY = 4 * MIB;
 
 /** Null if the growth from `before` to `after` fits. */
 export function explainSteeringShortage(before: Steering, after: Steering): string | null {
-  if (before.policies === after.policies) return null;
-  if (measureRoom() > PLENTY_PER_POLICY * after.policies.length) return null;
-  return explainShortage(estimateSteering(after) - estimateSteering(before));
+  if (before.policies === after.policies && before.maps === after.maps) return null;
+  if (measureRoom() > PLENTY_PER_POLICY * after.policies.length + 2 * MAP_SIZE * after.maps.length)
+    return null;
+
+  const total = estimateSteering(after);
+  const growth = total - estimateSteering(before);
+  if (growth <= 0) return null;
+  return explainShortage(growth + REPLAN_SHARE * Math.max(0, total - NOTABLE_SIZE));
 }
 
 export function estimateSteering({ maps, policies, pools }: Steering): number {
   const popCounts = new Map(
     pools.map(({ id, endpoints }) => [id, new Set(endpoints.map(({ pop }) => pop)).size]),
   );
-  const regionCounts = new Map(
-    maps.map((map) => {
-      const ofCountries = map.countryFile === "" ? 1 : REGIONS.countries;
-      return [map.id, map.isBuiltin || map.cityFile !== "" ? REGIONS.states : ofCountries];
-    }),
-  );
+  const regionCounts = new Map(maps.map((map) => [map.id, countPlaces(map) + map.networks.length]));
 
-  let octets = 0;
+  let octets = MAP_SIZE * maps.filter((map) => countPlaces(map) > 1).length;
   const counted = new Set<string>();
   const countOnce = (key: string, size: number): void => {
     if (!counted.has(key)) octets += size;
@@ -48,6 +54,11 @@ export function estimateSteering({ maps, policies, pools }: Steering): number {
     countOnce(`${policy.map} ${used}`, regions * PER_REGION.popOfPool * pops);
   }
   return octets;
+}
+
+function countPlaces({ isBuiltin, cityFile, countryFile }: GeoMap): number {
+  if (isBuiltin || cityFile !== "") return REGIONS.states;
+  return countryFile === "" ? 1 : REGIONS.countries;
 }
 
 const descriptions = new WeakMap<Policy, string>();

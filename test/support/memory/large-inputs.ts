@@ -25,7 +25,7 @@ export type Way = (server: LimitedServer, zone: string, share: number) => Promis
 const times = <T>(count: number, make: (i: number) => T): T[] =>
   Array.from({ length: Math.ceil(count) }, (_, i) => make(i));
 
-const addressLines = (count: number): string =>
+export const addressLines = (count: number): string =>
   times(count, (i) => `h${i} A 10.${i >> 16}.${(i >> 8) & 255}.${i & 255}`).join("\n");
 
 /** So many addresses in few lines. */

@@ -43,7 +43,14 @@ export function planXdp(call: Call<XdpOptions>, site: Site, status: StatusDocume
     ...(options.force ? [] : describeBypass(bypassed)),
   ];
   for (const line of obstacles) call.terminal.err(`${printable(line)}\n`);
-  if (obstacles.length > 0) throw new Error("this is in the way of XDP, and nothing was changed");
+  if (obstacles.length > 0) {
+    const isInUse = status?.xdp?.interfaces.some(({ refusal }) => refusal === null);
+    throw new Error(
+      isInUse
+        ? "XDP is in use in spite of this, and nothing was changed"
+        : "this is in the way of XDP, and nothing was changed",
+    );
+  }
 
   for (const rule of bypassed) warn(call, `XDP bypasses ${rule}`);
   return planned;

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Inputs that a server would have to take in again after each start, so that a failure would repeat. */
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { test } from "node:test";
+import { createSite, runAzimuth, startProcess, until, zoneText } from "../../support/daemon.ts";
+import { createCgroup, lacksCgroups } from "../../support/memory/cgroup.ts";
+import { addressLines } from "../../support/memory/large-inputs.ts";
+import {
+  type LimitedServer,
+  startLimitedServer,
+  TRANSFER_KEY,
+} from "../../support/memory/limited-server.ts";
+import { missing, startPrimary } from "../../support/peers/primaries.ts";
+import { freePort } from "../../support/ports.ts";
+
+const skip = lacksCgroups() || missing("knot");
+
+async function addSecondary(server: LimitedServer, zone: string, text: string, more = {}) {
+  const options = { apex: `${zone}.`, text, notifyPort: null, key: TRANSFER_KEY };
+  const primary = await startPrimary("knot", { ...options, folder: server.site.path(zone) });
+  server.site.atEnd(primary.stop);
+
+  const settings = { primaries: [`127.0.0.1:${primary.port}`], key: "transfer", ...more };
+  const created = await server.api("POST", "/zones", { zone, settings });
+  assert.equal(created.status, 201, created.text);
+  return primary;
+}
+
+/** Each has a pool of its own, and so plans of its own. */
+function makePolicies(first: number, count: number): object[] {
+  const endpoints = { a: { pop: "fra", v4: "10.0.0.1" }, b: { pop: "iad", v4: "10.0.0.2" } };
+  return Array.from({ length: count }, (_, i) => `p${first + i}`).flatMap((id) => [
+    { kind: "pools", id, value: { endpoints } },
+    { kind: "policies", id, value: { map: "world", pool: id } },
+  ]);
+}
+
+test("a server with 384 MiB", { skip }, async (t) => {
+  const server = await startLimitedServer(t, 384);
+  const refresh = (zone: string) => server.api("POST", `/zones/${zone}/refresh`);
+
+  await t.test("fetches a whole zone whose differences do not fit", async () => {
+    const lines = addressLines(50_000);
+    const primary = await addSecondary(server, "large.example", zoneText(1, lines));
+    await until(
+      "the zone is served",
+      async () => (await refresh("large.example")) && server.isServed("h1.large.example."),
+    );
+
+    primary.update(zoneText(2, lines.replaceAll("h", "g")));
+    await until(
+      "the change is served",
+      async () => (await refresh("large.example")) && server.isServed("g1.large.example."),
+    );
+  });
+
+  await t.test("takes no members of a catalog that has too many", async () => {
+    const members = Array.from({ length: 100_000 }, (_, i) => `m${i}.zones PTR m${i}.example.`);
+    const text = zoneText(1, 'version TXT "2"', members.join("\n"));
+    await addSecondary(server, "catalog.example", text, { catalog: true });
+
+    await until("the catalog is refused", async () => {
+      await refresh("catalog.example");
+      const { text } = await server.api("GET", "/zones/catalog.example");
+      return /to serve its members, it needs \d+ MiB/.test(text);
+    });
+    assert.equal((await server.api("GET", "/zones/m1.example")).status, 404);
+  });
+
+  await t.test("refuses policies before their plans fill it, and can still drain", async () => {
+    let reply = { status: 200, text: "" };
+    for (let first = 0; reply.status === 200; first += 400) {
+      assert.ok(first < 10_000, "no batch was refused");
+      reply = await server.api("POST", "/resources", { changes: makePolicies(first, 400) });
+    }
+    assert.match(reply.text, /it needs .*MiB of memory/);
+
+    const drained = runAzimuth(server.site, ["drain", "iad", "-c", server.site.configFile]);
+    assert.equal(await drained.ended, 0, drained.stderr());
+  });
+
+  assert.doesNotMatch(server.process.stderr(), /thread ended|memory has run out/);
+  assert.equal(server.cgroup.kills(), 0);
+});
+
+test("a cluster refuses a revision whose files do not fit, also with --force", {
+  skip,
+}, async (t) => {
+  const site = createSite(t, {});
+  const run = async (...args: string[]) => {
+    const command = runAzimuth(site, [...args, "-c", site.configFile]);
+    return { code: await command.ended, text: command.stdout() + command.stderr() };
+  };
+  const cgroup = createCgroup(384);
+  site.atEnd(() => until("the cgroup is empty", () => cgroup.remove() === undefined));
+
+  rmSync(site.configFile);
+  const addresses = [];
+  for (const flag of ["--listen", "--api", "--address"])
+    addresses.push(flag, `127.0.0.1:${await freePort()}`);
+  const made = await run("init", "--cluster", "--start", "no", ...addresses);
+  assert.equal(made.code, 0, made.text);
+  const server = await startProcess(site, 1, cgroup.under);
+
+  const apply = (serial: number, lines: string) => {
+    site.write("next/azimuth.yaml", "zones:\n  large.example: { file: large.zone }\n");
+    site.write("next/large.zone", zoneText(serial, lines));
+    return run("apply", site.path("next/azimuth.yaml"), "--yes", "--force");
+  };
+  await until(
+    "the first revision is made",
+    async () => (await apply(1, "www A 192.0.2.1")).code === 0,
+  );
+
+  const texts = Array.from(
+    { length: 20_000 },
+    (_, i) => `t${i} TXT ${`"${"x".repeat(250)}" `.repeat(8)}`,
+  );
+  const refused = await apply(2, texts.join("\n"));
+  assert.equal(refused.code, 1, refused.text);
+  assert.match(refused.text, /the revision was not made, because it needs \d+ MiB of memory/);
+
+  const next = await apply(3, "www A 192.0.2.2");
+  assert.equal(next.code, 0, next.text);
+  assert.doesNotMatch(server.stderr(), /thread ended|memory has run out/);
+  assert.equal(cgroup.kills(), 0);
+});
