@@ -26,6 +26,9 @@ import {
   type Tree,
   type TreeChanges,
 } from "../revision/revision.ts";
+import { estimateScan } from "../system/budget/estimates.ts";
+import { requireRoom } from "../system/budget/room.ts";
+import { sizeOf } from "../system/file.ts";
 import { createScratchFolder } from "../system/scratch.ts";
 import { lookAhead } from "../zone/ahead.ts";
 
@@ -79,6 +82,8 @@ export function nextRevision(
     tree: changedTree(presentTree(stateFolder), changes),
     async read(digest) {
       const file = join(stateFolder, FILES_FOLDER, digest);
+      // The file is copied, and then read and scanned once more.
+      requireRoom(estimateScan(2 * sizeOf(file)));
       if (existsSync(file)) return readFileSync(file);
       missing.add(digest);
       return new Uint8Array();

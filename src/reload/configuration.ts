@@ -228,7 +228,9 @@ function refuseZones(before: DesiredState, after: DesiredState, file: string): F
 function refuseAtStart({ data, servesSaved }: ConfigurationOptions, { state }: LastGood) {
   const refusal = servesSaved ? refuseGrowth(NOTHING_DESIRED, state, data.configFile) : null;
   const last = refusal && readLastGood(data.node.stateFolder, data.configFile);
-  return last && estimateSteering(last.state) < estimateSteering(state) ? { refusal, last } : null;
+  return last && estimateSteering(last.state).total < estimateSteering(state).total
+    ? { refusal, last }
+    : null;
 }
 
 function createUnreadState({ node, configFile }: ConfigurationOptions["data"]): {

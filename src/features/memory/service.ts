@@ -14,7 +14,7 @@ const INCIDENT_SHOWN_MS = 3_600_000;
 
 export const service = defineService("memory", () => {
   const ledger = findLedger();
-  if (ledger === null) return {};
+  if (ledger === null) return { metrics: () => [single("azimuth_work_set_aside", 0)] };
 
   return {
     symptoms: () => [

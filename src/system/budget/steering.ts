@@ -8,16 +8,19 @@ import { explainShortage, MIB, measureRoom } from "./room.ts";
 
 type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
 
-/** Octets for each region: of one rule, and of each POP that the rule may choose. Equal policies share them. */
-const PER_REGION = { rule: 80, popOfRule: 0.7, popOfPool: 18 } as const;
+/** Octets for each region: of one rule, of each POP that the rule may choose, and of the plans that replace them while
+ * a POP is out, which concerns fewer regions the more POPs there are. Equal policies share them. */
+const PER_REGION = { rule: 80, popOfRule: 0.7, popOfPool: 18, failover: 800 } as const;
 /** About as many as the built-in map and a city database have, and a country database. */
 const REGIONS = { states: 500, countries: 250 } as const;
 /** A map with a database, in the table. */
 const MAP_SIZE = 12 * MIB;
 /** A change plans the steering anew beside the present plans. This part of them must stay free for that. */
 const REPLAN_SHARE = 0.6;
-/** Less steering has room in the reserve. */
+/** So much of that has room in the reserve. */
 const NOTABLE_SIZE = 32 * MIB;
+/** What a failover of many policies leaves behind until the next collection. */
+const FAILOVER_GARBAGE_MAX = 60 * MIB;
 /** With so much room for each policy, no estimate is needed. */
 const PLENTY_PER_POLICY = 4 * MIB;
 
@@ -27,33 +30,39 @@ export function explainSteeringShortage(before: Steering, after: Steering): stri
   if (measureRoom() > PLENTY_PER_POLICY * after.policies.length + 2 * MAP_SIZE * after.maps.length)
     return null;
 
-  const total = estimateSteering(after);
-  const growth = total - estimateSteering(before);
+  const { total, failover } = estimateSteering(after);
+  const growth = total - estimateSteering(before).total;
   if (growth <= 0) return null;
-  return explainShortage(growth + REPLAN_SHARE * Math.max(0, total - NOTABLE_SIZE));
+
+  const replanning = Math.max(0, REPLAN_SHARE * total - NOTABLE_SIZE);
+  const garbage = Math.min(failover, FAILOVER_GARBAGE_MAX);
+  return explainShortage(growth + replanning + failover + garbage);
 }
 
-export function estimateSteering({ maps, policies, pools }: Steering): number {
+/** Octets: what the steering takes, and how much more while a POP is down or drained. */
+export function estimateSteering({ maps, policies, pools }: Steering) {
   const popCounts = new Map(
     pools.map(({ id, endpoints }) => [id, new Set(endpoints.map(({ pop }) => pop)).size]),
   );
   const regionCounts = new Map(maps.map((map) => [map.id, countPlaces(map) + map.networks.length]));
 
-  let octets = MAP_SIZE * maps.filter((map) => countPlaces(map) > 1).length;
+  let total = MAP_SIZE * maps.filter((map) => countPlaces(map) > 1).length;
+  let failover = 0;
   const counted = new Set<string>();
-  const countOnce = (key: string, size: number): void => {
-    if (!counted.has(key)) octets += size;
-    counted.add(key);
-  };
+  const isFirst = (key: string): boolean => counted.size < counted.add(key).size;
+
   for (const policy of policies) {
+    if (!isFirst(describePolicy(policy))) continue;
     const regions = regionCounts.get(policy.map) ?? 1;
     const used = [...new Set(policy.match.flatMap((rule) => rule.pools))];
     const pops = used.reduce((sum, pool) => sum + (popCounts.get(pool) ?? 0), 0);
 
-    countOnce(describePolicy(policy), regions * (PER_REGION.rule + PER_REGION.popOfRule * pops));
-    countOnce(`${policy.map} ${used}`, regions * PER_REGION.popOfPool * pops);
+    total += regions * (PER_REGION.rule + PER_REGION.popOfRule * pops);
+    if (isFirst(`${policy.map} ${used}`)) total += regions * PER_REGION.popOfPool * pops;
+    if (used.some((pool) => popCounts.get(pool)! > 1))
+      failover += (regions * PER_REGION.failover) / pops;
   }
-  return octets;
+  return { total, failover };
 }
 
 function countPlaces({ isBuiltin, cityFile, countryFile }: GeoMap): number {

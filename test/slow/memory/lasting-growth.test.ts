@@ -70,9 +70,9 @@ test("a server with 384 MiB", { skip }, async (t) => {
 
   await t.test("refuses policies before their plans fill it, and can still drain", async () => {
     let reply = { status: 200, text: "" };
-    for (let first = 0; reply.status === 200; first += 400) {
+    for (let first = 0; reply.status === 200; first += 100) {
       assert.ok(first < 10_000, "no batch was refused");
-      reply = await server.api("POST", "/resources", { changes: makePolicies(first, 400) });
+      reply = await server.api("POST", "/resources", { changes: makePolicies(first, 100) });
     }
     assert.match(reply.text, /it needs .*MiB of memory/);
 
@@ -118,7 +118,7 @@ test("a cluster refuses a revision whose files do not fit, also with --force", {
     (_, i) => `t${i} TXT ${`"${"x".repeat(250)}" `.repeat(8)}`,
   );
   const refused = await apply(2, texts.join("\n"));
-  assert.equal(refused.code, 1, refused.text);
+  assert.equal(refused.code, 1, refused.text + server.stderr().slice(-1500));
   assert.match(refused.text, /the revision was not made, because it needs \d+ MiB of memory/);
 
   const next = await apply(3, "www A 192.0.2.2");
