@@ -17,12 +17,17 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { join } from "node:path";
 import { reasonOf } from "../../base/reason.ts";
 import { isUnexplainedRefusal } from "../../cluster/fixed-texts.ts";
 import { addCounters, readCounters } from "../../dataplane/counter-values.ts";
 import { counterBlock, type Memory } from "../../dataplane/memory.ts";
+import { SAVED_TABLE_NAME } from "../../dataplane/saved/saved-name.ts";
 import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../documents/documents.ts";
 import { COUNTER_BLOCK_WORDS } from "../../layout/gen/counters.ts";
+import { estimateSuccessor } from "../../system/budget/estimates.ts";
+import { withWork } from "../../system/budget/work.ts";
+import { sizeOf } from "../../system/file.ts";
 import { findVersion, version } from "../../system/version.ts";
 import type { Ability } from "../../threads/abilities.ts";
 import { requireRoom, serverIn, untilReleased } from "../../threads/claim.ts";
@@ -124,7 +129,7 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
       estate.xdp.retry();
     },
     async upgrade(order = usualOrder()) {
-      if (successor !== null) return;
+      if (successor !== null || status.state === "running") return;
       setStatus({ state: "running", id: order.id, from: version, to: "", reason: "" });
       log.info({ program: order.program }, "upgrade: starting the new program");
       const handed = { sockets: readers.sockets(), links: estate.links.list() };
@@ -132,6 +137,7 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
       const counts = createCounting(estate);
       try {
         if (process.pid === 1) throw new Error(FIRST_PROCESS);
+        await requireMemory(offer.stateFolder, order);
         successor = startSuccessor(configFile, order, listNumbers(handed));
         const prepared = await prepare(successor, offer);
         setStatus({ to: prepared.version });
@@ -166,6 +172,16 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
 
 function usualOrder(): UpgradeOrder {
   return { id: randomUUID(), program: null, node: null, waitMs: UPGRADE_WAIT_SECS * 1000 };
+}
+
+/** Without room for both programs the kernel would kill the larger one, which answers. */
+async function requireMemory(stateFolder: string, { waitMs }: UpgradeOrder): Promise<void> {
+  const need = estimateSuccessor(sizeOf(join(stateFolder, SAVED_TABLE_NAME)));
+  try {
+    await withWork({ stage: "change", need, waitMsMax: waitMs }, async () => {});
+  } catch (error) {
+    throw new Error(`the new program cannot start beside this one: ${reasonOf(error)}`);
+  }
 }
 
 /** The control thread's list of what the new program would not serve. */

@@ -110,7 +110,10 @@ export const estimateYamlTree = (textOctets: number): number => 110 * textOctets
 export const estimateZones = (count: number): number => 3000 * count;
 
 /** Reading a catalog zone with so many names. */
-export const estimateCatalog = (names: number): number => 400 * names;
+export const estimateCatalog = (names: number): number => 1300 * names;
 
 /** The new files of a revision in the log of a cluster, in messages, and while they are put together again. */
 export const estimateRevision = (fileOctets: number): number => 8 * fileOctets;
+
+/** A second server during an upgrade: the least that it takes to answer, and its copy of the table. */
+export const estimateSuccessor = (tableOctets: number): number => 80 * MIB + tableOctets;

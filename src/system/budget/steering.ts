@@ -8,8 +8,10 @@ import { explainShortage, MIB, measureRoom } from "./room.ts";
 
 type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
 
-/** Octets for each region: of one rule, of each POP that the rule may choose, and of the plans that replace them while
- * a POP is out, which concerns fewer regions the more POPs there are. Equal policies share them. */
+/**
+ * Octets for each region: of a rule, and of each POP that it may choose. `failover` is for the new plans while a POP
+ * is out, and is divided by the number of POPs. Equal policies share all this.
+ */
 const PER_REGION = { rule: 80, popOfRule: 0.7, popOfPool: 18, failover: 800 } as const;
 /** About as many as the built-in map and a city database have, and a country database. */
 const REGIONS = { states: 500, countries: 250 } as const;

@@ -44,9 +44,20 @@ function aimed(
   };
 }
 
-async function create(world: World, server: Server, zone: string, dice: Dice): Promise<void> {
+/** With these a request waits for its turn in the budget of memory, and is on record while it runs. */
+const LARGE_ZONE_NAMES = 3000;
+
+async function create(
+  world: World,
+  server: Server,
+  zone: string,
+  dice: Dice,
+  moreNames = 0,
+): Promise<void> {
   const [own, text] = [dice.pick(LABELS), `z${dice.seed()}`];
   const records = [{ name: `${own}.${zone}`, type: "TXT", ttl: 60, data: [text] }];
+  for (let i = 0; i < moreNames; i++)
+    records.push({ name: `h${i}.${zone}`, type: "A", ttl: 60, data: ["192.0.2.1"] });
   const settings = { allowTransfer: ["192.0.2.0/24"] };
   const body = { zone, nameservers: ["ns1.example.org"], records, settings };
   const reply = await api(server, "POST", "/api/v1/zones", body);
@@ -106,6 +117,13 @@ export const madeZoneActions: readonly Row[] = [
     run: addOrRemoveChild,
   },
   { name: "create a zone", run: aimed(create) },
+  {
+    name: "replace a zone by a large one",
+    run: aimed(async (world, server, zone, dice) => {
+      await remove(world, server, zone);
+      await create(world, server, zone, dice, LARGE_ZONE_NAMES);
+    }),
+  },
   { name: "delete a zone", run: aimed(remove) },
   {
     name: "delete a zone and create it again",

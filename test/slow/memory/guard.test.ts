@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Memory that no estimate knows of is taken by an operator's strategy, which runs in a thread of the control thread. */
+/** Memory that is taken by other things than the work on an input. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { until } from "../../support/daemon.ts";
+import { runAzimuth, until } from "../../support/daemon.ts";
 import { lacksCgroups } from "../../support/memory/cgroup.ts";
 import { keepAsking, startLimitedServer } from "../../support/memory/limited-server.ts";
 
@@ -12,6 +12,7 @@ test("the threads that take input are restarted before the kernel kills the serv
   const server = await startLimitedServer(t, 512);
   const { site, sections } = server;
   const trigger = site.path("trigger");
+  // An operator's strategy runs in a thread of the control thread, and no estimate knows of it.
   // It stays just below the limit, so the result does not depend on how soon a busy machine runs the guard.
   site.write(
     "strategies/greedy.mjs",
@@ -38,4 +39,22 @@ test("the threads that take input are restarted before the kernel kills the serv
   assert.equal(changed.status, 200, changed.text);
   assert.equal(await countLost(), 0);
   assert.equal(server.cgroup.kills(), 0);
+});
+
+test("an upgrade is refused without room for the second program", {
+  skip: lacksCgroups(),
+}, async (t) => {
+  const { site, cgroup, isServed } = await startLimitedServer(t, 512);
+  const upgrade = async () => {
+    const command = runAzimuth(site, ["upgrade", "-c", site.configFile]);
+    return { code: await command.ended, text: command.stdout() + command.stderr() };
+  };
+
+  await until("the garbage of the start is collected", () => cgroup.usedMiB() < 150);
+  cgroup.setLimit(176);
+  const refused = await upgrade();
+  assert.equal(refused.code, 1, refused.text);
+  assert.match(refused.text, /cannot start beside this one: it needs .*MiB/);
+  assert.equal(cgroup.kills(), 0);
+  assert.ok(await isServed("www.example.org."));
 });

@@ -13,6 +13,7 @@ import {
   type Way,
 } from "../../support/memory/large-inputs.ts";
 import {
+  assertUnharmed,
   keepAsking,
   type LimitedServer,
   startLimitedServer,
@@ -54,8 +55,7 @@ async function withServer(t: TestContext, work: (server: LimitedServer) => Promi
   await work(server);
 
   assert.equal(await countLost(), 0);
-  assert.equal(server.cgroup.kills(), 0);
-  assert.doesNotMatch(server.process.stderr(), /thread ended|memory has run out/);
+  assertUnharmed(server.process.stderr(), server.cgroup);
   const record = { ttl: 5, data: ["192.0.2.9"] };
   const changed = await server.api("PUT", "/zones/example.org/records/last.example.org/A", record);
   assert.equal(changed.status, 200, changed.text);

@@ -7,6 +7,7 @@ import { createSite, runAzimuth, startProcess, until, zoneText } from "../../sup
 import { createCgroup, lacksCgroups } from "../../support/memory/cgroup.ts";
 import { addressLines } from "../../support/memory/large-inputs.ts";
 import {
+  assertUnharmed,
   type LimitedServer,
   startLimitedServer,
   TRANSFER_KEY,
@@ -80,8 +81,7 @@ test("a server with 384 MiB", { skip }, async (t) => {
     assert.equal(await drained.ended, 0, drained.stderr());
   });
 
-  assert.doesNotMatch(server.process.stderr(), /thread ended|memory has run out/);
-  assert.equal(server.cgroup.kills(), 0);
+  assertUnharmed(server.process.stderr(), server.cgroup);
 });
 
 test("a cluster refuses a revision whose files do not fit, also with --force", {
@@ -123,6 +123,5 @@ test("a cluster refuses a revision whose files do not fit, also with --force", {
 
   const next = await apply(3, "www A 192.0.2.2");
   assert.equal(next.code, 0, next.text);
-  assert.doesNotMatch(server.stderr(), /thread ended|memory has run out/);
-  assert.equal(cgroup.kills(), 0);
+  assertUnharmed(server.stderr(), cgroup);
 });

@@ -10,7 +10,7 @@ import { createSite, httpRequest, startProcess, until, zoneText } from "../daemo
 import { ask } from "../daemon-client.ts";
 import { tokensOf } from "../limited.ts";
 import { freePort } from "../ports.ts";
-import { createCgroup } from "./cgroup.ts";
+import { type Cgroup, createCgroup } from "./cgroup.ts";
 
 export const TRANSFER_KEY = {
   name: "transfer.",
@@ -123,4 +123,11 @@ export async function keepAsking({ site, address }: LimitedServer): Promise<() =
     assert.notEqual(result, "", "the client has got a wrong answer");
     return JSON.parse(result)[0];
   };
+}
+
+/** No thread was restarted, and no process killed. */
+export function assertUnharmed(log: string, cgroup: Cgroup): void {
+  const at = log.search(/thread ended|memory has run out/);
+  assert.equal(at, -1, log.slice(Math.max(0, at - 1500), at + 500));
+  assert.equal(cgroup.kills(), 0);
 }
