@@ -41,6 +41,9 @@ export interface Demand {
 /** Work with a smaller need does not wait for other work to end, and holds up none. */
 export const LARGE_NEED = 4 * MIB;
 
+/** The estimates of jobs lean low. */
+const JOB_MARGIN = 1.5;
+
 const POLL_MS = 50;
 /** By then idle threads have ended, and collected memory is back with the system. */
 const SETTLE_MS = 2000;
@@ -51,16 +54,19 @@ let timer: NodeJS.Timeout | undefined;
 
 /** Resolves with the slot of the work, or with null if it runs without one. Rejects with a refusal. */
 export async function admit(ledger: Ledger, demand: Demand): Promise<number | null> {
-  const { need, needMin = need } = demand;
+  const { stage, need, needMin = need } = demand;
   if (needMin > ledger.readFigure("limit") + Math.max(0, measureRoom()))
     throw createShortage(needMin, measureRoom());
 
   const slot = await awaitTurn(ledger, demand);
   // Small work may use half of the reserve, so a full server can still be changed.
   const measureOwnRoom = () => measureRoom() + (need < LARGE_NEED ? measureReserve(ledger) / 2 : 0);
-  if (needMin <= measureOwnRoom()) return slot;
+  // A job that begins beside garbage may reach the limit before its stop has an effect.
+  const isLargeJob = stage === "job" && need >= LARGE_NEED && !demand.isUrgent;
+  const wanted = isLargeJob ? JOB_MARGIN * need : needMin;
+  if (wanted <= measureOwnRoom()) return slot;
 
-  await awaitCollection(() => needMin <= measureOwnRoom());
+  await awaitCollection(() => wanted <= measureOwnRoom());
   if (slot !== null) ledger.setSize(slot, "availableAtStart", measureAvailable(ledger));
   if (needMin <= measureOwnRoom()) return slot;
 

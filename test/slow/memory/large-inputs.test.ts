@@ -26,8 +26,10 @@ const seed = Number(process.env["SEED"] ?? (isLong ? Date.now() % 1_000_000 : 20
 const prng = createPrng(seed);
 const CLEAR_REFUSAL = /it needs .*MiB of memory.* 512 MiB|other work is using the memory/;
 
-/** From 2 % to all, and as often below 14 % as above. */
-const drawShare = (): number => 0.02 ** (nextRandom(prng) / 2 ** 32);
+const SHARE_MIN = 0.02;
+
+/** From the least to all, and as often below 14 % as above. */
+const drawShare = (): number => SHARE_MIN ** (nextRandom(prng) / 2 ** 32);
 
 let zoneCount = 0;
 
@@ -73,6 +75,8 @@ test("inputs of drawn sizes, one by one and then all at once", { skip }, async (
     await withServer(t, async (server) => {
       const alone = Object.entries(isLong ? { ...WAYS, ...WAYS_OF_STEERING } : WAYS_OF_STEERING);
       for (const way of alone) await send(t, server, way, drawShare());
+      for (const way of Object.entries(WAYS_OF_STEERING))
+        assert.ok(await send(t, server, way, SHARE_MIN), `${way[0]} was refused`);
 
       const taken = await Promise.all(
         Object.entries(WAYS).map((way) => send(t, server, way, drawShare())),

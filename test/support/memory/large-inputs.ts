@@ -189,7 +189,7 @@ const policiesInFile: Way = async (server, zone, share) => {
   const steering = makeSteering(id, 6000 * share);
   for (const [kind, rows] of steering) Object.assign(sections[kind], Object.fromEntries(rows));
   const refusal = findFault(await server.reload(), "azimuth.yaml");
-  const { status } = await server.api("GET", `/policies/${id}-0`);
+  const { status } = await server.api("GET", `/resources/policies/${id}-0`);
 
   for (const [kind, rows] of steering) for (const [key] of rows) delete sections[kind][key];
   await server.reload();
