@@ -4,7 +4,7 @@
  * up to 192 MiB for new objects, and four times the live data for old ones.
  *
  * Invariant
- *   never-fatal  These bounds only make collections more frequent. Live data may grow beyond them.
+ *   never-fatal  These bounds only make collections more frequent. Live data may fill all of the memory.
  */
 import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";

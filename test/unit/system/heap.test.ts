@@ -7,7 +7,7 @@ import { sizeHeap } from "../../../src/system/heap.ts";
 import { COMPILED } from "../../support/program.ts";
 import { read, sources } from "../../tidy/tree.ts";
 
-test("a cgroup's limit makes heaps smaller, and never bounds live data", (t) => {
+test("a cgroup's limit makes heaps smaller, and live data may fill all of it", (t) => {
   const [tight, roomy, unknown] = [256 * 2 ** 20, 2 ** 64, 0].map((size) => {
     const { mock } = t.mock.method(process, "constrainedMemory", () => size);
     const limits = sizeHeap("control");
@@ -17,7 +17,7 @@ test("a cgroup's limit makes heaps smaller, and never bounds live data", (t) => 
 
   assert.ok(tight.maxYoungGenerationSizeMb < roomy.maxYoungGenerationSizeMb);
   assert.deepEqual(unknown, roomy);
-  assert.equal(tight.maxOldGenerationSizeMb, undefined);
+  assert.equal(tight.maxOldGenerationSizeMb, 256);
 });
 
 test("every thread gets a size for its heap", () => {
