@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { test } from "node:test";
+import { findBucket } from "../../../src/answer/pick.ts";
+import { TRIAL_BUCKETS } from "../../../src/layout/limits.ts";
 import {
   createSite,
   runAzimuth,
@@ -20,7 +22,12 @@ import { range } from "../../support/steering/many-policies.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const ADDRESSES = { fra: "192.0.2.1", lhr: "192.0.2.2", ams: "192.0.2.3" };
-const GERMANS = range(256).map((i) => `85.214.${i}.0`);
+/** The clock decides which buckets try another POP, so each bucket has two of these networks. */
+const GERMANS = [
+  ...Map.groupBy(range(2048), (i) =>
+    findBucket({ family: 4, high: 0x55d00000 + (i << 8), low: 0, scopeBase: 0 }, 24),
+  ).values(),
+].flatMap((networks) => networks.slice(0, 2).map((i) => `85.${208 + (i >> 8)}.${i & 255}.0`));
 const KENYANS = range(40).map((i) => `41.90.${i}.0`);
 
 const sections = (learn) => ({
@@ -33,7 +40,7 @@ const sections = (learn) => ({
     world: {
       default: "EU",
       networks: {
-        de: { prefixes: ["85.214.0.0/16"], location: "EU/DE" },
+        de: { prefixes: ["85.208.0.0/13"], location: "EU/DE" },
         ke: { prefixes: ["41.90.0.0/18"], location: "AF/KE" },
       },
     },
@@ -77,6 +84,7 @@ test("a preview shows the gain, and one line takes it", { skip: noValidators }, 
     const clients = await findClientsOf("lhr");
     return clients.length > 0 && clients;
   });
+  assert.equal(GERMANS.length, 2 * TRIAL_BUCKETS);
   assert.ok((await findClientsOf("fra")).length > 240);
   const explained = await runVerb(site, "explain", "www.a.test", "--subnet", "85.214.0.0/24");
   assert.match(explained.out, /scope +\/24, narrowed while some networks of the region try/);
