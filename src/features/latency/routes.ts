@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for latencies between clients and POPs. */
 import * as z from "zod";
-import { learningShape } from "../../documents/schema-learning.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { pageQuery, pageReply } from "../../http/paging.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { learningRoutes, NO_POLICY, policyQuery } from "./learning-routes.ts";
 import { MS_MAX } from "./passing.ts";
 import { service } from "./service.ts";
 
@@ -77,39 +77,13 @@ const reachabilityDocument = {
   }),
 };
 
-const policyQuery = z.strictObject({
-  policy: z.string().describe("Id of the policy, or of a branch such as `www/own`."),
-});
-
 const targetsDocument = {
   name: "LatencyTargets",
   shape: z.looseObject({ pops: z.array(z.string()).describe("Ids of at most four POPs.") }),
 };
 
-const learningDocument = {
-  name: "Learning",
-  shape: z.looseObject({
-    policies: z.array(learningShape),
-    omitted: z.number().int().describe("Less busy policies that are left out."),
-  }),
-};
-
-const NO_POLICY = "There is no such policy.";
-
 export const routes: readonly RouteRow[] = [
-  route({
-    id: "getLearning",
-    method: "GET",
-    role: "read",
-    path: "/api/v1/learning",
-    doc: "The fastest POP of each measured region, the gain against the map, and the cost of trying. Without `policy`, for the 20 busiest policies that learn.",
-    query: policyQuery.partial(),
-    replies: [one(learningDocument, "The policies."), one("Problem", NO_POLICY, 404)],
-    handle(latency, { policy }) {
-      const gains = latency.gains(policy);
-      return gains === null ? problemReply(404, NO_POLICY) : jsonReply(gains);
-    },
-  }),
+  ...learningRoutes,
   route({
     id: "getLatencyTargets",
     method: "GET",
