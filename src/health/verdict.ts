@@ -101,6 +101,8 @@ export interface EndpointVerdict {
   readonly downFor?: Readonly<Record<string, PlaceDown>>;
   /** Its source is adding or removing it, so its absence is no failure. */
   readonly phase?: "starting" | "leaving";
+  /** It was added to its pool and has never been up, so `minUpRatio` does not miss it. */
+  readonly isNew?: true;
   /** The reason of the first target that is not up; "" if the endpoint is up. */
   readonly reason: string;
   /** The forced state that decides instead of the probes; null if they do. */

@@ -43,6 +43,7 @@ import { admitOutcome, awaitsCluster, follow, probedHere, takeFollowed } from ".
 import { forcedTable, noteForced } from "./forced.ts";
 import { recallLearned } from "./learned.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
+import { noteNewcomers } from "./newcomers.ts";
 import { isFirstRound, judgeAll, noteOverload, planAll, replan, retime } from "./plan.ts";
 import { noteStarts } from "./starts.ts";
 import { NOTHING_DESIRED, type SavedSteering, type SteeringCore, served } from "./state.ts";
@@ -82,6 +83,7 @@ export function createSteeringCore(): SteeringCore {
     unixOffsetMs: 0,
     returns: new Map(),
     starts: new Map(),
+    newcomers: new Set(),
     delays: new Map(),
     ends: new Map(),
     serving: null,
@@ -223,6 +225,7 @@ function takeWanted(
   core.returns = new Map(inheritStates(core.returns, core.endpoints));
   core.targets = next.plan;
   noteStarts(core, { desired, endpoints, verdicts }, now);
+  noteNewcomers(core, desired);
   return new Map([...replacingDown(core, core.tracks, now), ...inherited]);
 }
 
@@ -259,6 +262,9 @@ export function isSameSteering(before: DesiredState, state: DesiredState): boole
 function takeSaved(core: SteeringCore, saved: SavedSteering, hasOtherSteering: boolean): void {
   core.saved = saved;
   if (!hasOtherSteering) return;
+
+  // The files were edited while no server ran.
+  noteNewcomers(core, saved.state);
   const { delays, drains } = core;
   core.serving = {
     desired: saved.state,

@@ -13,10 +13,12 @@
  *       server that hears too few others: it might do so for as long as they are gone.
  *   E3  A failure during the start of an endpoint is no outage after a restart either.
  */
+import { getOrCompute } from "../base/remembered.ts";
 import type { AgreedTrack } from "../health/agree.ts";
 import type { PlaceStatuses } from "../health/speakers.ts";
 import { askedPart } from "../health/targets.ts";
 import { newTrack, type Track } from "../health/track.ts";
+import { describeMachine } from "./newcomers.ts";
 import type { SteeringCore } from "./state.ts";
 
 /** A target that was down, that has recovered lately, or of which regions believe different things. */
@@ -28,6 +30,8 @@ export interface EarlierTarget {
   readonly places?: PlaceStatuses;
   /** When the start of its endpoint ends or has ended (starts.ts), on the same clock. */
   readonly startEndsAt?: number;
+  /** Its machines that have never been up (newcomers.ts). */
+  readonly newcomers?: readonly string[];
 }
 
 /** The longest gradual return. Milliseconds. */
@@ -40,6 +44,7 @@ export function targetsToRemember(core: SteeringCore, now: number): readonly Ear
   const starts = new Map(
     core.starts.entries().flatMap(([id, at]) => keysOf(core, id).map((key) => [key, at] as const)),
   );
+  const newcomersByTarget = groupNewcomers(core);
   for (const [target, own] of tracks) {
     // What was agreed on last stays while the thread of the cluster is restarted, or has ended.
     const common = following === null ? agreed.get(target) : undefined;
@@ -49,12 +54,27 @@ export function targetsToRemember(core: SteeringCore, now: number): readonly Ear
     const places = earlierPlaces.get(target) ?? common?.places;
     const startEndsAt = starts.get(target);
     const isStarting = startEndsAt !== undefined && now < startEndsAt;
-    if (!down && !isRecent && !isStarting && places === undefined) continue;
+    const newcomers = newcomersByTarget.get(target);
+    if (!down && !isRecent && !isStarting && !places && !newcomers) continue;
     const recoveredAt = isRecent ? track.recoveredAt : null;
     const start = startEndsAt !== undefined && { startEndsAt };
-    rows.push({ target, down, recoveredAt, ...(places && { places }), ...start });
+    const optional = { ...(places && { places }), ...start, ...(newcomers && { newcomers }) };
+    rows.push({ target, down, recoveredAt, ...optional });
   }
   return rows;
+}
+
+/** By target. Pools may share a target, and its machine may be new in only one of them. */
+function groupNewcomers(core: SteeringCore): ReadonlyMap<string, readonly string[]> {
+  const byTarget = new Map<string, string[]>();
+  if (core.newcomers.size === 0) return byTarget;
+
+  for (const { id, pool, endpoint } of core.endpoints.endpoints) {
+    const machine = describeMachine(pool, endpoint);
+    const [target] = core.newcomers.has(machine) ? keysOf(core, id) : [];
+    if (target !== undefined) getOrCompute(byTarget, target, () => []).push(machine);
+  }
+  return byTarget;
 }
 
 function keysOf({ targets }: SteeringCore, endpoint: string): readonly string[] {
@@ -86,6 +106,8 @@ export function recallTargets(
     earlier.flatMap(({ target, places }) => (places === undefined ? [] : [[target, places]])),
   );
   recallStarts(core, earlier);
+  for (const { newcomers = [] } of earlier)
+    for (const machine of newcomers) core.newcomers.add(machine);
   const reason = "down before the server started";
   const tracks = new Map<string, Track>();
   for (const { target, down, recoveredAt } of earlier) {

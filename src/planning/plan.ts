@@ -30,6 +30,7 @@ import { followOtherFamily } from "./families.ts";
 import { agreeWithFollowed } from "./following.ts";
 import { forcedTable, forceVerdicts } from "./forced.ts";
 import { handOver } from "./handover.ts";
+import { markNewcomers } from "./newcomers.ts";
 import { judgePlaces } from "./places.ts";
 import { putRecords } from "./plan-changes.ts";
 import { classifyChange, compareGroups, createRecordUpdater } from "./plan-records.ts";
@@ -139,7 +140,7 @@ export function believedTracks({
 
 /**
  * Judges the endpoints of one configuration. The steps build on each other: probes, health by region,
- * new endpoints, delays, reports of browsers, forced states, schedules.
+ * new endpoints, delays, reports of browsers, forced states, schedules, machines that have never been up.
  */
 function judge(
   of: Judged,
@@ -157,7 +158,7 @@ function judge(
   of.delays = delayed.delays;
   const clock = { now, unixOffsetMs: core.unixOffsetMs };
   const after = withEnds(of, handOver(of, forceVerdicts(of, core.forced, clock)));
-  of.verdicts = after;
+  of.verdicts = markNewcomers(of.endpoints, core.newcomers, after);
   return noteTransitions(of, before);
 }
 
@@ -301,6 +302,7 @@ function sameVerdict(a: EndpointVerdict | undefined, b: EndpointVerdict): boolea
     a.v4 === b.v4 &&
     a.v6 === b.v6 &&
     a.phase === b.phase &&
+    a.isNew === b.isNew &&
     a.suspect === b.suspect &&
     a.lingers === b.lingers &&
     a.returnMs === b.returnMs &&

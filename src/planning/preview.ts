@@ -28,6 +28,7 @@ import type { RegionEntry, RegionPlan } from "../steer/region-plan.ts";
 import { type Strength, strengthOf, ways } from "../steer/strength.ts";
 import { type Delays, delayVerdicts } from "./delays.ts";
 import { type ForcedTable, forcedTable, overlayForced } from "./forced.ts";
+import { markNewcomers } from "./newcomers.ts";
 import { classifyChange } from "./plan-records.ts";
 import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "./state.ts";
 
@@ -68,7 +69,8 @@ export function previewForced(
   const { desired, endpoints, byProbes, drains, delays: delaysNow } = served(core);
   const verdictsWith = (table: ForcedTable, remembered: Delays) => {
     const { judged } = delayVerdicts(endpoints, byProbes, remembered, table, now);
-    return overlayForced(endpoints, judged, table, null);
+    const verdicts = overlayForced(endpoints, judged, table, null);
+    return markNewcomers(endpoints, new Set(core.newcomers), verdicts);
   };
   const [before, after] = [
     verdictsWith(forcedTable(desired, core.forced, drains), delaysNow),

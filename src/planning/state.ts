@@ -145,6 +145,8 @@ export interface SteeringCore extends Judged {
   measured: MeasuredLatencies;
   /** By the id of an endpoint from a source: when its start ends or has ended (starts.ts). */
   starts: Map<string, number>;
+  /** Machines that were added to a pool and have never been up (newcomers.ts). */
+  newcomers: Set<string>;
   /** What the browsers of single regions cannot reach. */
   unreached: readonly Unreached[];
   /** Since when the server gets more queries than it can answer; null: it does not. */

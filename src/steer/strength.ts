@@ -50,6 +50,8 @@ export interface EndpointFact {
   readonly downFor?: Readonly<Record<string, { readonly families: number }>>;
   /** It is being added or removed by its source, so it is not missed. */
   readonly phase?: "starting" | "leaving";
+  /** It has never been up, so `minUpRatio` does not miss it either. */
+  readonly isNew?: true;
   /** What an operator has decided instead of the probes. */
   readonly forced: { readonly state: string } | null;
 }
@@ -188,7 +190,9 @@ function weightsOf(
     if (parent !== undefined) return;
     const own = Math.max(1, endpoint.weight);
     const isUp = (servedFlags(shares[i]!) & up) !== 0;
-    if (isUp || (facts[at]!.phase === undefined && !endpoint.isHeld)) allWeight += own;
+    const { phase, isNew } = facts[at]!;
+    const isMissed = phase === undefined && !isNew && !endpoint.isHeld;
+    if (isUp || isMissed) allWeight += own;
     if (!isUp) return;
     upWeight += own;
     weight += own * shares[i]!.ramp;

@@ -11,6 +11,7 @@ import type { Impact } from "../../documents/documents.ts";
 import type { EndpointVerdict, ForcedState } from "../../health/verdict.ts";
 import { type Delays, delayVerdicts } from "../../planning/delays.ts";
 import { forcedTable } from "../../planning/forced.ts";
+import { listNewcomers } from "../../planning/newcomers.ts";
 import type { MapFacts } from "../../planning/state.ts";
 import { served } from "../../planning/state.ts";
 import type { Traffic } from "../../planning/traffic.ts";
@@ -24,7 +25,11 @@ import { runOnce } from "../../threads/run-once.ts";
 
 export type Change =
   | { readonly forced: readonly ForcedState[]; readonly delays: Delays }
-  | { readonly states: readonly [before: DesiredState, after: DesiredState] };
+  | {
+      readonly states: readonly [before: DesiredState, after: DesiredState];
+      /** By endpoint: what trial probes have found. Other new endpoints count as healthy. */
+      readonly tried?: ReadonlyMap<string, EndpointVerdict>;
+    };
 
 /** The steering before the change, or after it. */
 export interface Version {
@@ -51,6 +56,8 @@ export interface ImpactJob {
   readonly facts: Pick<CoreView, "loads" | "scores" | "measured" | "vantages" | "following">;
   readonly lastLoads: CoreView["loadTable"]["lastFacts"];
   readonly drains: readonly string[];
+  /** In either version (src/planning/newcomers.ts). */
+  readonly newcomers: readonly string[];
   /** By policy and region: queries per second. Policies without queries are left out. */
   readonly rates: ReadonlyMap<string, Float64Array>;
   /** By policy or branch, and region: the load that load sharing attributes to it. */
@@ -87,6 +94,7 @@ export function jobOf(core: CoreView, change: Change, present: Present): ImpactJ
     facts: { loads, scores, measured, vantages, following },
     lastLoads: core.loadTable.lastFacts,
     drains: [...core.drains],
+    newcomers: [...core.newcomers, ...("states" in change ? listNewcomers(...change.states) : [])],
     rates: new Map(rates),
     asked: askedOf(core, traffic),
     trims: (balance?.rows.sites.sites ?? []).map(({ pool, pop }, site) => {
@@ -122,7 +130,7 @@ function ofForced(
 
 function ofStates(
   core: CoreView,
-  { states }: Extract<Change, { readonly states: unknown }>,
+  { states, tried = new Map() }: Extract<Change, { readonly states: unknown }>,
   now: number,
 ): Changed {
   const { forced } = core;
@@ -135,7 +143,7 @@ function ofStates(
   return {
     versions: [
       { state: before!, forced, judged },
-      { state: after!, forced, judged: new Map(kept) },
+      { state: after!, forced, judged: new Map([...kept, ...tried]) },
     ],
     handovers,
     notes: isDivided

@@ -134,9 +134,9 @@ function wayOf(before: Outcome, after: Outcome | null): Way | null {
   const part = Math.max(
     ...[leaving, coming].map((all) => all.reduce((sum, [, one]) => sum + one, 0)),
   );
-  const isByLoad =
+  const isByBalance =
     part > 0 && after !== null && surplus(before.calm, after.calm).length === 0 && old !== NOWHERE;
-  if (loss === undefined && part < (isByLoad ? BY_LOAD_MIN : PART_MIN)) return null;
+  if (loss === undefined && part < (isByBalance ? BY_LOAD_MIN : PART_MIN)) return null;
   // Clients that keep their worse endpoints are shown where they are.
   const [from, to] = part > 0 ? [leaving, coming] : [surplus(old, NOWHERE), surplus(next, NOWHERE)];
   const placesOf = (all: typeof from) =>
@@ -147,7 +147,7 @@ function wayOf(before: Outcome, after: Outcome | null): Way | null {
     morePlaces: Math.max(0, from.length - PLACES_MAX) + Math.max(0, to.length - PLACES_MAX),
     left: loss === undefined ? null : LEFT[loss.level]!,
     family: loss?.family ?? null,
-    isByLoad,
+    isByLoad: isByBalance && !before.isScored && !after.isScored,
     part: roundPart(part),
   };
 }

@@ -9,12 +9,14 @@ import { planStates } from "../../layout/plan.ts";
 import { createSteeringCore } from "../../planning/core.ts";
 import { rowsInForce } from "../../planning/destinations.ts";
 import { forcedTable, overlayForced } from "../../planning/forced.ts";
+import { markNewcomers } from "../../planning/newcomers.ts";
 import { planAll } from "../../planning/plan.ts";
 import { createServedFinder, type Served } from "../../planning/preview.ts";
 import type { PlanSet, PolicyRecord } from "../../planning/state.ts";
 import { indexEndpoints } from "../../steer/endpoints.ts";
 import type { LearnedBalance } from "../../steer/learned.ts";
 import type { PolicyStructure } from "../../steer/lines.ts";
+import { isScored } from "../../steer/preferences.ts";
 import type { RegionPlan } from "../../steer/region-plan.ts";
 import type { ImpactJob, Version } from "./job.ts";
 import { createSpreads, NOWHERE, type Outlet, type Spread } from "./spread.ts";
@@ -24,6 +26,8 @@ export interface Outcome {
   /** If there were room everywhere. */
   readonly calm: Spread;
   readonly served: Served;
+  /** Scores, such as latencies, have moved it from `calm`, and not load alone. */
+  readonly isScored: boolean;
 }
 
 export interface Scene extends PlanSet {
@@ -56,7 +60,8 @@ export function sceneOf(
     const verdict = judged.get(id) ?? VERDICT_UNPROBED;
     return { ...verdict, recoveredAt: null, returnedAt: null, suspect: false };
   });
-  const verdicts = overlayForced(endpoints, settled, forcedTable(state, forced, job.drains), null);
+  const ordered = overlayForced(endpoints, settled, forcedTable(state, forced, job.drains), null);
+  const verdicts = markNewcomers(endpoints, new Set(job.newcomers), ordered);
   return createScene(planAll(core, 0, { ...core, desired: state, endpoints, verdicts }));
 }
 
@@ -73,6 +78,7 @@ function createScene({ policies, planned }: PlanSet): Scene {
       spread,
       calm: row === plan ? spread : divide(plan),
       served: findServed(structure, plan),
+      isScored: row !== plan && isScored(row.by ?? structure.policy),
     };
   };
 

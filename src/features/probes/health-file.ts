@@ -61,14 +61,15 @@ export function readHealth(stateFolder: string, offsetMs: number, now: number): 
 
 /** Times are in UNIX time. */
 function parseRow(row: Readonly<Record<string, unknown>>): EarlierTarget | null {
-  const { target, down, places } = row;
+  const { target, down, places, newcomers } = row;
   const recoveredAt =
     typeof row["recoveredAt"] === "string" ? Date.parse(row["recoveredAt"]) : null;
   if (typeof target !== "string" || typeof down !== "boolean") return null;
   if (Number.isNaN(recoveredAt) || !isPlaces(places)) return null;
   const startEndsAt = Date.parse(String(row["startEndsAt"]));
   const start = !Number.isNaN(startEndsAt) && { startEndsAt };
-  return { target, down, recoveredAt, ...(places && { places }), ...start };
+  const added = Array.isArray(newcomers) && { newcomers: newcomers.filter(isText) };
+  return { target, down, recoveredAt, ...(places && { places }), ...start, ...added };
 }
 
 function isPlaces(value: unknown): value is PlaceStatuses | undefined {

@@ -16,7 +16,9 @@ import {
   planTargets,
   probeIdOf,
 } from "../../health/targets.ts";
+import { newTrack, type Track } from "../../health/track.ts";
 import type { ProbeTarget } from "../../health/types.ts";
+import { type EndpointVerdict, judgeEndpoint } from "../../health/verdict.ts";
 import { createAuthorities } from "../../net/authorities.ts";
 import { createSecrets, createTokens } from "../../net/token-file.ts";
 import type { ProbeResult, ProbeRunner } from "../../plugins/probe.ts";
@@ -32,19 +34,44 @@ const RETRIED_TIMEOUT_MS_MAX = 5000;
 interface Use {
   readonly endpoint: string;
   readonly target: ProbeTarget;
+  /** All of the endpoint. */
+  readonly targets: EndpointTargets;
 }
 
-export async function tryProbes(states: States, role: Role): Promise<TriedProbe[]> {
+export interface ProbeTrial {
+  readonly probes: readonly TriedProbe[];
+  /** By endpoint: the verdicts that the failed probes would give. */
+  readonly failing: ReadonlyMap<string, EndpointVerdict>;
+}
+
+export async function tryProbes(states: States, role: Role): Promise<ProbeTrial> {
   const uses = listNewUses(states).slice(0, TRIED_MAX);
-  if (uses.length === 0) return [];
-  if (!includesRole(role, "admin"))
-    return uses.map((use) => describeUse(use, "untried", "a trial needs the role admin"));
+  if (uses.length === 0 || !includesRole(role, "admin")) {
+    const probes = uses.map((use) => describeUse(use, "untried", "a trial needs the role admin"));
+    return { probes, failing: new Map() };
+  }
 
   const results = await sendProbes(new Set(uses.map(({ target }) => target)));
-  return uses.map((use) => {
+  const probes = uses.map((use) => {
     const { passed, abstained, reason } = results.get(use.target)!;
     return describeUse(use, abstained ? "untried" : passed ? "passed" : "failed", reason);
   });
+  return { probes, failing: judgeFailures(uses.filter((_, i) => probes[i]!.outcome === "failed")) };
+}
+
+/** The other probes of these endpoints count as passing, so `upMin` and probes that only observe have their effect. */
+function judgeFailures(failed: readonly Use[]): ProbeTrial["failing"] {
+  const failedKeys = new Set(failed.map(({ target }) => target.key));
+  const createTrack = (key: string): Track => {
+    return { ...newTrack(0), status: failedKeys.has(key) ? "down" : "up" };
+  };
+
+  return new Map(
+    failed.map(({ endpoint, targets }) => {
+      const tracks = new Map(listKeys(targets).map((key) => [key, createTrack(key)]));
+      return [endpoint, judgeEndpoint(targets, tracks)];
+    }),
+  );
 }
 
 function describeUse({ endpoint, target }: Use, outcome: TriedProbe["outcome"], reason: string) {
@@ -74,7 +101,7 @@ function listNewUses(states: States): Use[] {
     const oldKeys = listKeys(oldPlan.endpoints.get(endpoint));
     return listKeys(own)
       .filter((key) => !oldKeys.includes(key))
-      .map((key) => ({ endpoint, target: targets.get(key)! }))
+      .map((key) => ({ endpoint, target: targets.get(key)!, targets: own }))
       .filter(({ target }) => !isOutside(target.probe.kind));
   });
 }
