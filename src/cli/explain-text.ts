@@ -231,7 +231,8 @@ function sitesText({ sites }: Steering, colour: boolean): string {
     const seenBy = site.unreached === true ? " (seen by browsers)" : "";
     const downHere = site.downHere === true ? `down for this region${seenBy}` : "";
     const rest = [site.standby ? "standby" : "", site.otherRow ? "last resort" : ""];
-    const marks = [by, leftOut, downHere, ...rest];
+    const passed = site.belowMinUpRatio === true ? "its pool is below minUpRatio" : "";
+    const marks = [by, leftOut, passed, downHere, ...rest];
     return [
       cell(serves ? "*" : living === 0 ? "-" : " ", serves ? "good" : "warn"),
       cell(site.pop ?? "all POPs", serves ? "bold" : "plain"),

@@ -13,6 +13,8 @@ export interface Symptom {
   readonly sinceMs?: number | undefined;
   /** For the title: `count` of the subject's `total` things are affected, and the server has `all`. */
   readonly figures?: { readonly count: number; readonly total?: number; readonly all?: number };
+  /** What clients get, if the usual effect of its kind is not true now. */
+  readonly effect?: string | undefined;
   /** It is worse than is usual for its kind. */
   readonly isCritical?: boolean;
 }

@@ -173,6 +173,20 @@ const warning = {
     effect: "The changes in it are not served.",
     advice: "Correct the file; `azimuth check` tests it.",
   },
+  "policy-drained": {
+    of: "policy",
+    title: "Only drained endpoints serve policy {id}",
+    many: "Only drained endpoints serve {n} policies",
+    effect: "Clients get them, because nothing else works. Switching them off causes an outage.",
+    advice: "Bring other endpoints back, or end the drain or the wait.",
+  },
+  "policy-passes-pool": {
+    of: "policy",
+    title: "Policy {id} passes over a pool with working endpoints",
+    many: "{n} policies pass over a pool with working endpoints",
+    effect: "The clients of that pool get other pools.",
+    advice: "Bring back endpoints of the pool, end a drain, or lower its `minUpRatio`.",
+  },
   "policy-last-resort": {
     of: "policy",
     title: "Policy {id} is on its last resort",

@@ -20,7 +20,13 @@ import type { PolicyStructure } from "../steer/lines.ts";
 import type { RegionBranch, RegionPlan } from "../steer/region-plan.ts";
 import type { Strength } from "../steer/strength.ts";
 import { popsNearTarget } from "./endpoint-summary.ts";
-import type { PolicyRecord, SteeringCore } from "./state.ts";
+import {
+  describeDrainedEntries,
+  describePassedPool,
+  listDrainedEntries,
+  listPassedPools,
+} from "./in-service.ts";
+import type { PlannedWith, PolicyRecord, SteeringCore } from "./state.ts";
 import { roundRate } from "./traffic.ts";
 
 type Reason = Pick<Destination, "why" | "detail" | "causes" | "byShares">;
@@ -277,13 +283,11 @@ function reasonOf(
   const isShared = row.entries !== plans[region]!.entries;
   if (isShared && sharedBy(policy) !== "load") return { why: "wish", detail: sharedBy(policy) };
   const absent = absentAt(regions[region]!, planned.strengths, row.despite);
-  const passed = passedOver(
-    structure,
-    region,
-    seenStrengths(planned.strengths, absent),
-    plans[region]!,
-    absent,
-  );
+  const seen = { ...planned, strengths: seenStrengths(planned.strengths, absent) };
+  const passed = [
+    ...passedOver(structure, region, seen, plans[region]!, absent),
+    ...describeDrained(plans[region]!, planned),
+  ];
   const full = isShared ? describeFull() : [];
   if (full.length > 0) return joinClauses("load", [...passed, ...full]);
   if (passed.length > 0) return joinClauses("failover", passed);
@@ -306,6 +310,11 @@ function reasonOf(
   const pool = first === undefined ? "" : `pool ${structure.groups[first.group]!.pool}`;
   const detail = policy === structure.policy ? pool : `policy ${policy.id}`;
   return { why: byWeight ? "weight" : "nearest", detail };
+}
+
+function describeDrained(plan: RegionPlan, planned: PlannedWith): readonly Clause[] {
+  const drained = listDrainedEntries(plan, planned);
+  return drained.length === 0 ? [] : [{ text: describeDrainedEntries(plan, drained) }];
 }
 
 function joinClauses(why: Reason["why"], clauses: readonly Clause[]): Reason {
@@ -345,7 +354,7 @@ export const BRANCH_WORDS: Readonly<Record<RegionBranch["state"], string>> = {
   up: "is up",
   partial: "has lost an address family",
   ramping: "gets a reduced share during its slow start or drain",
-  thin: "has too few endpoints up",
+  thin: "is below its minUpRatio",
   out: "is down or drained",
   empty: "has no endpoints in service",
 };
@@ -384,7 +393,10 @@ export const ALL_DOWN: Readonly<Record<Policy["allDown"], string>> = {
 export function sharedBy({ strategy, scorer, allocator }: Policy): string {
   const [score, share] = [scorer ?? "distance", allocator ?? "water-fill"];
   if (strategy !== undefined) return `strategy ${strategy}`;
-  return score === "distance" && share === "water-fill" ? "load" : `${score}, ${share}`;
+
+  const word = score === "rtt" ? "latency" : score;
+  if (share !== "water-fill") return `${word}, ${share}`;
+  return score === "distance" ? "load" : word;
 }
 
 /** Places that a reason names. */
@@ -397,18 +409,19 @@ const NAMED_MAX = 3;
 function passedOver(
   structure: PolicyStructure,
   region: number,
-  strengths: readonly Strength[],
-  { entries, considered, gates }: RegionPlan,
+  planned: PlannedWith,
+  plan: RegionPlan,
   absent: Absent | undefined,
 ): readonly Clause[] {
-  const { groups } = structure;
+  const { groups, strengths } = planned;
+  const { entries, considered } = plan;
   let open = structure.lines[structure.lineOf[region]!]!.families;
   /** By text, because two pools may have the same POP. */
   const passed = new Map<string, Cause>();
-  const thin = gates.filter((group) => strengths[group]!.thin);
+  const thin = listPassedPools(plan, planned);
   for (const group of thin) {
-    const { pool } = groups[group]!;
-    passed.set(`pool ${pool} has too few endpoints up`, createCause(null, pool, "passed-over"));
+    const cause = createCause(null, groups[group]!.pool, "passed-over");
+    passed.set(describePassedPool(planned, group), cause);
   }
   for (const group of considered) {
     if (open === 0) break;

@@ -33,6 +33,7 @@ import { endpointFlags } from "../layout/table.ts";
 import { comparedLatencies, createFullness } from "../planning/balance.ts";
 import { BRANCH_WORDS, destinationAt, sharedBy } from "../planning/destinations.ts";
 import { forcedText } from "../planning/forced.ts";
+import { describePassedPool, listPassedPools } from "../planning/in-service.ts";
 import { served } from "../planning/state.ts";
 import type { CoreView } from "../reconcile/state.ts";
 import { printServer } from "../resource/server-address.ts";
@@ -250,6 +251,10 @@ function thoughts(core: CoreView | null, steering: Steering) {
       : explainSites(structure, region, seenStrengths(strengths, absent));
   // Scores have an order of their own.
   const left = plan === undefined || isScored(plan.by ?? structure!.policy) ? null : plan.left;
+  const passed = plan === undefined ? [] : listPassedPools(plan, core.planned);
+  /** The pool of this site as a group, if it is passed over. */
+  const findPassed = (group: number) =>
+    passed.find((whole) => groups[whole]!.endpoints.includes(groups[group]!.endpoints[0]!));
   const siteOf = new Map<string, ExplainedSite>();
   for (const site of sites.toReversed()) {
     for (const one of groups[site.group]!.endpoints) siteOf.set(endpoints.endpoints[one]!.id, site);
@@ -273,6 +278,7 @@ function thoughts(core: CoreView | null, steering: Steering) {
       ...latencies.get(site.pop ?? ""),
       serves: groups[group]!.endpoints.some((one) => isCandidate.has(endpoints.endpoints[one]!.id)),
       ...(left?.has(group) ? { leftOut: true } : {}),
+      ...(findPassed(group) === undefined ? {} : { belowMinUpRatio: true }),
       ...(absent?.has(group) ? { downHere: true } : {}),
       ...(strengths[group]!.absent?.[browsersPlace(stripProvider(steering.region))]
         ? { unreached: true }
@@ -284,9 +290,11 @@ function thoughts(core: CoreView | null, steering: Steering) {
       .map(([endpoint, site]) => {
         const { pop } = endpoints.endpoints[endpoints.at.get(endpoint)!]!;
         const health = healthOf(core, endpoint);
+        const whole = findPassed(site.group);
+        const cause = whole === undefined ? "" : `; ${describePassedPool(core.planned, whole)}`;
         return {
           endpoint,
-          why: `${placeText(site)}; ${health}`,
+          why: `${placeText(site)}; ${health}${cause}`,
           pop: pop.id,
           health,
           ...findHealthFacts(core, endpoint),

@@ -129,7 +129,7 @@ export const service = defineService("drain", (host): DrainService => {
     tick: local.tick,
     stopping: local.close,
     statusPart: () => ({ forced: listed() }),
-    symptoms: () => forcedSymptoms(listed(), Date.now()),
+    symptoms: () => forcedSymptoms(host.loop.core, listed(), Date.now()),
     local,
     forced: listed,
     async force(request) {
@@ -517,6 +517,7 @@ function othersFor(
   const own = listEndpointsUnder(endpoints, decided);
   const name = nameDecided(decided);
   const ordered = new Set(listSubjects(decided).map(subjectText));
+  const orderedState = states.find((state) => ordered.has(subjectText(state)))?.state;
   const counts = new Map<ForcedState, number>();
   for (const one of own) {
     const by = forcedFor(table, one);
@@ -528,6 +529,9 @@ function othersFor(
     const who = isSingle ? name : `${count} of ${own.length} endpoints of ${name}`;
     const verb = dryRun ? "would be" : count === 1 ? "is" : "are";
     const cause = by.state === "draining" ? "drain" : "forced state";
+    // "1 of 4 endpoints is draining" would suggest that the other three are not.
+    if (by.state === orderedState)
+      return `${who} ${verb} also under the ${cause} of ${subjectText(by)}`;
     return `${who} ${verb} ${by.state}, because of the ${cause} of ${subjectText(by)}`;
   });
   const more = lines.length - OTHERS_MAX;

@@ -2,6 +2,10 @@
 /** Forced states for the list of troubles. */
 import type { ForcedStatus } from "../../documents/documents.ts";
 import type { Symptom } from "../../documents/symptom.ts";
+import { subjectText } from "../../planning/forced.ts";
+import { listAnsweredEndpoints } from "../../planning/in-service.ts";
+import type { CoreView } from "../../reconcile/state.ts";
+import { writtenId } from "../../steer/endpoints.ts";
 
 const LONG_MS = 86_400_000;
 
@@ -12,20 +16,46 @@ const ORIGINS: Readonly<Record<ForcedStatus["source"], string>> = {
   discovery: "by its source",
 };
 
-/** Those without endpoints have no effect, except that of this server. */
-export function forcedSymptoms(all: readonly ForcedStatus[], nowMs: number): readonly Symptom[] {
-  return all
-    .filter(({ subject, endpoints }) => endpoints > 0 || !/[:/]/.test(subject))
-    .map(({ subject, state, source, author, reason, since, until }) => {
-      const sinceMs = since === null ? undefined : Date.parse(since);
-      const isForgotten = until === null && nowMs - (sinceMs ?? nowMs) > LONG_MS;
-      const words = [
-        state === "draining" ? "drained" : `forced ${state}`,
-        author === "" ? ORIGINS[source] : `by ${author}`,
-        until === null ? "" : `until ${until}`,
-      ];
-      const text = words.filter((one) => one !== "").join(" ");
-      const kind = isForgotten ? "forced-long" : state === "draining" ? "drained" : "forced";
-      return { kind, subject, details: [reason === "" ? text : `${text}: ${reason}`], sinceMs };
-    });
+const STILL_ANSWERED = "Some clients still get drained endpoints. Do not switch them off yet.";
+
+export function forcedSymptoms(
+  core: CoreView,
+  all: readonly ForcedStatus[],
+  nowMs: number,
+): readonly Symptom[] {
+  // Those without endpoints have no effect, except that of this server.
+  const effective = all.filter(({ subject, endpoints }) => endpoints > 0 || !/[:/]/.test(subject));
+  const hasDrains = effective.some(({ state }) => state === "draining");
+  const answered = hasDrains ? listAnsweredSubjects(core) : new Set();
+
+  return effective.map(({ subject, state, source, author, reason, since, until }) => {
+    const sinceMs = since === null ? undefined : Date.parse(since);
+    const isForgotten = until === null && nowMs - (sinceMs ?? nowMs) > LONG_MS;
+    const isDrain = state === "draining";
+    const words = [
+      isDrain ? "drained" : `forced ${state}`,
+      author === "" ? ORIGINS[source] : `by ${author}`,
+      until === null ? "" : `until ${until}`,
+    ];
+    const text = words.filter((word) => word !== "").join(" ");
+
+    return {
+      kind: isForgotten ? "forced-long" : isDrain ? "drained" : "forced",
+      subject,
+      details: [reason === "" ? text : `${text}: ${reason}`],
+      sinceMs,
+      effect: isDrain && answered.has(subject) ? STILL_ANSWERED : undefined,
+    };
+  });
+}
+
+/** The endpoints that some client gets, and their pools and POPs, as subjects of forced states. */
+function listAnsweredSubjects(core: CoreView): ReadonlySet<string> {
+  const subjects = listAnsweredEndpoints(core).flatMap((endpoint) => [
+    endpoint.id,
+    writtenId(endpoint),
+    subjectText({ scope: "pool", id: endpoint.pool }),
+    subjectText({ scope: "pop", id: endpoint.pop.id }),
+  ]);
+  return new Set(subjects);
 }

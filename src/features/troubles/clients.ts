@@ -5,18 +5,18 @@ import { isHidden } from "../../base/alias-id.ts";
 import type { Symptom } from "../../documents/symptom.ts";
 import { planStates } from "../../layout/plan.ts";
 import { rowsInForce } from "../../planning/destinations.ts";
-import { type PolicyRecord, served } from "../../planning/state.ts";
+import { listDrainedEntries, listPassedPools } from "../../planning/in-service.ts";
+import { type PlannedWith, type PolicyRecord, served } from "../../planning/state.ts";
 import { roundRate, type Traffic } from "../../planning/traffic.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { policyOfBranch } from "../../resource/shares.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import type { DesiredState } from "../../resource/types.ts";
-import type { EndpointIndex } from "../../steer/endpoints.ts";
-import type { Group } from "../../steer/groups.ts";
+import type { RegionPlan } from "../../steer/region-plan.ts";
 import { countryOf } from "./earlier.ts";
 import { NAMED_MAX } from "./list.ts";
 import type { Noted } from "./onsets.ts";
-import { createParts, movedFrom, surveyOf } from "./plans.ts";
+import { createParts, findRegions, movedFrom, surveyOf } from "./plans.ts";
 import type { Clients } from "./schemas.ts";
 
 const POPS_MAX = 3;
@@ -30,7 +30,7 @@ interface Country {
 
 interface Plans {
   readonly partsOf: ReturnType<typeof createParts>;
-  readonly index: EndpointIndex;
+  readonly planned: PlannedWith;
 }
 
 /** Regions of a policy, each with the part of its clients that is affected. */
@@ -42,23 +42,43 @@ type Finder = (
 
 const whole = (regions: Iterable<number>) => new Map(Array.from(regions, (one) => [one, 1]));
 
-/** `isDead`: also pools whose POPs share the clients by weight count. */
-function passed(isDead: boolean): Finder {
-  return (record, pops, { index }) => {
-    const isThere = ({ pop, endpoints }: Group): boolean =>
-      pop === null
-        ? isDead && endpoints.some((one) => pops.has(index.endpoints[one]!.pop.id))
-        : pops.has(pop.id);
-    const all = [...surveyOf(record).passed];
-    return whole(
-      all.flatMap(([group, regions]) => (isThere(record.structure.groups[group]!) ? regions : [])),
-    );
+/**
+ * The regions that would get the failed endpoints at these POPs. Other pools at the same POPs do not count, and
+ * neither do drains. A group that still serves loses only the part of its failed members.
+ */
+const findClientsOfFailed: Finder = function* (record, pops, { planned }) {
+  const { endpoints: index, verdicts, strengths } = planned;
+  const hasFailed = (at: number): boolean => {
+    const { status, forced } = verdicts[at]!;
+    return status === "down" && forced === null && pops.has(index.endpoints[at]!.pop.id);
+  };
+
+  for (const [group, regions] of surveyOf(record).concerned) {
+    const { endpoints } = record.structure.groups[group]!;
+    const failedCount = endpoints.filter(hasFailed).length;
+    if (failedCount === 0) continue;
+
+    const isWorking = strengths[group]!.weight > 0;
+    for (const region of regions) {
+      const isServing = record.plans[region]!.entries.some((entry) => entry.group === group);
+      yield [region, isWorking && isServing ? failedCount / endpoints.length : 1];
+    }
+  }
+};
+
+/** The regions of the named policies whose plan has something of `list`. */
+function createPlanFinder(list: (plan: RegionPlan, planned: PlannedWith) => unknown[]): Finder {
+  return ({ structure, plans }, ids, { planned }) => {
+    if (!ids.has(structure.policy.id)) return [];
+    return whole(findRegions(plans, (plan) => list(plan, planned).length > 0));
   };
 }
 
 const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
-  "pop-down": passed(true),
-  "pop-degraded": passed(false),
+  "pop-down": findClientsOfFailed,
+  "pop-degraded": findClientsOfFailed,
+  "policy-drained": createPlanFinder(listDrainedEntries),
+  "policy-passes-pool": createPlanFinder(listPassedPools),
   "pop-full": (record, pops, { partsOf }) =>
     [...pops].flatMap((pop) => [...movedFrom(record, pop, partsOf)]),
   "pop-overloaded": ({ rows }, pops, { partsOf }) =>
@@ -141,7 +161,7 @@ function* countriesOf(
   const policies = new Set<string>();
   // The plans may change between two steps, so all is read from those of one moment.
   const records = new Map(core.policies);
-  const plans = { partsOf: createParts(core), index: core.planned.endpoints };
+  const plans = { partsOf: createParts(core), planned: core.planned };
   for (const [policy, ids] of Map.groupBy(records.keys(), policyOfBranch)) {
     if (isHidden(policy)) continue;
     yield;

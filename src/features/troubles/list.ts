@@ -83,7 +83,7 @@ function troubleOf(
     isSinceKnown: onset.isKnown,
     count: all.length,
     examples,
-    effect: row.effect,
+    effect: all.find((one) => one.symptom.effect)?.symptom.effect ?? row.effect,
     clients,
     advice: row.advice,
   };

@@ -13,11 +13,11 @@ import type { RegionPlan } from "../../steer/region-plan.ts";
 export interface Survey {
   readonly allDown: readonly number[];
   readonly lastResort: readonly number[];
-  /** By group: regions that it would serve if it could. A group of all POPs also has those that it serves. */
-  readonly passed: ReadonlyMap<number, readonly number[]>;
+  /** By group: regions in trouble that it serves, or would serve if it could. */
+  readonly concerned: ReadonlyMap<number, readonly number[]>;
 }
 
-const CALM: Survey = { allDown: [], lastResort: [], passed: new Map() };
+const CALM: Survey = { allDown: [], lastResort: [], concerned: new Map() };
 const surveys = new WeakMap<readonly RegionPlan[], Survey>();
 
 export function surveyOf(record: PolicyRecord): Survey {
@@ -31,28 +31,37 @@ export function surveyOf(record: PolicyRecord): Survey {
 
 function readPlans({ plans, structure: { lines, lineOf, groups } }: PolicyRecord): Survey {
   const [allDown, lastResort] = [[] as number[], [] as number[]];
-  const passed = new Map<number, number[]>();
+  const concerned = new Map<number, number[]>();
   /** Most regions share their plans. */
   const lists = new Map<RegionPlan, readonly number[][]>();
   const listsOf = (plan: RegionPlan, line: Line): readonly number[][] => {
     const isDown = plan.state === planStates.ALL_DOWN;
     const serving = new Set(plan.entries.map(({ group }) => group));
     const pools = new Set([...serving].map((one) => groups[one]!.pool));
-    const passedOver = [...new Set(plan.considered)].filter((one) => {
+    const wanted = [...new Set(plan.considered)].filter((one) => {
       const { pop, pool } = groups[one]!;
       // The POPs of a pool that is lost as a whole are not looked at.
-      return isDown || (pop === null ? serving.has(one) || !pools.has(pool) : !serving.has(one));
+      return isDown || pop !== null || serving.has(one) || !pools.has(pool);
     });
-    for (const group of passedOver) if (!passed.has(group)) passed.set(group, []);
+    for (const group of wanted) if (!concerned.has(group)) concerned.set(group, []);
     const own = isDown ? [allDown] : isLastResort(plan, line) ? [lastResort] : [];
-    return [...own, ...passedOver.map((group) => passed.get(group)!)];
+    return [...own, ...wanted.map((group) => concerned.get(group)!)];
   };
   plans.forEach((plan, region) => {
     if (plan.state === planStates.NORMAL) return;
     if (!lists.has(plan)) lists.set(plan, listsOf(plan, lines[lineOf[region]!]!));
     for (const list of lists.get(plan)!) list.push(region);
   });
-  return { allDown, lastResort, passed };
+  return { allDown, lastResort, concerned };
+}
+
+/** The regions whose plan passes the test. Most regions share their plans, and each is tested once. */
+export function findRegions(
+  plans: readonly RegionPlan[],
+  test: (plan: RegionPlan) => boolean,
+): number[] {
+  const found = new Set([...new Set(plans)].filter(test));
+  return found.size === 0 ? [] : [...plans.keys()].filter((region) => found.has(plans[region]!));
 }
 
 /** Only the last of several pools serves, or those of other rows. */

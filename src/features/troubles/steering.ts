@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The symptoms of POPs, endpoints and policies. What an operator has forced is no failure. */
-import { isHidden } from "../../base/alias-id.ts";
 import type { Symptom } from "../../documents/symptom.ts";
-import { ALL_DOWN, PENDING } from "../../planning/destinations.ts";
 import { popsNearTarget } from "../../planning/endpoint-summary.ts";
+import { listAnsweredEndpoints } from "../../planning/in-service.ts";
 import { type PolicyRecord, served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
-import { isBranch } from "../../resource/shares.ts";
-import { shownEndpoints } from "../../steer/endpoints.ts";
-import { createParts, movedFrom, surveyOf } from "./plans.ts";
+import { shownEndpoints, writtenId } from "../../steer/endpoints.ts";
+import { createParts, movedFrom } from "./plans.ts";
+import { policySymptoms } from "./policies.ts";
 
-export function* steeringSymptoms(core: CoreView): Generator<Symptom> {
+export function* steeringSymptoms(core: CoreView): Generator<Symptom | null> {
   yield* healthSymptoms(core);
   yield* policySymptoms(core);
   yield* loadSymptoms(core);
@@ -20,6 +19,8 @@ interface PopHealth {
   total: number;
   /** Endpoints that take clients, or may. */
   living: number;
+  /** Some client gets one of those that are down. */
+  isDownAnswered: boolean;
   readonly down: { readonly id: string; readonly reason: string }[];
 }
 
@@ -27,15 +28,19 @@ function* healthSymptoms(core: CoreView): Generator<Symptom> {
   const { endpoints, verdicts } = served(core);
   const pops = new Map<string, PopHealth>();
   let [all, unknown] = [0, 0];
+  const hasFailures = verdicts.some(({ status }) => status === "down");
+  const answered = new Set(hasFailures ? listAnsweredEndpoints(core).map(writtenId) : []);
   for (const [i, { id, pop, parent }] of shownEndpoints(endpoints).entries()) {
     if (parent !== undefined) continue;
-    const own = pops.get(pop.id) ?? { total: 0, living: 0, down: [] };
+    const own = pops.get(pop.id) ?? { total: 0, living: 0, isDownAnswered: false, down: [] };
     pops.set(pop.id, own);
     own.total += 1;
     all += 1;
     const { status = "unknown", forced = null, reason = "" } = verdicts[i] ?? {};
-    if (status !== "down" && status !== "draining") own.living += 1;
+    const isLiving = status === "draining" ? answered.has(id) : status !== "down";
+    if (isLiving) own.living += 1;
     if (forced !== null) continue;
+    own.isDownAnswered ||= status === "down" && answered.has(id);
     if (status === "down") own.down.push({ id, reason });
     else if (status === "unknown") unknown += 1;
     else if (status !== "up") {
@@ -50,33 +55,19 @@ function* healthSymptoms(core: CoreView): Generator<Symptom> {
   if (unknown > 0) yield { kind: "endpoints-unknown", subject: "", details: [], figures };
 }
 
-function popSymptom(subject: string, { total, living, down }: PopHealth, all: number): Symptom {
+const DOWN_ANSWERED =
+  "Some clients still get endpoints that are down: nothing better is left, or a failover delay runs.";
+
+function popSymptom(subject: string, health: PopHealth, all: number): Symptom {
+  const { total, living, down, isDownAnswered } = health;
   const details = [...Map.groupBy(down, ({ reason }) => reason)].map(([reason, same]) => {
     const ids = same.length > 3 ? `${same.length} endpoints` : same.map(({ id }) => id).join(", ");
     return reason === "" ? ids : `${ids}: ${reason}`;
   });
   const figures = { count: down.length, total, all };
-  if (living === 0) return { kind: "pop-down", subject, details, figures };
-  return { kind: "pop-degraded", subject, details, figures, isCritical: down.length > 2 * living };
-}
-
-function* policySymptoms({ policies }: CoreView): Generator<Symptom> {
-  for (const [subject, record] of policies) {
-    if (isBranch(subject) || isHidden(subject)) continue;
-    const { allDown, lastResort } = surveyOf(record);
-    const { policy, regions, groups } = record.structure;
-    const where = ({ length }: readonly number[]): string =>
-      length === regions.length ? "" : `in ${length} of ${regions.length} regions `;
-    if (allDown.length > 0) {
-      const isUnknown = policy.isPending && record.plans[allDown[0]!]!.entries.length === 0;
-      const details = [where(allDown) + (isUnknown ? PENDING : ALL_DOWN[policy.allDown])];
-      yield { kind: "policy-down", subject, details };
-    } else if (lastResort.length > 0) {
-      const { pool } = groups[record.plans[lastResort[0]!]!.entries[0]!.group]!;
-      const details = [`${where(lastResort)}only pool ${pool} is left`];
-      yield { kind: "policy-last-resort", subject, details };
-    }
-  }
+  const about = { subject, details, figures, effect: isDownAnswered ? DOWN_ANSWERED : undefined };
+  if (living === 0) return { kind: "pop-down", ...about };
+  return { kind: "pop-degraded", ...about, isCritical: down.length > 2 * living };
 }
 
 function loadSymptoms(core: CoreView): readonly Symptom[] {

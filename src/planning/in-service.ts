@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What the plans in force do that nobody would expect from the states of the endpoints: they answer with
+ * endpoints that are drained or down, or pass over a pool that has working ones. Reports ask here, because a
+ * drain or a failure does not say what clients get.
+ */
+import { isHidden } from "../base/alias-id.ts";
+import { remembered } from "../base/remembered.ts";
+import { planStates } from "../layout/plan.ts";
+import { endpointFlags } from "../layout/table.ts";
+import { policiesIn } from "../resource/steered-names.ts";
+import type { DesiredState } from "../resource/types.ts";
+import type { IndexedEndpoint } from "../steer/endpoints.ts";
+import type { RegionEntry, RegionPlan } from "../steer/region-plan.ts";
+import { ways } from "../steer/strength.ts";
+import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "./state.ts";
+
+type Planned = Pick<PlannedWith, "groups" | "strengths">;
+
+/** The entries of a plan that consist of drained or waiting endpoints, with the families that they serve so. */
+export function listDrainedEntries({ entries }: RegionPlan, { strengths }: Planned): RegionEntry[] {
+  return entries.flatMap((entry) => {
+    const families = entry.families & strengths[entry.group]!.serves[ways.draining]!;
+    return families === 0 ? [] : { ...entry, families };
+  });
+}
+
+/** `drained`: some entries of the plan. The text names the address family if the other one is served well. */
+export function describeDrainedEntries(plan: RegionPlan, drained: readonly RegionEntry[]): string {
+  const [own, all] = [drained, plan.entries].map((entries) =>
+    entries.reduce((flags, { families }) => flags | families, 0),
+  );
+  const family =
+    own === endpointFlags.V4 ? " for IPv4" : own === endpointFlags.V6 ? " for IPv6" : "";
+  return `only drained endpoints are left${own === all ? "" : family}`;
+}
+
+/** The pools, as groups of all their POPs, whose working endpoints lose clients by `minUpRatio`. */
+export function listPassedPools(plan: RegionPlan, { groups, strengths }: Planned): number[] {
+  const isPassed = (whole: number): boolean => {
+    const { thin, serves } = strengths[whole]!;
+    if (!thin) return false;
+
+    // If no other pool is better, a thin one serves all the same.
+    let [ownFamilies, otherFamilies] = [0, 0];
+    for (const { group, families } of plan.entries) {
+      if (groups[whole]!.endpoints.includes(groups[group]!.endpoints[0]!)) ownFamilies |= families;
+      else otherFamilies |= families;
+    }
+    return (serves[ways.up]! & otherFamilies & ~ownFamilies) !== 0;
+  };
+  return [...new Set(listTriedPools(plan))].filter(isPassed);
+}
+
+/** Pools that the plan has tried, and found lacking. `gates` alone also has later pools. */
+function listTriedPools({ gates, considered, branches }: RegionPlan): readonly number[] {
+  if (branches === undefined) return gates.filter((group) => considered.includes(group));
+  return branches.flatMap(({ share, plan }) => (share > 0 ? listTriedPools(plan) : []));
+}
+
+/** `pool web is below its minUpRatio of 70 %`. */
+export function describePassedPool({ endpoints, groups }: PlannedWith, group: number): string {
+  const { pool } = groups[group]!;
+  const percent = Number((100 * endpoints.pools.get(pool)!.minUpRatio).toFixed(1));
+  return `pool ${pool} is below its minUpRatio of ${percent} %`;
+}
+
+const findSteeringPolicies = remembered((zones: DesiredState["zones"]) => {
+  const ids = new Set<string>();
+  for (const { steered } of zones)
+    if (steered.length > 0) for (const id of policiesIn(steered)) ids.add(id);
+  return ids;
+});
+
+/** The policies that answer for a name. The plans of the others reach no client. */
+export function listAskedPolicies(core: Readonly<SteeringCore>): PolicyRecord[] {
+  const ids = [...findSteeringPolicies(served(core).desired.zones)];
+  return ids.flatMap((id) => (isHidden(id) ? [] : (core.policies.get(id) ?? [])));
+}
+
+/** By group: the families that it serves in any region, apart for plans in which all is down. */
+const findServingGroups = remembered((plans: readonly RegionPlan[]) => {
+  const [living, allDown] = [new Map<number, number>(), new Map<number, number>()];
+  for (const { state, entries } of new Set(plans)) {
+    const found = state === planStates.ALL_DOWN ? allDown : living;
+    for (const { group, families } of entries) found.set(group, families | (found.get(group) ?? 0));
+  }
+  return { living, allDown };
+});
+
+/** The endpoints that some client gets. */
+export function listAnsweredEndpoints(core: Readonly<SteeringCore>): IndexedEndpoint[] {
+  const serving = new Set<ReadonlyMap<number, number>>();
+  for (const { rows, structure } of listAskedPolicies(core)) {
+    const { living, allDown } = findServingGroups(rows);
+    serving.add(living);
+    if (structure.policy.allDown === "all") serving.add(allDown);
+  }
+
+  const familiesByGroup = new Map<number, number>();
+  for (const found of serving) {
+    for (const [group, families] of found)
+      familiesByGroup.set(group, families | (familiesByGroup.get(group) ?? 0));
+  }
+  const entries = Array.from(familiesByGroup, ([group, families]) => ({ group, families }));
+  return listEndpointsOf(entries, core.planned);
+}
+
+/** The endpoints that answer for these entries, each once. */
+export function listEndpointsOf(
+  entries: readonly Pick<RegionEntry, "group" | "families">[],
+  { groups, strengths, endpoints: index }: PlannedWith,
+): IndexedEndpoint[] {
+  const answering = entries.flatMap(({ group, families }) =>
+    groups[group]!.endpoints.filter((_, i) => strengths[group]!.shares[i]!.answers & families),
+  );
+  return Array.from(new Set(answering), (at) => index.endpoints[at]!);
+}
