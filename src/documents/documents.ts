@@ -197,6 +197,7 @@ export interface ChangeResult {
     readonly name: string;
     readonly reason: string;
     readonly isAbsent: boolean;
+    readonly isLate?: true;
   }[];
   /** With "unavailable": it is in the store, and will be served. */
   readonly isSaved?: true;

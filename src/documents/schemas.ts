@@ -503,6 +503,10 @@ export const steeringShape = z.looseObject({
           .optional()
           .describe("It is down for the region of the client, though it serves others."),
         unreached: z.boolean().optional().describe("Browsers of that region cannot reach it."),
+        belowMinUpRatio: z
+          .boolean()
+          .optional()
+          .describe("Its pool is passed over, because less than its `minUpRatio` is up."),
       }),
     )
     .default([])
@@ -602,7 +606,8 @@ export const zoneVersionShape = z.looseObject({
   unchanged: z.boolean().optional().describe("The zone was as requested already."),
   absent: texts
     .optional()
-    .describe("Servers that could not be reached. They get the change when they are back."),
+    .describe("Servers that are unreachable or late. They get the change later."),
+  late: texts.optional().describe("Those of `absent` that are connected, and only slow."),
   removed: z.array(recordSetShape).optional().describe("In a dry run: RRsets before the change."),
   added: z.array(recordSetShape).optional().describe("In a dry run: RRsets after the change."),
   tags: texts.optional().describe("If a change has `ifTag`: the new tag of each of `changes`."),
@@ -620,7 +625,8 @@ export const challengeShape = z.looseObject({
   missing: z.boolean().optional().describe("There was no such record to remove."),
   absent: texts
     .optional()
-    .describe("Servers and followers that could not be reached. They get it later."),
+    .describe("Servers and followers that are unreachable or late. They get it later."),
+  late: texts.optional().describe("Those of `absent` that are connected, and only slow."),
   warnings: texts.optional().describe("Why it will end early, with a rollout that is under way."),
 });
 

@@ -89,4 +89,6 @@ export interface Unserved {
   readonly reason: string;
   /** It cannot be reached, cannot use its disk, or runs a version without the store. That is no failure of the change. */
   readonly isAbsent: boolean;
+  /** An absent one that is connected, and only slow. */
+  readonly isLate?: true;
 }

@@ -42,6 +42,7 @@ const LAGS_MAX = 50;
 const TEXT_MAX = 1000;
 /** Stands for those beyond NAMES_MAX. */
 const OTHERS = "other followers";
+/** Servers of 0.5.0 mark a late follower by nothing but this text. */
 const LATE = "it is late, and is not waited for";
 
 /** Null while followers are awaited. */
@@ -54,7 +55,7 @@ export function unservedFollowers(
     const serving = servingOf(progress, change);
     if (serving === true) return [];
     return serving === false
-      ? { name, reason, isAbsent }
+      ? { name, reason, isAbsent, ...(reason === LATE && { isLate: true }) }
       : { name, reason: serving, isAbsent: failsOfDisk(progress, change) };
   });
 }

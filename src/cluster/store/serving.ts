@@ -3,10 +3,13 @@
  * Waits until the other servers and all followers serve a change. Each server sends its report to all others whenever that
  * changes, so nothing is asked for a single change.
  *
- * Invariant
- *   G1  A server that does not take a change in time is named as absent, and is not waited for again
- *       until it has that change.
+ * Invariants
+ *   G1  A server or follower that does not take a change in time is named as late, and is not waited for
+ *       again until it has that change.
+ *   late-after-its-server  The time of a follower begins when its server serves the change. Steering may
+ *       take seconds on both, for a map or for the first probe of a new machine.
  */
+import { getOrCompute } from "../../base/remembered.ts";
 import {
   compileMsOf,
   failsOfDisk,
@@ -24,7 +27,7 @@ import {
 import type { StoreFile } from "./file.ts";
 import { stopwatch, unless } from "./waiting.ts";
 
-/** Until another server has begun to bring a change into force. Milliseconds. */
+/** Until another server has begun to bring a change into force, or a follower serves it. Milliseconds. */
 const TAKEN_MS = 2000;
 /** A server names its late followers before that, unless it has stalled itself. */
 const FOLLOWED_MS = 5000;
@@ -56,26 +59,40 @@ export interface ServingOptions {
   readonly others: () => ReadonlyMap<string, string>;
 }
 
-/** The followers of a server that do not serve a change; null while they are awaited. */
-function behind(
-  server: string,
-  followers: FollowersProgress | undefined,
-  change: Made,
-  ms: number,
-): readonly Unserved[] | null {
-  const found = unservedFollowers(followers ?? NO_FOLLOWERS, change);
-  if (found !== null || ms < FOLLOWED_MS) return found;
-  return [{ name: `followers of ${server}`, reason: "they have not reported", isAbsent: true }];
+/** Gives the followers of a server that do not serve a change; null while they are awaited. */
+function createFollowerJudge() {
+  /** G1: by server and follower, the change that was not served in time. */
+  const missed = new Map<string, Made>();
+
+  /** `ms`: since the server serves the change. */
+  return (server: string, followers: FollowersProgress, change: Made, ms: number) => {
+    const found = unservedFollowers(followers, change);
+    if (found === null) {
+      const reason = "they have not reported";
+      const all = { name: `followers of ${server}`, reason, isAbsent: true, isLate: true } as const;
+      return ms < FOLLOWED_MS ? null : [all];
+    }
+
+    const newlyLate = found.filter(({ name, isLate }) => {
+      const earlier = missed.get(`${server} ${name}`);
+      const { progress } = followers.exceptions.find((follower) => follower.name === name)!;
+      return isLate && (earlier === undefined || servingOf(progress, earlier) !== false);
+    });
+    if (newlyLate.length > 0 && ms < TAKEN_MS) return null;
+
+    for (const { name } of newlyLate) missed.set(`${server} ${name}`, change);
+    return found;
+  };
 }
 
-/** The result names who of one server and its followers does not serve a change; null while it is awaited. */
-function createJudge(reports: ReadonlyMap<string, Report>) {
+/** Gives why another server does not serve a change: nothing if it does, and null while it is awaited. */
+function createServerJudge() {
   /** G1: by name, the version that was not taken. */
   const missed = new Map<string, number>();
-  return (name: string, change: Made, ms: number): readonly Unserved[] | null => {
-    const { progress = NO_PROGRESS, followers } = reports.get(name) ?? {};
+
+  return (name: string, progress: Progress, change: Made, ms: number): Unserved[] | null => {
     const serving = servingOf(progress, change);
-    if (serving === true) return behind(name, followers, change, ms);
+    if (serving === true) return [];
     if (serving !== false)
       return [{ name, reason: serving, isAbsent: failsOfDisk(progress, change) }];
     if (progress.version >= change.version) {
@@ -87,13 +104,47 @@ function createJudge(reports: ReadonlyMap<string, Report>) {
       if (ms < TAKEN_MS) return null;
       missed.set(name, change.version);
     }
-    return [{ name, reason: "it is behind, or does not answer", isAbsent: true }];
+    return [{ name, reason: "it is behind, or does not answer", isAbsent: true, isLate: true }];
+  };
+}
+
+/** Gives a function for each change, which judges the servers of the moment; null while any is awaited. */
+function createJudges(reports: ReadonlyMap<string, Report>, readOwn: () => Report) {
+  const [judgeServer, judgeFollowers] = [createServerJudge(), createFollowerJudge()];
+
+  return (change: Made) => {
+    const elapsed = stopwatch();
+    /** By server: when it was first seen to be done with the change. */
+    const doneAtMs = new Map<string, number>();
+
+    const listFollowers = (server: string, { progress, followers = NO_FOLLOWERS }: Report) => {
+      const ms = elapsed();
+      const isDone = servingOf(progress, change) !== false || ms >= compileMsOf(change);
+      const since = isDone ? getOrCompute(doneAtMs, server, () => ms) : ms;
+      return judgeFollowers(server, followers, change, ms - since);
+    };
+    const listUnserved = (name: string) => {
+      const report = reports.get(name) ?? { progress: NO_PROGRESS };
+      const found = judgeServer(name, report.progress, change, elapsed());
+      return found?.length === 0 ? listFollowers(name, report) : found;
+    };
+
+    return (servers: ReadonlyMap<string, string>): readonly Unserved[] | null => {
+      const all = [...servers].map(([name, reason]) =>
+        reason === "" ? listUnserved(name) : [{ name, reason, isAbsent: true }],
+      );
+      all.push(listFollowers("this server", readOwn()));
+      if (!all.every((list) => list !== null)) return null;
+
+      // A follower that has changed its server may be missed by both.
+      return [...new Map(all.flat().map((one) => [`${one.name} ${one.isAbsent}`, one])).values()];
+    };
   };
 }
 
 export function createServing({ file, others }: ServingOptions): Serving {
   const reports = new Map<string, Report>();
-  const unservedOn = createJudge(reports);
+  const createJudge = createJudges(reports, () => own);
   const waiters = new Set<(servers: ReadonlyMap<string, string>) => boolean>();
   const listeners: (() => void)[] = [];
   let reported = NO_PROGRESS;
@@ -130,17 +181,12 @@ export function createServing({ file, others }: ServingOptions): Serving {
     },
     async served(change) {
       const { promise, resolve } = Promise.withResolvers<readonly Unserved[]>();
-      const elapsed = stopwatch();
+      const judge = createJudge(change);
       const check = (servers: ReadonlyMap<string, string>): boolean => {
-        const all = [...servers].map(([name, reason]) =>
-          reason === "" ? unservedOn(name, change, elapsed()) : [{ name, reason, isAbsent: true }],
-        );
-        all.push(behind("this server", own.followers, change, elapsed()));
-        if (!all.every((one) => one !== null)) return false;
+        const unserved = judge(servers);
+        if (unserved === null) return false;
         waiters.delete(check);
-        // A follower that has changed its server may be missed by both.
-        const byName = new Map(all.flat().map((one) => [`${one.name} ${one.isAbsent}`, one]));
-        resolve([...byName.values()]);
+        resolve(unserved);
         return true;
       };
       waiters.add(check);

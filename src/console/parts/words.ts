@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats numbers, names of regions and states. */
+import { type AbsentServers, describeLate, listUnreachable } from "../../base/absent-text.ts";
 import { stripProvider } from "../../base/provider-region.ts";
 import { isStagedId, plainId } from "../../base/staged-id.ts";
 import type { Destination, EndpointCounts, ExplainDocument } from "../../documents/documents.ts";
@@ -48,12 +49,15 @@ export function countText(count: number, one: string, many = `${one}s`): string 
   return `${plain.format(count)} ${count === 1 ? one : many}`;
 }
 
-/** A sentence about the servers that a change has not reached. */
-export function describeAbsent(servers: readonly string[]): string {
-  const names = servers.join(", ");
-  return servers.length === 1
-    ? `${names} is unreachable; it gets the change when it returns.`
-    : `${names} are unreachable; they get the change when they return.`;
+/** Sentences about the servers that do not serve a change yet, each after a space. */
+export function absentText(servers: AbsentServers): string {
+  const unreachable = listUnreachable(servers);
+  const names = unreachable.join(", ");
+  const sentence =
+    unreachable.length === 1
+      ? `${names} is unreachable; it gets the change when it returns.`
+      : `${names} are unreachable; they get the change when they return.`;
+  return ["", ...(names === "" ? [] : [sentence]), ...describeLate(servers)].join(" ");
 }
 
 export function microsText(micros: number): string {
@@ -117,6 +121,7 @@ export function siteHealthText({
 export function siteNoteText(site: Partial<Site>): string {
   const notes = [
     site.leftOut ? "left out by skip" : "",
+    site.belowMinUpRatio ? "its pool is below minUpRatio" : "",
     site.downHere ? `down for this region${site.unreached ? " (seen by browsers)" : ""}` : "",
     site.standby ? "standby" : "",
     site.otherRow ? "last resort" : "",

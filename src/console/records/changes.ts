@@ -14,7 +14,7 @@ import { Refusal, refusalOf, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
 import { tell } from "../parts/dialog.tsx";
-import { bareName, describeAbsent } from "../parts/words.ts";
+import { absentText, bareName } from "../parts/words.ts";
 import { serialOf, type Wanted } from "./draft.ts";
 import { isSingle } from "./types.ts";
 
@@ -118,11 +118,6 @@ function savedIn(error: unknown): Sent {
     throw new Refusal({ status, detail, reasons: [message] });
   }
   throw error;
-}
-
-function absentText({ absent = [] }: ZoneVersion): string {
-  if (absent.length === 0) return "";
-  return ` ${describeAbsent(absent)}`;
 }
 
 async function commit(zone: string, text: string, steps: readonly Step[]): Promise<void> {

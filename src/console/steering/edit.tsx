@@ -7,7 +7,7 @@ import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Form, type FormProps, Switch, useAction, type Values } from "../parts/form.tsx";
 import { Empty, Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
-import { describeAbsent } from "../parts/words.ts";
+import { absentText } from "../parts/words.ts";
 import { createUndo } from "./step.tsx";
 import { commit, KIND_WORDS, type ResourceEdit, type Trial, tryEdit } from "./trial.ts";
 import { isIdle, TrialView } from "./trial-view.tsx";
@@ -160,10 +160,9 @@ function tellDone(
   const [old, now] = [before?.value ?? null, result.resources[0]!];
   const what = `${KIND_WORDS[kind]} ${id}`;
   const verb = now.value === null ? "deleted" : old === null ? "created" : "changed";
-  const { absent, warnings } = result;
+  const { warnings } = result;
   const text = [
-    `The ${what} is ${reset ? "reset to the files" : verb}.`,
-    ...(absent.length > 0 ? [describeAbsent(absent)] : []),
+    `The ${what} is ${reset ? "reset to the files" : verb}.${absentText(result)}`,
     ...warnings.slice(0, 2).map((one) => `Warning: ${one}.`),
   ].join(" ");
   const undo = async (done: () => void) => {

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the dialogs of one step share: addresses with their places, the dry run, and the change with its undo. */
+
 import type { ResultDocument } from "../../features/resources/documents.ts";
 import type { ProblemCode } from "../../http/problem.ts";
 import { apiPath, type Method, Refusal, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { tell } from "../parts/dialog.tsx";
 import { Field } from "../parts/form.tsx";
-import { absentText } from "../zones/words.ts";
+import { absentText } from "../parts/words.ts";
 import { useIds } from "./frame.tsx";
 import { RowList } from "./row-list.tsx";
 import { withForceIfNeeded } from "./trial.ts";
@@ -34,14 +35,14 @@ export function tryStep<Result>(step: Step): Promise<Tried<Result>> {
 }
 
 /** Makes the change, closes its dialog, and reports it with a way to take it back. */
-export async function makeStep<Result extends Pick<ResultDocument, "change" | "absent">>(
+export async function makeStep<Result extends Pick<ResultDocument, "change" | "absent" | "late">>(
   { step: { method, path, body }, needsForce }: Tried<Result>,
   close: () => void,
   describe: (made: Result) => string,
 ): Promise<Result> {
   const { data } = await change<Result>(method, apiPath(path, { force: needsForce }), { body });
   close();
-  tell(`${describe(data)}${absentText(data.absent)}`, createUndo(data));
+  tell(`${describe(data)}${absentText(data)}`, createUndo(data));
   return data;
 }
 

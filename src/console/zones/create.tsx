@@ -8,8 +8,8 @@ import { apiPath, Refusal } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Field, Form, Switch, type Values } from "../parts/form.tsx";
-import { bareName } from "../parts/words.ts";
-import { absentText, asciiName, doubtAbout, findingOf, wordsOf } from "./words.ts";
+import { absentText, bareName } from "../parts/words.ts";
+import { asciiName, doubtAbout, findingOf, wordsOf } from "./words.ts";
 
 const ROLES = [
   { value: "primary", title: "Primary" },
@@ -29,14 +29,14 @@ export async function createZone(body: object): Promise<void> {
 /** Makes the zone, and says so. With warnings the message stays until it is closed. */
 export async function addZone(body: object): Promise<ResourceDocument> {
   const { data } = await change<ResourceDocument>("POST", apiPath(["zones"]), { body });
-  const { zone, role, absent, warnings = [] } = data;
+  const { zone, role, warnings = [] } = data;
   const name = zone === "." ? "The root zone" : bareName(zone);
   const done =
     role === "secondary" ? "is created, and is being transferred" : "is created and served";
   const [first, ...others] = warnings.map((one) => findingOf(one).text);
   const more = others.length > 0 ? ` (and ${others.length} more)` : "";
   const warning = first === undefined ? "" : ` Warning: ${first}${more}.`;
-  tell(`${name} ${done}.${absentText(absent)}${warning}`, undefined, warning !== "");
+  tell(`${name} ${done}.${absentText(data)}${warning}`, undefined, warning !== "");
   return data;
 }
 

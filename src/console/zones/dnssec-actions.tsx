@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What an operator does about signing: turn it on and off, roll a key, and say what the parent has done. */
+
 import type { ZoneStatus } from "../../documents/documents.ts";
 import type { DnssecDocument } from "../../features/dnssec/schemas.ts";
 import type { ResourceDocument } from "../../features/zones/schemas.ts";
@@ -7,8 +8,8 @@ import { change } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
 import { Field, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
+import { absentText } from "../parts/words.ts";
 import { Ask } from "./actions.tsx";
-import { absentText } from "./words.ts";
 
 type Props = { zone: ZoneStatus; dnssec: DnssecDocument };
 
@@ -27,7 +28,7 @@ export function SwitchButton({
     const path = zonePath(zone.zone, ["settings"]);
     const { data } = await change<ResourceDocument>("POST", path, { body });
     const said = to === "on" ? "Signing is turned on." : "Signing ends when the DS is gone.";
-    return said + absentText(data.absent);
+    return said + absentText(data);
   };
   if (to === "off") {
     return (

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The second step of an import: what the dry run has found, and the button that makes the change. */
+
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { RecordSet } from "../../documents/documents.ts";
 import type { ImportDocument, ResourceDocument } from "../../features/zones/schemas.ts";
@@ -10,9 +11,8 @@ import { tell } from "../parts/dialog.tsx";
 import { Form } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Badge } from "../parts/values.tsx";
-import { bareName, countText, numberText } from "../parts/words.ts";
+import { absentText, bareName, countText, numberText } from "../parts/words.ts";
 import { createZone } from "./create.tsx";
-import { absentText } from "./words.ts";
 
 /** `body`: of the request, without the name of the zone. */
 export type Trial = { readonly body: object } & (
@@ -109,6 +109,6 @@ function differencesOf({ removed = [], added = [] }: ImportDocument): Shown {
 
 async function importInto(zone: string, body: object): Promise<void> {
   const { data } = await change<ImportDocument>("POST", zonePath(zone, ["import"]), { body });
-  tell(`${bareName(zone)} has the records of the file.${absentText(data.absent)}`);
+  tell(`${bareName(zone)} has the records of the file.${absentText(data)}`);
   go(["zones", bareName(zone)]);
 }

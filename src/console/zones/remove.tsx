@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The dialog that deletes a zone: a dry run first, and its name has to be typed. */
+
 import { useEffect, useState } from "preact/hooks";
 import type { ZoneStatus } from "../../documents/documents.ts";
 import type { ResourceDocument } from "../../features/zones/schemas.ts";
@@ -11,8 +12,8 @@ import { openDialog, tell } from "../parts/dialog.tsx";
 import { Field, Form, useAction } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
-import { bareName, countText } from "../parts/words.ts";
-import { absentText, isSameName } from "./words.ts";
+import { absentText, bareName, countText } from "../parts/words.ts";
+import { isSameName } from "./words.ts";
 
 export function openRemove(zone: ZoneStatus): void {
   const title = `Delete ${bareName(zone.unicode ?? zone.zone)}`;
@@ -39,7 +40,7 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
         zonePath(zone, [], { force: true }),
         { ifMatch },
       );
-      tell(`${name} is deleted.${absentText(data.absent)}`);
+      tell(`${name} is deleted.${absentText(data)}`);
       go(["zones"]);
     } catch (thrown) {
       if (refusalOf(thrown).status !== 412) throw thrown;

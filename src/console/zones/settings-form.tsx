@@ -9,9 +9,8 @@ import { zonePath } from "../data/zone.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Field, Form, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
-import { bareName } from "../parts/words.ts";
+import { absentText, bareName } from "../parts/words.ts";
 import { editOf, SETTINGS, type Setting, textOf } from "./settings-values.ts";
-import { absentText } from "./words.ts";
 
 type Version = Answer<ResourceDocument>;
 
@@ -37,7 +36,7 @@ function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
       const ifMatch = (theirs ?? seen).tag;
       const { data } = await change<ResourceDocument>("POST", path, { body, ifMatch });
       close();
-      tell(`The settings of ${bareName(zone)} are in force.${absentText(data.absent)}`);
+      tell(`The settings of ${bareName(zone)} are in force.${absentText(data)}`);
     } catch (error) {
       if (refusalOf(error).status !== 412) throw error;
       setTheirs(await request<ResourceDocument>("GET", path));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names, kinds, states and findings of zones in words. */
 import type { ZoneStatus } from "../../documents/documents.ts";
-import { bareName, describeAbsent, type Tone } from "../parts/words.ts";
+import { bareName, type Tone } from "../parts/words.ts";
 
 /** International labels in Punycode. What cannot be converted is left for the server to refuse. */
 export function asciiName(name: string): string {
@@ -113,9 +113,4 @@ export function findingOf(fault: string): Finding {
 export function briefFinding(fault: string): string {
   const { file, line, text } = findingOf(fault);
   return line === 0 ? text : `${file.split("/").at(-1)}, line ${line}: ${text}`;
-}
-
-/** What a change has left undone, to be said after it; "" if nothing. */
-export function absentText(absent: readonly string[] = []): string {
-  return absent.length === 0 ? "" : ` ${describeAbsent(absent)}`;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for ACME challenges: `azimuth acme <verb>`. */
 
+import { absentLines } from "../../base/absent-text.ts";
 import { challengeName } from "../../documents/challenge-name.ts";
 import type { ChallengeStatus } from "../../documents/documents.ts";
 import { durationCheck, nameCheck } from "../../terminal/checks.ts";
@@ -109,10 +110,9 @@ function runAcmeAdd(
     path: `${PATH}/present`,
     body: { fqdn: challengeName(name), value, for: duration },
     read: ({ challenge }) => challenge,
-    print: ({ name, until, absent = [], warnings = [] }) => {
-      const later = absent.length === 0 ? "" : ` ${absent.join(", ")} cannot be reached.`;
+    print: ({ name, until, warnings = [], ...servers }) => {
       const lines = [
-        `${name} is served until ${until}.${later}`,
+        [`${name} is served until ${until}.`, ...absentLines(servers)].join(" "),
         ...warnings.map((one) => `warning: ${one}`),
       ];
       return lines.map((line) => `${printable(line)}\n`).join("");

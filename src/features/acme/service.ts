@@ -14,6 +14,7 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
+import { listAbsent } from "../../base/absent-text.ts";
 import { reasonOf } from "../../base/reason.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { nameFromText } from "../../dns/names.ts";
@@ -241,9 +242,11 @@ async function change(
   host.store.poll();
   const { outcome, reason, isOutdated, unserved = [] } = result;
   if (outcome !== "done") return isOutdated ? null : { refusal: reason, outcome };
-  const absent = unserved.map(({ name }) => name);
   const warnings = await host.rollout.losses(zone, () => changedTypes(result), true);
-  const more = { ...(absent.length > 0 && { absent }), ...(warnings.length > 0 && { warnings }) };
+  const more = {
+    ...(unserved.length > 0 && listAbsent(unserved)),
+    ...(warnings.length > 0 && { warnings }),
+  };
   return { challenge: { ...statusOf(challenge), ...more } };
 }
 

@@ -48,7 +48,8 @@ export const resultShape = z.looseObject({
   warnings: z.array(text),
   absent: z
     .array(text)
-    .describe("Unreachable servers and followers. They get the change when they return."),
+    .describe("Servers and followers that are unreachable or late. They get the change later."),
+  late: z.array(text).optional().describe("Those of `absent` that are connected, and only slow."),
   added: z.array(text).describe("Dry run: names that begin to be steered."),
   gone: z.array(text).describe("Dry run: names that are no longer steered."),
   cases: z.array(caseShape).describe("Dry run: the clients that move."),

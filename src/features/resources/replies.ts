@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the routes of resources share: the key of a name, and outcomes as replies. */
+import { listAbsent } from "../../base/absent-text.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { fieldReply, problemReply, type Reply } from "../../http/problem.ts";
 import { ERRORS_MAX } from "../../http/route.ts";
@@ -61,7 +62,7 @@ export function resultOf(outcome: Changed | DryRun): ResultDocument | Reply {
     dryRun,
     resources: resources.map(documentOf),
     warnings,
-    absent: unserved.map(({ name }) => name),
+    ...listAbsent(unserved),
     added,
     gone,
     cases: cases.map(

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The result of a change of resources, or of its dry run, as text for people. */
+import { absentLines } from "../../base/absent-text.ts";
 import { KIND_WORDS, type ResourceKind } from "../../resource/overlay/keys.ts";
 import { cell, paint, printable, tableText } from "../../terminal/table.ts";
 import { impactText } from "../impact/text.ts";
@@ -15,11 +16,6 @@ export const linesText = (lines: readonly string[]): string =>
 export const warningLines = (warnings: readonly string[]) =>
   warnings.map((text) => `Warning: ${text}`);
 
-const ABSENT_TEXT = "Unreachable servers get the change when they return.";
-
-export const absentLines = (absent: readonly string[]) =>
-  absent.length === 0 ? [] : [`Not reached: ${absent.join(", ")}.`, ABSENT_TEXT];
-
 export const titleOf = ({ kind, id }: ResourceDocument): string =>
   `${KIND_WORDS[kind as ResourceKind] ?? kind} ${id}`;
 
@@ -34,7 +30,7 @@ export function resultText(result: ResultDocument, colour: boolean, verb: DoneVe
     );
 
   const done = result.resources.map((resource) => describeDone(resource, verb));
-  return warnings + linesText([...done, ...absentLines(result.absent)]);
+  return warnings + linesText([...done, ...absentLines(result)]);
 }
 
 export function describeDone(resource: ResourceDocument, verb: DoneVerb): string {
@@ -60,10 +56,16 @@ export function movesText(result: ResultDocument, colour: boolean): string {
   }));
   const moves = whatIfText({ clients: "networks", skippedLines: 0, added, gone, cases }, colour);
   const predicted = result.impact === undefined ? "" : impactText(result.impact, colour);
-  const parts = [predicted, moves]
+  const parts = [predicted || describeStandstill(result), moves]
     .filter((one) => one !== "")
     .join("\nBy networks, with all endpoints up:\n");
   return parts || "No client moves.\n";
+}
+
+/** Without this line, the table of networks would announce moves that do not happen. */
+function describeStandstill({ impact, cases }: ResultDocument): string {
+  const isOnlyInTheory = cases.some(({ policyBefore, moved }) => policyBefore && moved > 0);
+  return impact !== undefined && isOnlyInTheory ? "No client moves at present.\n" : "";
 }
 
 /** A longer table would push the planned changes off the screen before the question is asked. */

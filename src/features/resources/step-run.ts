@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that do a task in one step: each shows its preview, asks, and makes one change. */
+import { absentLines } from "../../base/absent-text.ts";
 import { addressFromText } from "../../base/address.ts";
 import type { Method } from "../../terminal/client.ts";
 import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
@@ -8,7 +9,7 @@ import { isColoured, isConfirmed } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import type { ResultDocument } from "./documents.ts";
 import type { GivenAddress } from "./name-documents.ts";
-import { absentLines, DRY_RUN_TEXT, linesText, warningLines } from "./result-text.ts";
+import { DRY_RUN_TEXT, linesText, warningLines } from "./result-text.ts";
 
 export interface StepOptions {
   readonly yes?: true;
@@ -64,7 +65,7 @@ export function runStep<Result extends ResultDocument>(
       linesText([
         ...warningLines(result.warnings.filter((warning) => !shown.includes(warning))),
         ...step.doneLines(result),
-        ...absentLines(result.absent),
+        ...absentLines(result),
         step.advice,
       ]);
     const path = pathWith(false, force || (!yes && shown.length > 0));

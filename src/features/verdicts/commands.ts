@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for the verdicts of `push` probes: `azimuth verdict <verb>`. */
+import { absentLines } from "../../base/absent-text.ts";
 import { durationCheck, must, reasonCheck } from "../../terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { ask, type ServerContext } from "../../terminal/request.ts";
@@ -24,6 +25,7 @@ interface Taken {
   readonly changed: number;
   readonly unmatched: readonly string[];
   readonly absent: readonly string[];
+  readonly late?: readonly string[];
 }
 
 const verbs: readonly Verb[] = [
@@ -91,17 +93,13 @@ function runSend(
     body: { verdicts, for: duration },
     read: () => (document) =>
       Array.isArray((document as Taken)?.absent) ? (document as Taken) : null,
-    print({ changed, unmatched, absent }) {
+    print({ changed, unmatched, ...servers }) {
       const lines = [
         `${changed} of ${verdicts.length} changed.`,
         ...unmatched.map(
           (one) => `No endpoint with the probe ${probe} matches ${one} at the moment.`,
         ),
-        ...(absent.length === 0
-          ? []
-          : [
-              `${absent.join(", ")} cannot be reached. Unreachable servers get the verdicts when they return.`,
-            ]),
+        ...absentLines(servers),
       ];
       return lines.map((line) => `${printable(line)}\n`).join("");
     },

@@ -70,7 +70,13 @@ const resultDocument = {
     unmatched: z
       .array(z.string())
       .describe("Subjects that no endpoint with this probe has at the moment; the first hundred."),
-    absent: z.array(z.string()).describe("Servers that get the change when they can be reached."),
+    absent: z
+      .array(z.string())
+      .describe("Servers that are unreachable or late. They get the change later."),
+    late: z
+      .array(z.string())
+      .optional()
+      .describe("Those of `absent` that are connected, and only slow."),
   }),
 };
 

@@ -9,7 +9,9 @@
  *       together, at most once in RENEWALS_MS. If the server dies before, the lease ends earlier, never later.
  *   W3  A waiting renewal is dropped if the verdict was changed or removed meanwhile, on any server.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
+import { listAbsent } from "../../base/absent-text.ts";
 import type { Verdict } from "../../health/outside.ts";
 import type { Committed } from "../../runtime-config/store.ts";
 import type { Lease, LeaseHost, Leases } from "../../service-host/leases.ts";
@@ -24,7 +26,7 @@ export type Changes = ReadonlyMap<string, Lease<StoredVerdict> | null>;
 
 export type Written =
   /** `changed`: the verdicts that are not merely renewed. `absent`: servers that do not have them yet. */
-  { readonly changed: number; readonly absent: readonly string[] } | { readonly refusal: string };
+  ({ readonly changed: number } & ReturnType<typeof listAbsent>) | { readonly refusal: string };
 
 export interface Writer {
   write(changes: Changes): Promise<Written>;
@@ -117,7 +119,7 @@ async function write(state: State, changes: Changes): Promise<Written> {
     else underWay.set(key, left);
   }
   if (result.kind === "unavailable") return { refusal: result.reason };
-  return { changed, absent: result.kind === "done" ? result.unserved.map(({ name }) => name) : [] };
+  return { changed, ...listAbsent(result.kind === "done" ? result.unserved : []) };
 }
 
 /** W1. */

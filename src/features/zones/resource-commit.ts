@@ -7,6 +7,7 @@
  *                    has such a server, such a zone is not deleted, created again or given other settings.
  */
 
+import { listAbsent } from "../../base/absent-text.ts";
 import { listText } from "../../base/list-text.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { getCluster } from "../../cluster/access.ts";
@@ -175,10 +176,10 @@ function toOutcome(result: Committed<ZoneOutcome>, done: Done | undefined): Zone
   if (result.kind === "declined") return result.value;
   if (result.kind === "unavailable") return unavailable(result.reason);
 
-  const late = result.unserved.filter(({ isAbsent }) => !isAbsent);
-  if (late.length === 0) return { ...done!, absent: result.unserved.map(({ name }) => name) };
+  const failed = result.unserved.filter(({ isAbsent }) => !isAbsent);
+  if (failed.length === 0) return { ...done!, ...listAbsent(result.unserved) };
 
-  const where = late.map(({ name, reason }) => `${name} (${reason})`).join(", ");
+  const where = failed.map(({ name, reason }) => `${name} (${reason})`).join(", ");
   return { outcome: "unavailable", reason: `The change is saved, but not served by ${where}` };
 }
 

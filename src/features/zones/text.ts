@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones of a running server, all in a table or one in detail, as text for people. */
+import { type AbsentServers, absentLines } from "../../base/absent-text.ts";
 import type { ZoneStatus } from "../../documents/documents.ts";
 import type { ChangeFlags } from "../../terminal/confirm.ts";
 import { faultLines, state } from "../../terminal/state-text.ts";
@@ -161,9 +162,9 @@ function catalogLines(catalog: ZoneStatus["catalog"]): readonly string[] {
 export const DRY_RUN_TEXT = "This was a dry run: nothing has changed.\n";
 
 /** The line after a change that some servers have missed; "" if none has. */
-export function absentText(absent: readonly string[] = []): string {
-  if (absent.length === 0) return "";
-  return `Not reached: ${printable(absent.join(", "))}. Unreachable servers get the change when they return.\n`;
+export function absentText(servers: AbsentServers): string {
+  const lines = absentLines(servers);
+  return lines.length === 0 ? "" : `${printable(lines.join(" "))}\n`;
 }
 
 export function warningsText(warnings: readonly string[] = []): string {
@@ -172,5 +173,6 @@ export function warningsText(warnings: readonly string[] = []): string {
 
 /** Only what is given is sent, since earlier versions refuse parameters that they do not know. */
 export function changePath(path: string, { dryRun, force }: ChangeFlags): string {
-  return path + (dryRun ? "?dryRun=true" : force ? "?force=true" : "");
+  const flag = dryRun ? "dryRun=true" : force ? "force=true" : "";
+  return flag === "" ? path : `${path}${path.includes("?") ? "&" : "?"}${flag}`;
 }

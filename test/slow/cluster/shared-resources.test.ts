@@ -79,7 +79,7 @@ async function changeCatalog({ run, agree, dig }: World): Promise<void> {
   const begun = performance.now();
   const added = await run("ns2", "zone add new.example");
   // On a busy machine the follower may really be late.
-  const mayBeLate = performance.now() - begun >= LATE_MS.server && /Not reached/.test(added);
+  const mayBeLate = performance.now() - begun >= LATE_MS.server && / late, /.test(added);
   assert.ok(mayBeLate || (await dig("edge", "new.example.", "SOA")).length === 1, added);
   const second = await listed("new.example.", "new.example.");
   await run("ns1", "zone remove new.example");

@@ -9,7 +9,9 @@
  * Release 0.2.0 accepted likely mistakes in whole sets, such as a relative name. So these are only warnings,
  * unless the client sends `Prefer: handling=strict` (RFC 7240 §4.4), as the commands and the console do.
  */
+
 import * as z from "zod";
+import { listAbsent } from "../../../base/absent-text.ts";
 import { Class, Type, typeNumber } from "../../../dns/iana.ts";
 import { lowerName, nameFromText } from "../../../dns/names.ts";
 import type { ChangeResult, RecordSet } from "../../../documents/documents.ts";
@@ -424,7 +426,7 @@ export function doneReply(
     serial,
     servedSerial: zones.servedSerial(zone, serial),
     ...(removed.length + added.length === 0 && { unchanged: true }),
-    ...(unserved.length > 0 && { absent: unserved.map(({ name }) => name) }),
+    ...(unserved.length > 0 && listAbsent(unserved)),
     ...(dryRun && { removed: removed.map(setOf), added: added.map(setOf) }),
     tags: done.tags,
     imported: done.imported,

@@ -126,13 +126,13 @@ function change(
     ...question,
     read: () => (value) => zoneVersionShape.safeParse(value).data ?? null,
     print(version, colour) {
-      const { zone, serial, servedSerial = serial, unchanged, absent } = version;
+      const { zone, serial, servedSerial = serial, unchanged } = version;
       server.terminal.err(warningsText(version.warnings));
       const isRemoval = question.code !== undefined;
       if (unchanged)
         return isRemoval ? "There is no such record.\n" : "The zone already has these records.\n";
       if (options.dryRun) return differenceText(version, colour) + DRY_RUN_TEXT;
-      return `${printable(zone)} is served with serial ${servedSerial}.\n${absentText(absent)}`;
+      return `${printable(zone)} is served with serial ${servedSerial}.\n${absentText(version)}`;
     },
   };
   return askForChange(server, asked, options, (flags) => changePath(question.path, flags));

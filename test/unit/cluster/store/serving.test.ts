@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { absentLines, listAbsent } from "../../../../src/base/absent-text.ts";
+import { summarise } from "../../../../src/cluster/publish/follower-progress.ts";
 import { createServing } from "../../../../src/cluster/store/serving.ts";
 import { EMPTY_HEAD } from "../../../../src/store/database.ts";
 
@@ -52,4 +55,41 @@ test("the progress in a store that is not the cluster's is not reported", () => 
     return serving.own().progress.version;
   });
   assert.deepEqual(versions, [4, 0]);
+});
+
+test("late-after-its-server: a follower has its time from when its server serves the change", async (t) => {
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const { serving, take, atOnce } = create();
+  const lagging = [{ scope: "s", since: 5 }];
+  const report = (own) => {
+    serving.followed(summarise([{ name: "edge", progress: { version: 6, lagging: own } }], [], 5));
+  };
+  const judge = async (version: number) =>
+    JSON.stringify(listAbsent(await serving.served({ version, scopes: ["s"] })));
+
+  take(6);
+  serving.progressed({ version: 5, lagging });
+  report(lagging);
+  const result = judge(5);
+  now = 8000;
+  report(lagging);
+  assert.equal(await atOnce(result), "waits", "this server is still at work itself");
+
+  serving.progressed({ version: 6, lagging: [] });
+  report(lagging);
+  now += 1900;
+  report(lagging);
+  assert.equal(await atOnce(result), "waits");
+
+  now += 200;
+  report(lagging);
+  const named = '{"absent":["ns3","edge"],"late":["edge"]}';
+  assert.equal(await atOnce(result), named);
+  assert.equal(await atOnce(judge(6)), named, "it is not waited for again");
+  assert.deepEqual(absentLines(JSON.parse(named)), [
+    "Not reached: ns3.",
+    "Unreachable servers get the change when they return.",
+    "edge is late, and has not confirmed the change yet.",
+  ]);
 });
