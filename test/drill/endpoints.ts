@@ -13,6 +13,10 @@ export const CALM_V6 = { ams: "2001:db8:e::201", sjc: "2001:db8:e::202" };
 export const VIDEO = { lhr1: "198.51.100.211", lhr2: "198.51.100.212", cdg1: "198.51.100.213" };
 /** Endpoints of managed.calm.example, as the files have them. */
 export const MANAGED = { one: "203.0.113.1", two: "203.0.113.2" };
+/** Endpoints of neighbour.example.org, by POP. */
+export const NEIGHBOUR = { fra: "198.51.100.221", ams: "198.51.100.222" };
+/** A machine whose probes never pass. */
+export const SILENT = "198.51.100.223";
 export const LHR_CAPACITY = 1000;
 const CDG_CAPACITY = 10_000;
 
@@ -46,7 +50,8 @@ export function startEndpoints(model: Model, demand: number): Endpoints {
     const address = request.socket.localAddress!.replace("::ffff:", "");
     endpoints.asked.add(address);
     if (request.url !== "/load") {
-      response.writeHead(model.dead.has(ownerOf(address)!) ? 503 : 200).end();
+      const isDead = address === SILENT || model.dead.has(ownerOf(address)!);
+      response.writeHead(isDead ? 503 : 200).end();
       return;
     }
     const fault = address === VIDEO.lhr1 ? endpoints.agentFault : null;

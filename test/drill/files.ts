@@ -17,6 +17,7 @@ import {
 } from "./model.ts";
 import { ANYCAST, ANYCAST_PREFIXES, ETCD, OUTSIDE, PEERS } from "./network.ts";
 import { SOURCE_PORT } from "./outside.ts";
+import { REPORTED, writeReported } from "./reported.ts";
 import type { Server } from "./server.ts";
 import type { World } from "./world.ts";
 
@@ -69,6 +70,7 @@ export function sharedSections(world: World, config: Config): string {
   const remotes = Object.entries(PEERS).map(([id, address]) => [id, { addresses: [address] }]);
   const agent = { format: "json", port: 80, load: "load", capacity: "capacity", intervalMs: 1000 };
   const customers = writeCustomers(config);
+  const reported = writeReported();
   const sections = {
     pops: {
       fra: place(50.1, 8.7),
@@ -91,8 +93,13 @@ export function sharedSections(world: World, config: Config): string {
         default: "EU",
       },
     },
-    pools: pools(world, config),
-    policies: { ...policies(world, config), ...customers.policies, ...writeLearner(config) },
+    pools: { ...pools(world, config), ...reported.pools },
+    policies: {
+      ...policies(world, config),
+      ...customers.policies,
+      ...writeLearner(config),
+      ...reported.policies,
+    },
     keys: { update: { secret: TSIG_SECRET } },
     remotes: Object.fromEntries(remotes),
     signing: world.shape.isSigned
@@ -201,6 +208,7 @@ function zones(world: World, config: Config): object {
   const [signed, brisk] = ["on", "brisk"].map((dnssec) => (shape.isSigned ? { dnssec } : {}));
   const steered = [
     "www",
+    ...REPORTED,
     ...(shape.load ? ["video"] : []),
     ...(shape.hasStrategies ? ["cheap", "fragile"] : []),
     ...Object.keys({ ...writeCustomers(config).policies, ...writeLearner(config) }),

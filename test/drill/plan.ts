@@ -15,6 +15,7 @@ import { madeZoneActions } from "./actions/made-zones.ts";
 import { outsideActions } from "./actions/outside.ts";
 import { overloadActions } from "./actions/overload.ts";
 import { powerDnsActions } from "./actions/powerdns.ts";
+import { previewActions } from "./actions/previews.ts";
 import { recordActions } from "./actions/records.ts";
 import { secondaryActions } from "./actions/secondaries.ts";
 import { steeringActions } from "./actions/steering.ts";
@@ -54,6 +55,7 @@ export const ACTIONS: readonly Row[] = [
   ...databaseActions,
   ...identityActions,
   ...tokenActions,
+  ...previewActions,
 ];
 export const TROUBLES: readonly Row[] = [
   ...processTroubles,

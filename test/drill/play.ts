@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Plays one plan. `isolate.ts` starts this in new namespaces, and reads its result. */
+
 import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -10,6 +11,7 @@ import { latest } from "./model.ts";
 import { Broken, eventually, type Objection } from "./patience.ts";
 import { ACTIONS, type Step, TROUBLES } from "./plan.ts";
 import { afterTroubles, duringTroubles } from "./promises.ts";
+import { reportsAreTrue } from "./promises-reports.ts";
 import type { Row } from "./row.ts";
 import { type Server, spawnVerb, start } from "./server.ts";
 import { trustKeys } from "./signatures.ts";
@@ -104,6 +106,7 @@ async function playScene(world: World, steps: readonly Step[]): Promise<void> {
     if (!(await (isTrouble ? row.run(world, createDice(seed)) : act(world, row, seed)))) continue;
     met[isTrouble ? "troubles" : "actions"].add(name);
     if (isTrouble) until = Math.max(until, performance.now() + (row.lastsMs ?? TROUBLE_MS));
+    await reportsAreTrue(world);
   }
   for (const action of met.actions) {
     for (const trouble of met.troubles) result.pairs.push(`${action} × ${trouble}`);

@@ -31,6 +31,7 @@ import { Broken, eventually, forAll, type Objection, PATIENCE_MS } from "./patie
 import { publishSteady } from "./primaries.ts";
 import { consoleDuringTroubles, noFalseAlarm } from "./promises-console.ts";
 import { outsideDuringTroubles, outsideIsServed } from "./promises-outside.ts";
+import { reportsAreTrue } from "./promises-reports.ts";
 import { api, command, processesOf, type Server } from "./server.ts";
 import { signaturesAreRenewed } from "./signatures.ts";
 import { deciders, running, type World } from "./world.ts";
@@ -66,6 +67,7 @@ export async function duringTroubles(world: World): Promise<void> {
   await loadIsShared(world);
   await routesLeadSomewhere(world, false);
   await consoleDuringTroubles(world, configured(world));
+  await reportsAreTrue(world);
   await noThreadHasEnded(world);
 }
 
@@ -93,6 +95,7 @@ export async function afterTroubles(world: World): Promise<void> {
   await loadIsShared(world);
   await routesLeadSomewhere(world, true);
   await noFalseAlarm(world);
+  await reportsAreTrue(world);
   await noThreadHasEnded(world);
   await nothingLeaks(world);
 }

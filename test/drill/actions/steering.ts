@@ -100,7 +100,9 @@ export const steeringActions: readonly Row[] = [
       // An operator repeats what has failed, and the second reply has to be as true as the first.
       for (let tries = 0, result = ""; tries < 2 && result !== "done"; tries += 1) {
         const { code, text } = await command(world, server, ["pool", "set", "managed", ...fields]);
-        const absent = /^Not reached: (.*)\.$/m.exec(text)?.[1]?.split(", ") ?? [];
+        const absent = [/^Not reached: (.*)\.$/m, /^(.*) (?:is|are) late, /m].flatMap(
+          (line) => line.exec(text)?.[1]?.split(", ") ?? [],
+        );
         result = code === 0 ? "done" : "failed";
         await record(world, "active", { server, text: active!, result, absent });
       }
