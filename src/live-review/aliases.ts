@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the ALIAS records of a running server whose targets a change ends. */
+/** Finds the ALIAS and CNAME records of a running server whose targets a change ends. */
+
 import type { AliasEffects } from "../base/alias-id.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { lostTargets } from "../review/addresses.ts";
 import { strandedAliases } from "../review/aliases.ts";
+import { findDanglingCnames } from "../review/cnames.ts";
 import { servedNames } from "../review/served-names.ts";
 import { currentRoot } from "../table/publish.ts";
 
@@ -37,4 +39,23 @@ export function reviewAliasesOfZones(
   const lost = lostTargets(before, changes, () => sources.services.aliasTargets().keys());
   const effects = lost.effects(servedNames(sources.memory).recordTypes);
   return reviewAliases(sources, effects, (apex) => !changes.removed.includes(apex) && counts(apex));
+}
+
+/** `owners`: the steered names that `put` may have removed. Their own zones are searched first. */
+export function reviewCnames(
+  memory: Memory,
+  { zones }: Pick<DesiredState, "zones">,
+  put: readonly Zone[],
+  owners: readonly string[],
+): string[] {
+  const lost = lostTargets({ zones }, { removed: [], put }, () => owners);
+  const { ended } = lost.effects(servedNames(memory).recordTypes);
+  if (ended.size === 0) return [];
+
+  const own = new Set(put.map(({ apex }) => apex));
+  function* listApexes(): Generator<string> {
+    yield* own;
+    for (const { apex } of zones) if (!own.has(apex)) yield apex;
+  }
+  return findDanglingCnames(memory.table, currentRoot(memory.control), listApexes(), ended);
 }

@@ -111,24 +111,43 @@ export function nodesWithVariants(
 }
 
 /** Those that have an RRset with one of rrsetFlags. Others are not unpacked. */
-export function* nodesWithFlag(
+export function nodesWithFlag(
   views: TableViews,
   ref: number,
   apex: Uint8Array,
   flag: number,
 ): Generator<ShardNode> {
-  const { u8, u16, u32 } = views;
+  const hasFlag = (at: number) => (views.u16[(at + layout.RRSET_REF_FLAGS) >> 1]! & flag) !== 0;
+  return findNodes(views, ref, apex, hasFlag);
+}
+
+/** The same for those that have an RRset of a type. */
+export function nodesWithType(
+  views: TableViews,
+  ref: number,
+  apex: Uint8Array,
+  type: number,
+): Generator<ShardNode> {
+  return findNodes(views, ref, apex, (at) => views.u16[(at + layout.RRSET_REF_TYPE) >> 1] === type);
+}
+
+/** `isWanted` gets the offset of each reference to an RRset. */
+function* findNodes(
+  views: TableViews,
+  ref: number,
+  apex: Uint8Array,
+  isWanted: (at: number) => boolean,
+): Generator<ShardNode> {
+  const { u8, u32 } = views;
   const slotCount = u32[(ref + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
   const slots = ref + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
   for (let i = 0; i < slotCount; i += 1) {
     const target = u32[(slots + i * layout.SLOT_SIZE + layout.SLOT_TARGET) >> 2]!;
     if (target === 0) continue;
     const node = ref + target;
-    let flags = 0;
-    for (let n = 0; n < u8[node + layout.NODE_RRSET_COUNT]!; n += 1) {
-      const own = node + layout.NODE_SIZE + n * layout.RRSET_REF_SIZE;
-      flags |= u16[(own + layout.RRSET_REF_FLAGS) >> 1]!;
-    }
-    if ((flags & flag) !== 0) yield readNode(views, ref, node, apex);
+    let isFound = false;
+    for (let n = 0; n < u8[node + layout.NODE_RRSET_COUNT]!; n += 1)
+      isFound ||= isWanted(node + layout.NODE_SIZE + n * layout.RRSET_REF_SIZE);
+    if (isFound) yield readNode(views, ref, node, apex);
   }
 }

@@ -122,7 +122,7 @@ test("the console does each routine task in one dialog", { skip: skipBrowser }, 
 
   await t.test("a machine is removed with its POP", async () => {
     await page.goto(`${url}/#/steering/endpoints/www.example.org/singapore-1`);
-    await click(`Remove machine ${SINGAPORE}`);
+    await click(`Delete machine ${SINGAPORE}`);
     await confirm("Delete");
     assert.deepEqual(await listIds("pops"), ["frankfurt", "iad"]);
   });

@@ -32,8 +32,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/dnssec": ["features/transfers"],
   // The records of challenges are left out.
   "features/export": ["features/acme"],
-  // An import keeps the records of challenges.
-  "features/zones": ["features/acme"],
+  // An import keeps the records of challenges, and a deleted zone may take its policies along.
+  "features/zones": ["features/acme", "features/resources"],
   // The prefixes are announced only while the server is ready.
   "features/anycast": ["features/status"],
   // The list of endpoints shows the forced state of each.

@@ -50,6 +50,7 @@ export function Entrance({ url, hasEnded }: { url: string; hasEnded: boolean }) 
       <div class="card">
         <h1>Sign in to Azimuth</h1>
         {hasEnded && <p role="alert">Your session has ended.</p>}
+        <p>Use the account of your organisation. Its provider sends you back to this page.</p>
         <p class="soft">
           A token also works when your provider is down. Give any user name, and the token as the
           password.

@@ -63,7 +63,9 @@ export function regionsText({ regions, count }: Move): string {
     .slice(0, NAMED_MAX)
     .map(({ region }) => (region === "default" ? "unknown locations" : regionText(region)));
   const more = count - names.length;
-  return more > 0 ? `${names.join(", ")} and ${numberText(more)} more` : names.join(", ");
+  // A name such as "United States, OH" has a comma of its own.
+  const list = names.join(names.some((name) => name.includes(",")) ? "; " : ", ");
+  return more > 0 ? `${list} and ${numberText(more)} more` : list;
 }
 
 /** Pools are named if the move is from one to another, and parts unless all clients go one way. */

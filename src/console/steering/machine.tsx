@@ -65,7 +65,7 @@ export function MachineCard({ of, isWritten }: { of: EndpointStatus; isWritten: 
       aria-label={`${verb} machine ${address}`}
       onClick={() => open(address)}
     >
-      {verb}…
+      {verb} machine…
     </button>
   );
   return (
@@ -76,7 +76,7 @@ export function MachineCard({ of, isWritten }: { of: EndpointStatus; isWritten: 
           <span class="mono">{address}</span>
           {action("Drain", address, openForce)}
           {isWritten && may("replaceMachine") && action("Replace", address, openReplacement)}
-          {isWritten && may("removeMachine") && action("Remove", address, openRemoval)}
+          {isWritten && may("removeMachine") && action("Delete", address, openRemoval)}
         </div>
       ))}
     </Card>
@@ -100,7 +100,7 @@ function openReplacement(old: string): void {
 
 function openRemoval(address: string): void {
   const content = (close: () => void) => <Removal address={address} close={close} />;
-  openDialog({ title: `Remove machine ${address}`, isWide: true, content });
+  openDialog({ title: `Delete machine ${address}`, isWide: true, content });
 }
 
 type TriedMachine = Tried<MachineResult>;

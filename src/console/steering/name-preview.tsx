@@ -3,6 +3,7 @@
  * Who goes where after a name is steered. The map of the overview shows traffic and health, which a new name does
  * not have yet. This one shows the whole world, with each country in the colour of its POP.
  */
+import { describeSharedPool } from "../../base/shared-pool-text.ts";
 import type { NameResult } from "../../features/resources/name-documents.ts";
 import { countryOf, targetText } from "../overview/clients.ts";
 import { outlines } from "../overview/land.ts";
@@ -28,9 +29,8 @@ export function NameSummary({ result, needsForce }: { result: NameResult; needsF
   );
 }
 
-function healthText({ probe, sharedPool }: NameResult): string {
-  if (sharedPool !== undefined)
-    return `It shares the pool ${sharedPool}, with its probes and drains.`;
+function healthText({ probe, sharedPool, copiedPolicy }: NameResult): string {
+  if (sharedPool !== undefined) return describeSharedPool(sharedPool, copiedPolicy);
   if (probe === "") return "Without a probe, an address that fails stays in the answers.";
   return `Each address is probed with ${probe}. If it fails, its clients get the next one.`;
 }

@@ -81,7 +81,7 @@ export function DeleteButton({ leaveTo, ...named }: Named & { leaveTo?: string }
       aria-label={title}
       onClick={() => withPresent(named, review)}
     >
-      Delete
+      {leaveTo ? `Delete ${KIND_WORDS[kind]}` : "Delete"}
     </button>
   );
 }

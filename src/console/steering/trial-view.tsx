@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a dry run has found: a conflict, the difference, warnings, and the clients that move. */
 
-import type { ResourceDocument, TriedProbe } from "../../features/resources/documents.ts";
+import type {
+  ResourceDocument,
+  ResultDocument,
+  TriedProbe,
+} from "../../features/resources/documents.ts";
 import { Notice } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { countText, numberText, shorten } from "../parts/words.ts";
 import { ImpactView } from "../preview/impact.tsx";
+import { sumText } from "../preview/words.ts";
 import { useTroubles } from "../troubles/data.ts";
 import { type Difference, differences, isMapping, valueText } from "./difference.ts";
 import { KEY_WORDS } from "./fields.ts";
@@ -25,6 +30,7 @@ export function TrialView({ trial }: { trial: Trial }) {
   const [old, now] = [edit.before?.value ?? null, result.resources[0]!];
   const what = `${KIND_WORDS[edit.kind]} ${edit.id}`;
   const overrides = edit.before?.source === "file" && now.source !== "file";
+  const isNameDeleted = edit.kind === "names" && now.value === null;
   return (
     <>
       {trial.seen !== undefined && <Conflict what={what} seen={trial.seen} theirs={old} />}
@@ -45,9 +51,19 @@ export function TrialView({ trial }: { trial: Trial }) {
       <Names text="Steered from now on" names={result.added} />
       <Names text="No longer steered" names={result.gone} />
       <Warnings warnings={result.warnings} needsForce={trial.needsForce} />
-      {!isIdle(trial) && <ImpactView impact={result.impact} />}
+      {isNameDeleted ? (
+        <FormerClients impact={result.impact} />
+      ) : (
+        !isIdle(trial) && <ImpactView impact={result.impact} />
+      )}
     </>
   );
+}
+
+/** That a deleted name has no endpoint is its purpose, and no alarm. Only its traffic is news. */
+function FormerClients({ impact }: Pick<ResultDocument, "impact">) {
+  if (!impact?.lost.queriesPerSecond) return null;
+  return <p>It still gets about {sumText(impact.lost, impact.queriesPerSecond)}.</p>;
 }
 
 export const titleOf = ({ kind, id }: ResourceDocument): string =>

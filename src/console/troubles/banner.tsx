@@ -17,7 +17,8 @@ type State = "critical" | "warning" | "calm" | "unknown";
 type Extent = "folded" | "worst" | "all";
 
 /** Troubles that are open at first. */
-const OPEN = 3;
+const OPEN = { wide: 3, narrow: 1 } as const;
+const NARROW = "(max-width: 30rem)";
 /** Then a screen reader has said it. Milliseconds. */
 const ANNOUNCED_MS = 15_000;
 
@@ -45,10 +46,11 @@ export function Troubles() {
   const isBroken = known === "critical" || known === "warning";
   const state = error === null ? known : "unknown";
   const news = useNews(data);
+  const openMax = useIsNarrow() ? OPEN.narrow : OPEN.wide;
   useIcon(state);
   useRefresh(data?.troubles.map(({ id, count }) => `${id} ${count}`).join());
   const open = isBroken
-    ? troubles.filter(({ severity }) => severity !== "notice").slice(0, OPEN)
+    ? troubles.filter(({ severity }) => severity !== "notice").slice(0, openMax)
     : [];
   const shown = extent === "all" ? troubles : extent === "worst" ? open : [];
   const calmText = `No troubles${isLimited ? " in your zones" : ""}${known === "unknown" ? " known" : ""}`;
@@ -162,6 +164,17 @@ function Server(props: { of: TroublesDocument; state: State; isCurrent: boolean 
     `updated ${agoText(-ageMs)}`,
   ];
   return <span class="troubles-server">{parts.filter((one) => one !== "").join(" · ")}</span>;
+}
+
+function useIsNarrow(): boolean {
+  const [isNarrow, setIsNarrow] = useState(() => matchMedia(NARROW).matches);
+  useEffect(() => {
+    const query = matchMedia(NARROW);
+    const update = (): void => setIsNarrow(query.matches);
+    query.addEventListener("change", update);
+    return () => query.removeEventListener("change", update);
+  }, []);
+  return isNarrow;
 }
 
 /** What has not been announced yet. It does not change with polls or as time passes. */

@@ -3,7 +3,7 @@
 
 import { listText } from "../../base/list-text.ts";
 import { createTurns } from "../../http/turns.ts";
-import { reviewAliasesOfZones } from "../../live-review/aliases.ts";
+import { reviewAliasesOfZones, reviewCnames } from "../../live-review/aliases.ts";
 import type { ChangedType } from "../../live-review/rollout.ts";
 import { rrsetText } from "../../merge/records/judge.ts";
 import { isSame } from "../../merge/steering/three-way.ts";
@@ -158,17 +158,23 @@ function prepareWithOrphans(
 }
 
 async function withTriedProbes(
-  { log }: Host,
+  { log, services }: Host,
   tried: DryRun,
   states: Checked["states"],
   { role = "operate", author }: ChangeOptions = {},
 ): Promise<DryRun> {
-  const probes = await tryProbes(states, role);
+  const { probes, failing } = await tryProbes(states, role);
   const addresses = probes.flatMap(({ outcome, address }) =>
     outcome === "untried" ? [] : address,
   );
   if (addresses.length > 0) log.info({ by: author?.by, addresses }, "a dry run has sent probes");
-  return probes.length === 0 ? tried : { ...tried, probes };
+  if (failing.size === 0) return probes.length === 0 ? tried : { ...tried, probes };
+
+  // The first prediction took these machines for healthy.
+  const { impact: _, ...rest } = tried;
+  const predicted = await services.get(impact).predict({ states, tried: failing });
+  const warnings = [...new Set([...tried.warnings, ...predicted.warnings])];
+  return { ...rest, ...predicted, warnings, probes };
 }
 
 /** Warns of the steered names that the zones of a staged revision have no place for. */
@@ -205,12 +211,19 @@ function warnOfFailedMaps({ loop }: Host, { resources, states: [, after] }: Chec
   });
 }
 
-function stranded(host: Host, { states: [before], steered: changed }: Checked): string[] {
+function stranded(
+  host: Host,
+  { states: [before], steered: changed, resources }: Checked,
+): string[] {
   const put = [...changed].flatMap(([apex, steered]) => {
     const zone = zoneAt(before, apex);
     return zone ? { ...zone, steered } : [];
   });
-  return reviewAliasesOfZones(host, before, { removed: [], put });
+  const owners = resources.filter(({ kind }) => kind === "names").map(({ id }) => id);
+  return [
+    ...reviewAliasesOfZones(host, before, { removed: [], put }),
+    ...reviewCnames(host.memory, host.loop.core.desired, put, owners),
+  ];
 }
 
 function formerResources({ merged }: Present, { resources }: Checked): FormerResource[] {

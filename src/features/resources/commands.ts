@@ -119,7 +119,7 @@ const steerAdd: Partial<Verb> = {
     },
     {
       flags: "--pool <pool>",
-      doc: "In place of addresses: use the machines of another steered name, or of a pool.",
+      doc: "In place of addresses: use the machines and the settings of another steered name, or the machines of a pool.",
     },
     yes,
     file,
@@ -209,7 +209,7 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
     summary,
     doc,
     arguments: named(idRow),
-    options: [...changeOptions, ifMatch, ...ofServer],
+    options: [yes, ...changeOptions, ifMatch, ...ofServer],
     negative: REFUSED,
     examples: [{ line: `azimuth ${name} ${action} ${line}`, doc: does }],
     run: (call: ChangeCall) => run(call, action, kind),
@@ -230,7 +230,7 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
     {
       ...verb("add", `create ${one}`, waits, examples[0], "create it"),
       arguments: [...named(idRow), fields],
-      options: [file, ...ofNames, ...changeOptions, ...ofServer],
+      options: [yes, file, ...ofNames, ...changeOptions, ...ofServer],
       ...(kind === "names" && steerAdd),
       ...(kind === "endpoints" && endpointAdd),
     },
@@ -243,7 +243,7 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
         examples[2],
       ),
       arguments: [...named(idRow), fields],
-      options: [file, ...ofNames, ...changeOptions, ifMatch, ...ofServer],
+      options: [yes, file, ...ofNames, ...changeOptions, ifMatch, ...ofServer],
     },
     ...(kind === "endpoints" ? [endpointReplace] : []),
     {
@@ -277,7 +277,7 @@ const ofAll: readonly Verb[] = [
     summary: "change several resources together",
     doc: `The file has the kinds as sections (${resourceKinds.join(", ")}), and in them whole resources by id. An id without a value is deleted. All changes are made, or none.`,
     arguments: [{ name: "file", required: true, doc: "YAML or JSON file." }],
-    options: [replace, ...changeOptions, ...ofServer],
+    options: [yes, replace, ...changeOptions, ...ofServer],
     negative: REFUSED,
     examples: [
       { line: "azimuth resource apply video.yaml --dry-run", doc: "show what it would move" },

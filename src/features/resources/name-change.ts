@@ -46,7 +46,7 @@ export async function steerName(
     const result = resultOf(outcome);
     if ("status" in result) return result;
     const { continents = [], destinations = [] } = ("report" in outcome && outcome.report) || {};
-    const { sharedPool } = wish;
+    const { sharedPool, copiedPolicy } = wish;
     const addresses = wish.addresses.map(({ address }) => address);
     const offeredPools = sharedPool === undefined ? findPoolsWith(sections, addresses) : [];
     return jsonReply({
@@ -58,6 +58,7 @@ export async function steerName(
       continents,
       destinations,
       ...(sharedPool !== undefined && { sharedPool }),
+      ...(copiedPolicy !== undefined && { copiedPolicy }),
       ...(offeredPools.length > 0 && { offeredPools }),
       ...(!dryRun && findChange(resources.store.reader, key)),
     } satisfies NameResult);

@@ -68,6 +68,10 @@ export const nameResultShape = resultShape.extend({
     .describe("Dry run: where clients go while all addresses are up, by their IPv4 addresses."),
   destinations: z.array(destinationShape).describe("Dry run: the same for each region."),
   sharedPool: z.string().optional().describe("Id of the existing pool that the request has named."),
+  copiedPolicy: z
+    .string()
+    .optional()
+    .describe("If `pool` was a steered name: its policy, of which the new one is a copy."),
   offeredPools: z
     .array(z.string())
     .optional()

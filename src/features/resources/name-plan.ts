@@ -21,7 +21,7 @@ import {
   type PopPlace,
   placeAddresses,
 } from "./places.ts";
-import { findPool, listWrittenAddresses } from "./pools.ts";
+import { findPool, findSimplePolicy, listWrittenAddresses } from "./pools.ts";
 import type { Readable } from "./read.ts";
 import { BUILTIN_MAP, type Refused, type ResourceChange, refused } from "./types.ts";
 
@@ -30,6 +30,8 @@ export interface Wish extends Placement {
   readonly probe: { readonly url: string; readonly value: Written } | null;
   /** An existing pool answers, and `addresses` are its first ones. */
   readonly sharedPool?: string;
+  /** The policy of the name whose pool is shared. The new one is its copy, so that `learn` and the TTL hold too. */
+  readonly copiedPolicy?: string | undefined;
 }
 
 /** The default time limit is too short for a TLS handshake with another continent. Three attempts fit a round. */
@@ -76,7 +78,8 @@ export function sharePool(request: NameRequest, served: Readable): Wish | Refuse
       return { address, pop, place: "existing POP", isProposed: false, latitude, longitude };
     });
   });
-  return { addresses, probe: null, pops: new Map(), sharedPool };
+  const copiedPolicy = findSimplePolicy(served, request.pool!.trim());
+  return { addresses, probe: null, pops: new Map(), sharedPool, copiedPolicy };
 }
 
 const PROBE_URL = /^(?:(https?|tcp):\/\/([\w.-]*)(?::(\d{1,5}))?)?(\/[!-~]*)?$/;
@@ -121,14 +124,17 @@ export function changesOf(
   const add = (kind: WrittenSection, own: string, value: unknown): ResourceChange => {
     return { kind, parent: "", id: own, value, ifNoneMatch: "*" };
   };
+  // A pick by the client's network would let resolvers reuse an answer only within one /24.
+  const policy = { map, pool: wish.sharedPool ?? id, picker: "random" };
+  const copy =
+    wish.copiedPolicy === undefined ? undefined : sections.policies.get(wish.copiedPolicy);
   const changes: ResourceChange[] = [
     { ...key, value: { policy: id }, ifNoneMatch: "*" },
-    // A pick by the client's network would let resolvers reuse an answer only within one /24.
-    add("policies", id, { map, pool: wish.sharedPool ?? id, picker: "random" }),
+    add("policies", id, copy ?? policy),
     ...(wish.sharedPool === undefined ? [add("pools", id, pool)] : []),
     ...(wish.probe ? [add("probes", id, wish.probe.value)] : []),
     ...Array.from(wish.pops, ([pop, value]) => add("pops", pop, value)),
-    ...(known === undefined ? [add("maps", map, BUILTIN_MAP.value)] : []),
+    ...(known === undefined && copy === undefined ? [add("maps", map, BUILTIN_MAP.value)] : []),
   ];
   return { policy: id, changes };
 }

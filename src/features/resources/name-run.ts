@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth steer add` with addresses or a pool: shows who goes where, asks, and steers the name. */
+import { describeSharedPool } from "../../base/shared-pool-text.ts";
 import type { Call, Outcome } from "../../terminal/command.ts";
 import { cell, tableText } from "../../terminal/table.ts";
 import { NAMES_PATH, type NameResult, nameResultShape } from "./name-documents.ts";
@@ -54,9 +55,8 @@ function previewText(result: NameResult, colour: boolean): string {
   ]);
 }
 
-function healthText({ probe, sharedPool }: NameResult): string {
-  if (sharedPool !== undefined)
-    return `It shares the pool ${sharedPool}, with its probes and drains.`;
+function healthText({ probe, sharedPool, copiedPolicy }: NameResult): string {
+  if (sharedPool !== undefined) return describeSharedPool(sharedPool, copiedPolicy);
   if (probe === "") return "Without --probe, an address that fails stays in the answers.";
   return `Each address is probed with ${probe}. If it fails, its clients get the next nearest address.`;
 }

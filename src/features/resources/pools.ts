@@ -36,14 +36,31 @@ export function findPool(served: Readable, text: string): string | Refused {
   return refuse(`There is no steered name or pool ${JSON.stringify(id)}${meant || "."}`);
 }
 
+/** The policy of the steered name `text`, if it has no other policy and only one pool. */
+export function findSimplePolicy(served: Readable, text: string): string | undefined {
+  const key = text.startsWith("pool:") ? null : nameKey(served, text, "pool");
+  if (key === null || "status" in key) return undefined;
+
+  const { policies = [], pools = [] } = Object.groupBy(
+    listUsed(served.view, key),
+    ({ kind }) => kind,
+  );
+  return policies.length === 1 && pools.length === 1 ? policies[0]!.id : undefined;
+}
+
 function listPoolsOfName(view: View, name: ResourceKey): string[] {
+  return listUsed(view, name).flatMap(({ kind, id }) => (kind === "pools" ? id : []));
+}
+
+/** A name, its policies, and what these refer to. */
+function listUsed(view: View, name: ResourceKey): ResourceKey[] {
   const found = new Map([[keyText(name), name]]);
   // A map that grows while it is walked is walked to its new end.
   for (const key of found.values()) {
     if (key.kind !== "names" && key.kind !== "policies") continue;
     for (const next of referencesOf(view, key, valueIn(view, key))) found.set(keyText(next), next);
   }
-  return [...found.values()].filter(({ kind }) => kind === "pools").map(({ id }) => id);
+  return [...found.values()];
 }
 
 export function listWrittenAddresses(endpoint: unknown): string[] {

@@ -55,6 +55,7 @@ import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
 import { measureGiven } from "./given-records.ts";
 import { DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
+import { prepareOrphans } from "./prune.ts";
 import {
   describeZone,
   type NewZone,
@@ -140,13 +141,26 @@ export function changeZone(
   });
 }
 
-export function deleteZone(
+export async function deleteZone(
   host: Host,
   apex: string,
   options: Omit<ZoneOptions, "also"> = {},
 ): Promise<ZoneOutcome> {
-  const also = () => host.services.rowsOfDeletion(apex);
-  return commitPlan(host, apex, { ...options, also }, (zone) => {
+  let pruned: readonly string[] = [];
+  const also = async () => {
+    const rows = await host.services.rowsOfDeletion(apex);
+    if (!options.prunes) return rows;
+
+    const orphans = await prepareOrphans(host, apex, options);
+    if ("outcome" in orphans) return orphans;
+    pruned = orphans.titles;
+    return {
+      reads: [...rows.reads, ...orphans.reads],
+      writes: [...rows.writes, ...orphans.writes],
+    };
+  };
+
+  const outcome = await commitPlan(host, apex, { ...options, also }, (zone) => {
     if (zone === undefined) return refuseMissing(apex);
 
     // one-home
@@ -173,6 +187,7 @@ export function deleteZone(
       reads: [serialRow(apex), steering.range],
     };
   });
+  return outcome.outcome === "done" && options.prunes ? { ...outcome, pruned } : outcome;
 }
 
 function checkProperties(

@@ -131,7 +131,15 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
     summary: "delete a zone that was added",
     doc: "Deletes its records too. To remove a zone that the configuration defines, edit the configuration.",
     arguments: [apex],
-    options: [dryRun, force, ...ofServer],
+    options: [
+      {
+        flags: "--prune",
+        doc: "Also delete the policies, pools, probes and POPs that only this zone uses.",
+      },
+      dryRun,
+      force,
+      ...ofServer,
+    ],
     negative: "there is no such zone, or it is defined in the configuration",
     examples: [{ line: "azimuth zone remove example.net", doc: "stop serving the zone" }],
     run: lazy(async () => (await handlers()).runZoneRemove),

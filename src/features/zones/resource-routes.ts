@@ -47,6 +47,13 @@ const route = routeOf(service);
 
 const importer = () => import("./exports.ts");
 
+const deletionQuery = changeQuery.extend({
+  prune: z
+    .enum(["true", "false"])
+    .default("false")
+    .describe("Also delete the policies, pools, probes and POPs that only this zone uses."),
+});
+
 const propertiesBody = z.strictObject({
   settings: settingsShape.optional(),
   attributes: attributesShape.optional(),
@@ -133,7 +140,7 @@ export const resourceRoutes: readonly RouteRow[] = [
     doc: "Deletes a zone that was made by API, with its records. `If-Match` is compared with its serial.",
     params: zoneParam,
     tagOf: "own",
-    query: changeQuery,
+    query: deletionQuery,
     replies: [one(resourceDocument, "The zone as it was."), NO_ZONE, CHANGED, ...FAILURES],
     handle: (zones, query, request) =>
       withApex(request, async (apex) => {
@@ -141,7 +148,12 @@ export const resourceRoutes: readonly RouteRow[] = [
         if (typeof serial === "object") return serial;
         return outcomeReply(
           zones,
-          await zones.deleteZone(apex, { serial, ...optionsOf(zones, query, request) }),
+          await zones.deleteZone(apex, {
+            serial,
+            prunes: query.prune === "true",
+            role: request.role,
+            ...optionsOf(zones, query, request),
+          }),
         );
       }),
   }),
@@ -284,8 +296,16 @@ const STATUSES = {
 
 function outcomeReply(zones: ZoneService, done: ZoneOutcome, imported?: Imported): Reply {
   if (done.outcome !== "done") return failureReply(done);
-  const { resource, absent, warnings, contents } = done;
-  return jsonReply({ ...documentOf(zones, resource), absent, warnings, contents, imported });
+  const { resource, absent, late, warnings, contents, pruned } = done;
+  return jsonReply({
+    ...documentOf(zones, resource),
+    absent,
+    late,
+    warnings,
+    contents,
+    imported,
+    pruned,
+  });
 }
 
 export function failureReply(done: ZoneFailure): Reply {

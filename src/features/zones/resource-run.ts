@@ -23,6 +23,7 @@ type Options = Partial<Record<Lists | "key" | "dnssec" | "settings" | "file", st
   dryRun?: true;
   force?: true;
   dropSignatures?: true;
+  prune?: true;
 };
 
 export async function runZoneAdd(call: Call<Options, ZoneActions>): Promise<Outcome> {
@@ -44,7 +45,7 @@ export async function runZoneImport(call: Call<Options, ZoneActions>): Promise<O
     const head = importedText(imported) + warningsText(warnings);
     if (done.unchanged) return `${head}The zone already has these records.\n`;
     if (call.options.dryRun) return head + differenceText(done, colour) + DRY_RUN_TEXT;
-    return `${head}${zone} is served with serial ${servedSerial}.\n${absentText(done.absent)}`;
+    return `${head}${zone} is served with serial ${servedSerial}.\n${absentText(done)}`;
   };
   const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
   return withServer(call, (server) =>
@@ -97,12 +98,12 @@ export function runZoneSettings(call: Call): Promise<Outcome> {
 }
 
 export function runZoneRemove(call: Call<Options>): Promise<Outcome> {
-  const request = { method: "DELETE", path: zonePath(call.args[0]!) } as const;
-  return change(
-    call,
-    request,
-    ({ zone }, isDry) => `${zone} ${isDry ? "would be" : "is"} deleted.`,
-  );
+  const path = zonePath(call.args[0]!) + (call.options.prune ? "?prune=true" : "");
+  return change(call, { method: "DELETE", path }, ({ zone, pruned = [] }, isDry) => {
+    const subjects = [zone, ...pruned.map((title) => `The ${title}`)];
+    const lines = subjects.map((subject) => `${subject} ${isDry ? "would be" : "is"} deleted.`);
+    return lines.map(printable).join("\n");
+  });
 }
 
 const read = () => (value: unknown) => resourceDocument.shape.safeParse(value).data ?? null;
@@ -114,7 +115,7 @@ function change(
 ): Promise<Outcome> {
   const isDry = call.options.dryRun === true;
   const print = (document: ResourceDocument): string => {
-    const last = isDry ? DRY_RUN_TEXT : absentText(document.absent);
+    const last = isDry ? DRY_RUN_TEXT : absentText(document);
     // The line of a deletion says what its first warning does.
     const warnings = document.warnings?.slice(request.method === "DELETE" ? 1 : 0);
     return `${importedText(document.imported)}${warningsText(warnings)}${textOf(document, isDry)}\n${last}`;

@@ -3,7 +3,9 @@
  * A zone as the API shows it: its origin, role, settings and attributes. This file also has the types of the
  * requests that create, change or delete a zone, and of their outcomes. resource-changes.ts carries them out.
  */
+
 import { hash } from "node:crypto";
+import { type Role } from "../../documents/roles.ts";
 import type { Converted } from "../../formats/convert.ts";
 import type { RecordNote } from "../../formats/records.ts";
 import type { FieldError } from "../../http/problem.ts";
@@ -82,8 +84,11 @@ export type ZoneOutcome =
       readonly outcome: "done";
       /** The zone after the change, also in a dry run. A deleted zone is shown as it was. */
       readonly resource: ZoneResource;
-      /** Servers and followers that could not be reached. */
+      /** Servers and followers that are unreachable or late. */
       readonly absent: readonly string[];
+      readonly late?: readonly string[];
+      /** What a deletion with `prunes` takes along, such as `policy www`. */
+      readonly pruned?: readonly string[];
       readonly warnings: readonly string[];
       readonly contents?: ResourceDocument["contents"];
       /** Notes on the given records that are left out or changed. */
@@ -111,6 +116,10 @@ export interface ZoneOptions {
   readonly dropSignatures?: boolean | undefined;
   /** For a deletion: the serial that the zone must have. */
   readonly serial?: number | undefined;
+  /** For a deletion: the policies, pools, probes and POPs that only this zone uses go with it. */
+  readonly prunes?: boolean;
+  /** Of the caller. Only an admin prunes probes. */
+  readonly role?: Role;
 }
 
 export function refused(reason: string, errors: readonly FieldError[] = []): ZoneFailure {

@@ -84,8 +84,10 @@ export const resourceDocument = {
     attributes: z.record(z.string(), z.string()),
     absent: texts
       .optional()
-      .describe("After a change: the unreachable servers. They get the change when they return."),
+      .describe("After a change: the servers that are unreachable or late. They get it later."),
+    late: texts.optional().describe("Those of `absent` that are connected, and only slow."),
     warnings: texts.optional().describe("After a change: findings about the records."),
+    pruned: texts.optional().describe("After a deletion with `prune`: what went with the zone."),
     contents: z
       .looseObject({
         records: z.int().nonnegative(),

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The policies, pools, probes and POPs that a deleted zone leaves without a user. */
+import { resourceText } from "../../resource/overlay/keys.ts";
+import type { Host } from "../../service-host/service.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import { service as resourceService } from "../resources/service.ts";
+import { refused, type ZoneFailure, type ZoneOptions } from "./resource.ts";
+
+interface Orphans extends Pick<Transaction, "reads" | "writes"> {
+  readonly titles: readonly string[];
+}
+
+/** The rows that delete them, for the transaction that deletes the zone. */
+export async function prepareOrphans(
+  { services }: Host,
+  apex: string,
+  { holder, role = "operate" }: Pick<ZoneOptions, "holder" | "role">,
+): Promise<Orphans | ZoneFailure> {
+  if (holder?.rights) {
+    const reason =
+      "Policies belong to no zone, so `prune` needs a token that is not limited by `rights`";
+    return { outcome: "forbidden", reason };
+  }
+
+  const resources = services.get(resourceService);
+  const names = await resources.list("names", apex);
+  if (names.length === 0) return { reads: [], writes: [], titles: [] };
+
+  const deletions = names.map(({ kind, parent, id }) => ({ kind, parent, id, value: null }));
+  const options = { prunes: true, force: true, role };
+  const prepared = await resources.prepare(deletions, options);
+  if ("refusal" in prepared) return refused(prepared.refusal.detail, prepared.refusal.errors);
+
+  const titles = prepared.resources.filter(({ kind }) => kind !== "names").map(resourceText);
+  return { reads: prepared.reads, writes: prepared.writes, titles };
+}

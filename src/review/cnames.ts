@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * CNAME records whose target a change removes. The table has no index of their targets, so they are searched, and
+ * the search is bounded. The lines are warnings and refuse nothing.
+ */
+import { listText } from "../base/list-text.ts";
+import { getOrCompute } from "../base/remembered.ts";
+import { Type } from "../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import { nodesWithType } from "../table/flattened.ts";
+import type { TableViews } from "../table/reader.ts";
+import { sourceZone } from "../table/zone-records.ts";
+
+/** Owners in one line. */
+const NAMED_MAX = 5;
+/** Zones, shards and CNAME records that one search reads. The control thread does nothing else meanwhile. */
+const STEPS_MAX = 20_000;
+
+/** `apexes`: the zones to search, the likeliest first. */
+export function findDanglingCnames(
+  views: TableViews,
+  root: number,
+  apexes: Iterable<string>,
+  ended: ReadonlySet<string>,
+): string[] {
+  const ownersByTarget = new Map<string, string[]>();
+  for (const cname of listCnames(views, root, apexes).take(STEPS_MAX)) {
+    if (cname !== null && ended.has(cname.target))
+      getOrCompute(ownersByTarget, cname.target, () => []).push(cname.owner);
+  }
+
+  return Array.from(ownersByTarget, ([target, owners]) => {
+    const harm = `all clients get no address, because the CNAME target ${target} has none left`;
+    return `${listText(owners.sort(), NAMED_MAX)}: ${harm}`;
+  }).sort();
+}
+
+/** Gives null for each zone and shard, so that those without a CNAME count as steps too. */
+function* listCnames(views: TableViews, root: number, apexes: Iterable<string>) {
+  for (const apex of apexes) {
+    yield null;
+    const zone = sourceZone(views, root, nameFromText(apex)!);
+    for (const ref of zone?.shardRefs ?? []) {
+      yield null;
+      for (const { name, rrsets } of nodesWithType(views, ref, zone!.apex, Type.CNAME)) {
+        // A steered CNAME has no record.
+        const [target] = rrsets.get(Type.CNAME)?.rdatas ?? [];
+        yield target ? { owner: nameToText(name), target: nameToText(lowerName(target)) } : null;
+      }
+    }
+  }
+}
