@@ -4,6 +4,7 @@
  * endpoints that are drained or down, or pass over a pool that has working ones. Reports ask here, because a
  * drain or a failure does not say what clients get.
  */
+
 import { isHidden } from "../base/alias-id.ts";
 import { remembered } from "../base/remembered.ts";
 import { planStates } from "../layout/plan.ts";
@@ -11,6 +12,7 @@ import { endpointFlags } from "../layout/table.ts";
 import { policiesIn } from "../resource/steered-names.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { IndexedEndpoint } from "../steer/endpoints.ts";
+import { ALL_FAMILIES } from "../steer/overlay.ts";
 import type { RegionEntry, RegionPlan } from "../steer/region-plan.ts";
 import { ways } from "../steer/strength.ts";
 import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "./state.ts";
@@ -65,7 +67,8 @@ export function describePassedPool({ endpoints, groups }: PlannedWith, group: nu
   return `pool ${pool} is below its minUpRatio of ${percent} %`;
 }
 
-const findSteeringPolicies = remembered((zones: DesiredState["zones"]) => {
+/** The ids of the policies that names refer to. */
+export const findSteeringPolicies = remembered((zones: DesiredState["zones"]) => {
   const ids = new Set<string>();
   for (const { steered } of zones)
     if (steered.length > 0) for (const id of policiesIn(steered)) ids.add(id);
@@ -88,8 +91,11 @@ const findServingGroups = remembered((plans: readonly RegionPlan[]) => {
   return { living, allDown };
 });
 
-/** The endpoints that some client gets. */
-export function listAnsweredEndpoints(core: Readonly<SteeringCore>): IndexedEndpoint[] {
+/** The endpoints that some client gets in any of the endpointFlags `wanted`. */
+export function listAnsweredEndpoints(
+  core: Readonly<SteeringCore>,
+  wanted = ALL_FAMILIES,
+): IndexedEndpoint[] {
   const serving = new Set<ReadonlyMap<number, number>>();
   for (const { rows, structure } of listAskedPolicies(core)) {
     const { living, allDown } = findServingGroups(rows);
@@ -102,7 +108,10 @@ export function listAnsweredEndpoints(core: Readonly<SteeringCore>): IndexedEndp
     for (const [group, families] of found)
       familiesByGroup.set(group, families | (familiesByGroup.get(group) ?? 0));
   }
-  const entries = Array.from(familiesByGroup, ([group, families]) => ({ group, families }));
+  const entries = Array.from(familiesByGroup, ([group, all]) => ({
+    group,
+    families: all & wanted,
+  }));
   return listEndpointsOf(entries, core.planned);
 }
 

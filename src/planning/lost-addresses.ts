@@ -29,7 +29,7 @@ import { createPlanner } from "../steer/planner.ts";
 import { type Strength, strengthOf } from "../steer/strength.ts";
 import { forcedTable, overlayForced } from "./forced.ts";
 import { believedTracks } from "./plan.ts";
-import { service, serviceIn } from "./preview.ts";
+import { service, serviceIn } from "./served.ts";
 import type { SteeringCore } from "./state.ts";
 
 export type AddressType = "A" | "AAAA";

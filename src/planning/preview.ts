@@ -8,7 +8,7 @@
  * one, and so does a dead one if the policy's all-down rule allows it.
  *
  * The plans are those after all slow starts, so a returning POP is shown with its final share of
- * clients.
+ * clients. Policies with scores are balanced too, because their clients need not be at the nearest POP.
  */
 
 import { isHidden } from "../base/alias-id.ts";
@@ -16,20 +16,22 @@ import { getOrCompute, indexById } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { SHARED_DENIAL } from "../base/scope-text.ts";
 import type { EndpointVerdict, ForcedState } from "../health/verdict.ts";
-import { planStates } from "../layout/plan.ts";
-import { endpointFlags } from "../layout/table.ts";
 import { innerPolicies, reachOf } from "../resource/chain.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import { isBranch } from "../resource/shares.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
-import { only } from "../steer/overlay.ts";
+import { learnedOf } from "../steer/learned.ts";
 import { createPlanners } from "../steer/planner.ts";
-import type { RegionEntry, RegionPlan } from "../steer/region-plan.ts";
-import { type Strength, strengthOf, ways } from "../steer/strength.ts";
+import { isScored } from "../steer/preferences.ts";
+import type { RegionPlan } from "../steer/region-plan.ts";
+import { type Strength, strengthOf } from "../steer/strength.ts";
 import { type Delays, delayVerdicts } from "./delays.ts";
+import { rowsInForce } from "./destinations.ts";
 import { type ForcedTable, forcedTable, overlayForced } from "./forced.ts";
 import { markNewcomers } from "./newcomers.ts";
+import { planAll } from "./plan.ts";
 import { classifyChange } from "./plan-records.ts";
+import { createServedFinder, type Loss, lossesOf, type Served, service } from "./served.ts";
 import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "./state.ts";
 
 export interface Preview {
@@ -72,10 +74,13 @@ export function previewForced(
     const verdicts = overlayForced(endpoints, judged, table, null);
     return markNewcomers(endpoints, new Set(core.newcomers), verdicts);
   };
-  const [before, after] = [
+  const versions = [
     verdictsWith(forcedTable(desired, core.forced, drains), delaysNow),
     verdictsWith(forcedTable(desired, forced, drains), delays),
-  ].map((verdicts) => calmStrengths(core.planned, endpoints, verdicts, now));
+  ].map((verdicts) => verdicts.map(settleVerdict));
+  const [before, after] = versions.map((verdicts) =>
+    calmStrengths(core.planned, endpoints, verdicts, now),
+  );
   const isOut = (states: readonly ForcedState[]) => {
     const verdicts = verdictsWith(forcedTable(desired, states), delaysNow);
     return (one: number): boolean => ["down", "draining"].includes(verdicts[one]!.status);
@@ -87,15 +92,13 @@ export function previewForced(
     createSide(core.planned.endpoints, strengths, now),
   );
   const mayDiffer = createPlanFilter(core.planned.strengths, [before!, after!]);
+  const scoredMoves = compareScored(core, versions, now);
   const byRules = new Map<string, ReturnType<typeof compare>>();
   const changes = [...core.policies].flatMap(([policy, record]) => {
     if (inner.has(policy) || isBranch(policy) || isHidden(policy)) return [];
-    return {
-      policy,
-      ...getOrCompute(byRules, describeRules(record.structure.policy), () =>
-        compare(record, sides, mayDiffer),
-      ),
-    };
+    const rules = describeRules(record.structure.policy);
+    const { losses, moves } = getOrCompute(byRules, rules, () => compare(record, sides, mayDiffer));
+    return { policy, losses, moves: scoredMoves.get(rules) ?? moves };
   });
   const outByPools = new Map<string, (readonly string[])[]>();
   return {
@@ -160,26 +163,75 @@ function calmStrengths(
   verdicts: readonly EndpointVerdict[],
   now: number,
 ): readonly Strength[] {
-  const facts = planned.endpoints.endpoints.map(({ id }, i) => {
-    const verdict = verdicts[endpoints.at.get(id) ?? -1] ?? planned.verdicts[i]!;
-    return { ...verdict, recoveredAt: null, returnedAt: null, suspect: false };
-  });
+  const facts = planned.endpoints.endpoints.map(
+    ({ id }, i) => verdicts[endpoints.at.get(id) ?? -1] ?? settleVerdict(planned.verdicts[i]!),
+  );
   return planned.groups.map((group) => strengthOf(group, planned.endpoints, facts, now));
 }
 
-/** What clients get, the worst first. */
-export const service = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
+/** As it is when its slow start is over. */
+export function settleVerdict(verdict: EndpointVerdict): EndpointVerdict {
+  return { ...verdict, recoveredAt: null, returnedAt: null, suspect: false };
+}
+
+/** By `describeRules`: the moves of policies with scores. One of each kind is planned in both versions. */
+function compareScored(
+  core: SteeringCore,
+  versions: readonly (readonly EndpointVerdict[])[],
+  now: number,
+): ReadonlyMap<string, ReturnType<typeof compare>["moves"]> {
+  // While other steering waits for its publication, the maps of the core may be those of that one.
+  if (core.serving !== null) return new Map();
+
+  const byId = indexById(core.desired.policies);
+  const examples = new Map<string, PolicyRecord>();
+  for (const [id, record] of core.policies) {
+    const { policy, named = [] } = record.structure;
+    const hasScores = [policy, ...named].some(isScored);
+    if (hasScores && byId.has(id) && !isHidden(id))
+      getOrCompute(examples, describeRules(policy), () => record);
+  }
+  if (examples.size === 0) return new Map();
+
+  const reached = examples
+    .values()
+    .flatMap(({ structure }) => reachOf(structure.policy, byId).policies);
+  const ids = new Set(reached.map(({ id }) => id));
+  const desired = {
+    ...core.desired,
+    policies: core.desired.policies.filter(({ id }) => ids.has(id)),
+  };
+  const sides = versions.map((verdicts): Side => {
+    const { policies, planned } = planAll(forkBalance(core), now, { ...core, desired, verdicts });
+    const findServed = createServedFinder(planned.endpoints, planned.strengths);
+    return ({ policy }) => {
+      const record = policies.get(policy.id)!;
+      const rows = rowsInForce(policies, record);
+      return (region) => findServed(record.structure, rows[region]!);
+    };
+  });
+  return new Map(
+    Array.from(examples, ([rules, record]) => [rules, compare(record, sides, () => true).moves]),
+  );
+}
+
+/** A balance learns in place, so a preview needs its own. It has no shares, so that `moveMaxRatio` holds nobody back. */
+function forkBalance(core: SteeringCore): SteeringCore {
+  const { sites = [], rows = [] } = core.planned.balance ? learnedOf(core.planned.balance) : {};
+  const demand = rows.map(({ policy, region, asked }) => ({ policy, region, asked, shares: [] }));
+  return {
+    ...core,
+    planned: { ...core.planned, balance: null },
+    earlierBalance: { balance: { sites, rows: demand }, until: Number.POSITIVE_INFINITY },
+    sharedEstimate: null,
+  };
+}
 
 /** What is left for clients who had better; it is true before the change and after it. */
 const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only draining endpoints"];
 
 const DRAIN_ADVICE =
   "To avoid that, use a drain: drained endpoints stay in the answers if no others are left";
-
-const FAMILIES = [
-  { flag: endpointFlags.V4, name: "IPv4" },
-  { flag: endpointFlags.V6, name: "IPv6" },
-] as const;
 
 type Side = (structure: PolicyRecord["structure"]) => (region: number) => Served;
 
@@ -196,16 +248,6 @@ function createSide(index: EndpointIndex, strengths: readonly Strength[], now: n
       planOf ??= createPlanner(structure);
       return getOrCompute(byPlan, planOf(region), describe);
     };
-  };
-}
-
-/** A group may have thousands of endpoints, and is the same for thousands of plans. */
-export function createServedFinder(index: EndpointIndex, strengths: readonly Strength[]) {
-  const byGroups = new Map<string, Served>();
-  return (structure: PolicyRecord["structure"], plan: RegionPlan): Served => {
-    const groups = answering(structure, plan).map(({ group, families }) => `${group}.${families}`);
-    const key = `${plan.state} ${plan.failed} ${plan.left === undefined} ${groups.join()}`;
-    return getOrCompute(byGroups, key, () => servedBy(structure, plan, strengths, index));
   };
 }
 
@@ -256,56 +298,6 @@ function compare(
   return { losses, moves: sorted };
 }
 
-/** What the clients of a region get. */
-export interface Served {
-  readonly pops: readonly string[];
-  readonly pools: readonly string[];
-  /** The plan leaves out its best POPs. */
-  readonly isSecond: boolean;
-  /** One of `service`. */
-  readonly level: number;
-  /** The same for each of FAMILIES. */
-  readonly levels: readonly number[];
-  /** Some answers are names, which stand for addresses of both families. */
-  readonly named: boolean;
-}
-
-function servedBy(
-  structure: PolicyRecord["structure"],
-  plan: RegionPlan,
-  strengths: readonly Strength[],
-  index: EndpointIndex,
-): Served {
-  const entries = answering(structure, plan);
-  const level = serviceOf(plan, entries, strengths);
-  const levels = FAMILIES.map(({ flag }) =>
-    ((plan.failed ?? 0) & flag) === 0
-      ? serviceOf(plan, only(entries, flag), strengths)
-      : service.DOWN,
-  );
-  const isSecond = plan.left !== undefined;
-  return { ...placesOf(structure, entries, strengths, index), level, levels, isSecond };
-}
-
-interface Loss {
-  /** What is left: one of `service`. */
-  readonly level: number;
-  /** Null: in all answers. */
-  readonly family: "IPv4" | "IPv6" | null;
-}
-
-/** What is left for clients who had better; nothing if they lose nothing. */
-export function lossesOf(old: Served, next: Served): readonly Loss[] {
-  // Clients of a second name still have the first one, with the POP that is left out here.
-  if (next.isSecond) return [];
-  if (next.level < old.level) return [{ level: next.level, family: null }];
-  const levelOf = ({ level, levels, named }: Served, i: number) => (named ? level : levels[i]!);
-  return FAMILIES.flatMap(({ name: family }, i) => {
-    const level = levelOf(next, i);
-    return level < levelOf(old, i) ? [{ level, family }] : [];
-  });
-}
-
 function leftWords({ level, family }: Loss): string {
   if (family === null) return LEFT_WORDS[level]!;
   return level === service.NONE ? `no ${family} address` : `${LEFT_WORDS[level]} for ${family}`;
@@ -326,64 +318,4 @@ function clientsText(
   const places = rows.filter((row) => row !== "default").join(", ");
   const others = rows.includes("default") ? ["all other clients (`match` rule `default`)"] : [];
   return [...(places === "" ? [] : [`the clients of ${places}`]), ...others].join(" and ");
-}
-
-/** The groups whose addresses are given: none if everything is down and the policy then gives none. */
-function answering(
-  { policy }: PolicyRecord["structure"],
-  { state, entries }: RegionPlan,
-): readonly RegionEntry[] {
-  return state === planStates.ALL_DOWN && policy.allDown !== "all" ? [] : entries;
-}
-
-function serviceOf(
-  { state }: RegionPlan,
-  entries: readonly RegionEntry[],
-  strengths: readonly Strength[],
-): number {
-  if (entries.length === 0) return service.NONE;
-  if (state === planStates.ALL_DOWN) return service.DOWN;
-  const isHealthy = entries.some(({ group, families }) => {
-    const { serves } = strengths[group]!;
-    return ((serves[ways.up]! | serves[ways.unknown]!) & families) !== 0;
-  });
-  return isHealthy ? service.HEALTHY : service.DRAINING;
-}
-
-/** How a plan serves the clients that ask for one of endpointFlags: one of `service`. */
-export function serviceIn(
-  family: number,
-  structure: PolicyRecord["structure"],
-  plan: RegionPlan,
-  strengths: readonly Strength[],
-): number {
-  const own = answering(structure, plan).filter(({ families }) => (families & family) !== 0);
-  const lives = (way: number): boolean =>
-    own.some(({ group }) => (strengths[group]!.serves[way]! & family) !== 0);
-  if (lives(ways.up) || lives(ways.unknown)) return service.HEALTHY;
-  if (lives(ways.draining)) return service.DRAINING;
-  return own.length === 0 ? service.NONE : service.DOWN;
-}
-
-/** POPs and pools of the endpoints that answer, and whether one of them is a name. */
-function placesOf(
-  { groups }: PolicyRecord["structure"],
-  entries: readonly RegionEntry[],
-  strengths: readonly Strength[],
-  index: EndpointIndex,
-): {
-  readonly pops: readonly string[];
-  readonly pools: readonly string[];
-  readonly named: boolean;
-} {
-  const serving = entries.flatMap(({ group, families }) =>
-    groups[group]!.endpoints.flatMap((endpoint, i) =>
-      (strengths[group]!.shares[i]!.answers & families) === 0 ? [] : [index.endpoints[endpoint]!],
-    ),
-  );
-  return {
-    pops: [...new Set(serving.map(({ pop }) => pop.id))].sort(),
-    pools: [...new Set(serving.map(({ pool }) => pool))].sort(),
-    named: serving.some(({ endpoint }) => endpoint.target !== null),
-  };
 }

@@ -11,7 +11,8 @@ import { rowsInForce } from "../../planning/destinations.ts";
 import { forcedTable, overlayForced } from "../../planning/forced.ts";
 import { markNewcomers } from "../../planning/newcomers.ts";
 import { planAll } from "../../planning/plan.ts";
-import { createServedFinder, type Served } from "../../planning/preview.ts";
+import { settleVerdict } from "../../planning/preview.ts";
+import { createServedFinder, type Served } from "../../planning/served.ts";
 import type { PlanSet, PolicyRecord } from "../../planning/state.ts";
 import { indexEndpoints } from "../../steer/endpoints.ts";
 import type { LearnedBalance } from "../../steer/learned.ts";
@@ -56,10 +57,9 @@ export function sceneOf(
   }
 
   const endpoints = indexEndpoints(state);
-  const settled = endpoints.endpoints.map(({ id }) => {
-    const verdict = judged.get(id) ?? VERDICT_UNPROBED;
-    return { ...verdict, recoveredAt: null, returnedAt: null, suspect: false };
-  });
+  const settled = endpoints.endpoints.map(({ id }) =>
+    settleVerdict(judged.get(id) ?? VERDICT_UNPROBED),
+  );
   const ordered = overlayForced(endpoints, settled, forcedTable(state, forced, job.drains), null);
   const verdicts = markNewcomers(endpoints, new Set(job.newcomers), ordered);
   return createScene(planAll(core, 0, { ...core, desired: state, endpoints, verdicts }));

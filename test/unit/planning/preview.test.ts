@@ -215,3 +215,24 @@ test("a second name may lose its last POP, because its clients still have the fi
   assert.deepEqual(lastLiving, []);
   assert.ok(moves.some(({ policy, to }) => policy === "second" && to.length === 0));
 });
+
+test("clients that latency has moved are previewed where they are", (t) => {
+  const text = CONFIG.replace("order: nearest", "learn: on").replace("    probes: [web]\n", "");
+  const core = created(createFolder(t).folder, text);
+  const ms = ["default", "NA/US"].flatMap((region) => [
+    [`${region} fra`, 90],
+    [`${region} iad`, 70],
+  ]);
+  const latencies = { browsers: new Map([["world", new Map(ms)]]), agents: new Map() };
+  step(core, { kind: "latencies-measured", now: 1, latencies });
+  step(core, { kind: "tick", now: 60_000 });
+  const before = structuredClone(core.planned.balance.demand);
+
+  const list = (subject: string) =>
+    previewForced(core, statesAfter(core, "drain", subject), 120_000).moves.map(
+      ({ regions, from, to }) => `${regions.toSorted()}: ${from} to ${to}`,
+    );
+  assert.deepEqual(list("fra"), []);
+  assert.deepEqual(list("iad"), ["NA/US,default: iad to fra"]);
+  assert.deepEqual(core.planned.balance.demand, before);
+});
