@@ -50,7 +50,7 @@ const OTHER_POPS = {
   [NEIGHBOUR.fra]: "fra",
   [NEIGHBOUR.ams]: "ams",
   [CALM.ams]: "ams",
-  [SILENT]: "lhr",
+  [SILENT]: "silent",
 };
 
 function findPop(address: string): string {

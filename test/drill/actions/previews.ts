@@ -85,17 +85,19 @@ const DRAINS = ["guarded/fra1", "guarded/iad1", "neighbour/fra", "neighbour/ams"
   }),
 );
 
-const NEW_MACHINE = "resources/endpoints/guarded/new";
-
-const ADDITIONS = ["fra", "lhr"].map(
-  (pop): Change => ({
-    make: ["PUT", `${NEW_MACHINE}?force=true`, { value: { pop, v4: SILENT } }],
-    takeBack: ["DELETE", `${NEW_MACHINE}?force=true`],
-    async isSettled(server) {
-      const endpoints = await readDocument(server, "GET", "endpoints?find=guarded/new");
-      return endpoints?.some(({ probed, status }) => (probed ?? status) === "down") === true;
-    },
-  }),
+/** The first could empty its pool. The second would get clients, if it ran. */
+const ADDITIONS = Object.entries({ guarded: "fra", neighbour: "iad" }).map(
+  ([pool, pop]): Change => {
+    const path = `resources/endpoints/${pool}/new?force=true`;
+    return {
+      make: ["PUT", path, { value: { pop, v4: SILENT, probes: ["web"] } }],
+      takeBack: ["DELETE", path],
+      async isSettled(server) {
+        const endpoints = await readDocument(server, "GET", `endpoints?find=${pool}/new`);
+        return endpoints?.some(({ probed, status }) => (probed ?? status) === "down") === true;
+      },
+    };
+  },
 );
 
 export const previewActions: readonly Row[] = [
