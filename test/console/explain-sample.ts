@@ -44,6 +44,7 @@ const steering: SteeringExplanation = {
       leftOut: true,
       downHere: true,
       unreached: true,
+      belowMinUpRatio: true,
     },
   ],
   dropped: [

@@ -173,6 +173,8 @@ export function whyText({
 }: Pick<Destination, "why" | "detail" | "causes" | "byShares">): string {
   if (why === "wish") return `${WHY.wish} ${detail}`;
   if (byShares) return detail;
+  // Without a cause no place is passed over, as when only drained endpoints are left.
+  if (why === "failover" && causes?.length === 0) return detail;
   if (why === "failover" && causes?.[0]?.kind === "pool") return `next pool: ${detail}`;
   return [WHY[why], detail].filter((one) => one !== "").join(": ");
 }

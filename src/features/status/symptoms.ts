@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with the server itself, for the list of troubles. The feature zones reports the zones. */
+
 import { type Fault, severityOf } from "../../base/faults.ts";
+import { remembered } from "../../base/remembered.ts";
 import { tableUse } from "../../dataplane/publisher.ts";
 import { type Symptom, warned } from "../../documents/symptom.ts";
+import { findSteeringPolicies } from "../../planning/in-service.ts";
 import { placeWarnings } from "../../planning/places.ts";
 import type { ConfigurationState } from "../../reload/configuration.ts";
 import { expiriesOf } from "../../reload/expiries.ts";
 import { refusedFiles } from "../../reload/refused-files.ts";
+import { listRefutedUnused } from "../../resource/check/check.ts";
+import { type DesiredState } from "../../resource/types.ts";
 import { faultText, JOINING, ONLY_SAVED, refusedText } from "../../runtime-config/unserved-text.ts";
 import type { Host } from "../../service-host/service.ts";
 import { type Reported, staleSince } from "./metrics.ts";
@@ -54,6 +59,13 @@ export function serverSymptoms(host: Host, facts: ServerFacts): readonly Symptom
 const given = (text: string | null): readonly string[] => (text ? [text] : []);
 const isError = (fault: Fault): boolean => severityOf(fault) === "error";
 
+const findRefutedUnused = remembered((state: DesiredState) =>
+  listRefutedUnused(state, findSteeringPolicies(state.zones)),
+);
+
+const isUsedAtRunTime = ({ key, detail }: Fault, state: DesiredState): boolean =>
+  key === "CONFIG_UNUSED" && findRefutedUnused(state).has(detail);
+
 function configurationSymptoms({
   configuration: { state },
   loop: { core },
@@ -63,7 +75,7 @@ function configurationSymptoms({
   const ofMaps = [...core.maps.values()].flatMap((map) => map.faults);
   // The faults of a configuration that was refused are those of the file that is not in force.
   const lesser = [
-    ...(isRefused ? [] : faults),
+    ...(isRefused ? [] : faults).filter((fault) => !isUsedAtRunTime(fault, core.desired)),
     ...[...credentialFaults, ...ofMaps].filter((one) => !isError(one)),
   ];
   const details = [

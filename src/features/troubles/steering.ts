@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The symptoms of POPs, endpoints and policies. What an operator has forced is no failure. */
+
+import { getOrCompute } from "../../base/remembered.ts";
 import type { Symptom } from "../../documents/symptom.ts";
+import { endpointFlags } from "../../layout/table.ts";
 import { popsNearTarget } from "../../planning/endpoint-summary.ts";
 import { listAnsweredEndpoints } from "../../planning/in-service.ts";
 import { type PolicyRecord, served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { shownEndpoints, writtenId } from "../../steer/endpoints.ts";
+import { ALL_FAMILIES } from "../../steer/overlay.ts";
 import { createParts, movedFrom } from "./plans.ts";
 import { policySymptoms } from "./policies.ts";
 
@@ -28,24 +32,30 @@ function* healthSymptoms(core: CoreView): Generator<Symptom> {
   const { endpoints, verdicts } = served(core);
   const pops = new Map<string, PopHealth>();
   let [all, unknown] = [0, 0];
-  const hasFailures = verdicts.some(({ status }) => status === "down");
-  const answered = new Set(hasFailures ? listAnsweredEndpoints(core).map(writtenId) : []);
+  const isAnswered = createAnswerTest(core);
   for (const [i, { id, pop, parent }] of shownEndpoints(endpoints).entries()) {
     if (parent !== undefined) continue;
     const own = pops.get(pop.id) ?? { total: 0, living: 0, isDownAnswered: false, down: [] };
     pops.set(pop.id, own);
     own.total += 1;
     all += 1;
-    const { status = "unknown", forced = null, reason = "" } = verdicts[i] ?? {};
-    const isLiving = status === "draining" ? answered.has(id) : status !== "down";
+    const { status = "unknown", forced = null, reason = "", v4, v6 } = verdicts[i] ?? {};
+    const isLiving = status === "draining" ? isAnswered(id) : status !== "down";
     if (isLiving) own.living += 1;
     if (forced !== null) continue;
-    own.isDownAnswered ||= status === "down" && answered.has(id);
+    own.isDownAnswered ||= status === "down" && isAnswered(id);
+
+    const details = reason === "" ? [] : [reason];
     if (status === "down") own.down.push({ id, reason });
     else if (status === "unknown") unknown += 1;
-    else if (status !== "up") {
-      const kind = status === "degraded" ? "endpoint-degraded" : "endpoint-waiting";
-      yield { kind, subject: id, details: reason === "" ? [] : [reason] };
+    else if (status === "degraded") {
+      const failed =
+        (v4 === "down" ? endpointFlags.V4 : 0) | (v6 === "down" ? endpointFlags.V6 : 0);
+      const effect = isAnswered(id, failed) ? DOWN_ANSWERED : undefined;
+      yield { kind: "endpoint-degraded", subject: id, details, effect };
+    } else if (status === "draining" && !isLiving) {
+      // One that serves in spite of its wait is a symptom of its policy.
+      yield { kind: "endpoint-waiting", subject: id, details };
     }
   }
   for (const [subject, health] of pops) {
@@ -55,8 +65,16 @@ function* healthSymptoms(core: CoreView): Generator<Symptom> {
   if (unknown > 0) yield { kind: "endpoints-unknown", subject: "", details: [], figures };
 }
 
+/** Gives whether some client gets an endpoint in any of these endpointFlags. A calm server reads no plan. */
+function createAnswerTest(core: CoreView): (id: string, families?: number) => boolean {
+  const idsByFamilies = new Map<number, ReadonlySet<string>>();
+  const findIds = (families: number) =>
+    new Set(listAnsweredEndpoints(core, families).map(writtenId));
+  return (id, families = ALL_FAMILIES) => getOrCompute(idsByFamilies, families, findIds).has(id);
+}
+
 const DOWN_ANSWERED =
-  "Some clients still get endpoints that are down: nothing better is left, or a failover delay runs.";
+  "Some clients still get addresses that are down: nothing better is left, or a failover delay runs.";
 
 function popSymptom(subject: string, health: PopHealth, all: number): Symptom {
   const { total, living, down, isDownAnswered } = health;

@@ -293,22 +293,43 @@ function checkCapacities(context: CheckContext): void {
 /** What nothing refers to. Not asked where a broken resource might be the one that does. */
 function checkUse(context: CheckContext, mapsOfAliases: readonly string[]): void {
   const { state, broken, steers } = context.decoded;
-  const named = state.policies.flatMap(namedBy);
-  const used: readonly [SectionName, SectionName, Iterable<string>][] = [
-    ["probes", "pools", state.pools.flatMap(probesNamedBy)],
-    ["loads", "pools", state.pools.flatMap((pool) => pool.load ?? [])],
-    ["sources", "pools", state.pools.flatMap((pool) => pool.discover ?? [])],
-    ["maps", "policies", [...state.policies.map((policy) => policy.map), ...mapsOfAliases]],
-    ["pools", "policies", state.policies.flatMap((p) => p.match.flatMap((row) => row.pools))],
-    ["policies", "zones", [...named, ...steers.map((steer) => steer.steered.policy)]],
-  ];
-  for (const [section, users, list] of used) {
+  const steering = steers.map((steer) => steer.steered.policy);
+  for (const [section, users, list] of listUses(state, steering, mapsOfAliases)) {
     if (broken[users].size > 0) continue;
     const seen = new Set(list);
     for (const row of state[section as "pools"] ?? []) {
       if (seen.has(row.id)) continue;
-      const detail = `${WORDS[section]} ${row.id} is not used by any of the ${users}`;
-      addAtKey(context, "CONFIG_UNUSED", [section, row.id], detail);
+      addAtKey(context, "CONFIG_UNUSED", [section, row.id], describeUnused(section, row.id, users));
     }
   }
+}
+
+type Users = Pick<PlainState, "pools" | "policies">;
+
+/** For each section: the section of its users, and the ids that these name. `steering`: the policies of names. */
+function listUses(
+  { pools, policies }: Users,
+  steering: Iterable<string>,
+  mapsOfAliases: readonly string[] = [],
+): readonly [SectionName, SectionName, readonly string[]][] {
+  return [
+    ["probes", "pools", pools.flatMap(probesNamedBy)],
+    ["loads", "pools", pools.flatMap((pool) => pool.load ?? [])],
+    ["sources", "pools", pools.flatMap((pool) => pool.discover ?? [])],
+    ["maps", "policies", [...policies.map((policy) => policy.map), ...mapsOfAliases]],
+    ["pools", "policies", policies.flatMap((p) => p.match.flatMap((row) => row.pools))],
+    ["policies", "zones", [...policies.flatMap(namedBy), ...steering]],
+  ];
+}
+
+const describeUnused = (section: SectionName, id: string, users: SectionName): string =>
+  `${WORDS[section]} ${id} is not used by any of the ${users}`;
+
+/** The details of CONFIG_UNUSED that are false for `state`. A check of the files does not see the users that the API has made. */
+export function listRefutedUnused(state: Users, steering: Iterable<string>): ReadonlySet<string> {
+  return new Set(
+    listUses(state, steering).flatMap(([section, users, ids]) =>
+      ids.map((id) => describeUnused(section, id, users)),
+    ),
+  );
 }

@@ -49,6 +49,7 @@ const writeSections = (port: number) => ({
     own: { pools: ["own", "spare"], ...SETTINGS },
     split: { shares: { own: 50, spare: 50 }, ...SETTINGS },
     other: { pool: "other", ...SETTINGS },
+    later: { pool: "other" },
   },
   zones: {
     "a.test": { file: "zone", steer: { www: "www", own: "own", split: "split", other: "other" } },
@@ -149,7 +150,7 @@ test("reports beside the answers", async (t) => {
   await t.test("dead endpoints that are still answered are reported so", async () => {
     for (const machine of [fra1, iad]) await machine.become("ill");
     await untilTroubles((troubles) => {
-      assert.match(troubles["pop-degraded:iad"].effect, /^Some clients still get endpoints that/);
+      assert.match(troubles["pop-degraded:iad"].effect, /^Some clients still get addresses that/);
     });
     await untilServed("www", AMERICAN, IAD);
 
@@ -169,6 +170,13 @@ test("reports beside the answers", async (t) => {
     assert.match(newPop, /^No client moves at present\.\n\nBy networks, with all endpoints up:/m);
     const replaced = await run(`endpoint replace ${IAD} ${SILENT} --dry-run`);
     assert.match(replaced, /^www +iad +fra .*net\/us/m);
+  });
+
+  await t.test("what only the API uses is not called unused", async () => {
+    const readWarnings = (troubles) => troubles["configuration-warnings"].details.join();
+    await untilTroubles((troubles) => assert.match(readWarnings(troubles), /policy later is not/));
+    await run("steer add later.a.test policy=later");
+    await untilTroubles((troubles) => assert.doesNotMatch(readWarnings(troubles), /policy later/));
   });
 
   await t.test("a name on the pool of another has its settings", async () => {
