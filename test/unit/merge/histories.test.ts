@@ -2,7 +2,7 @@
 /**
  * Pins the merge: random histories against its three engines. Where test/support/merge-model.ts has an answer, the
  * engine must give it. All results, those of conflicts and ambiguities too, are released behaviour: test/golden/merge
- * has two digests for each seed, one of what was served and reported, and one of the stored rows.
+ * has three digests for each seed: of what was served, of what was reported, and of the stored rows.
  *
  * SEEDS=7,12 prints these histories with their rows. Run that before and after a change, and compare.
  * REWRITE=1 writes the digests anew. A changed line means that an upgrade changes what operators get.
@@ -67,8 +67,8 @@ async function play(parent: string, create, seed: number): Promise<History<unkno
 const digestLines = (lines: readonly string[]): string =>
   hash("sha256", lines.join("\n")).slice(0, 8);
 
-const numberSteps = ({ steps }: History<unknown>): string =>
-  steps.map((step, i) => `${i + 1}. ${step}`).join("\n");
+const numberSteps = ({ steps, reports }: History<unknown>): string =>
+  steps.map((step, i) => `${i + 1}. ${step}${reports[i] ? `; ${reports[i]}` : ""}`).join("\n");
 
 for (const { name, create, pinned } of ENGINES) {
   test(`${name}: random histories follow the model, and end as released`, async (t) => {
@@ -83,7 +83,7 @@ for (const { name, create, pinned } of ENGINES) {
 
     for (const seed of seeds) {
       const history = await play(folder, create, seed);
-      const { steps, dumps, faults, counts } = history;
+      const { steps, reports, dumps, faults, counts } = history;
       const story = `${name}, seed ${seed}:\n${numberSteps(history)}`;
       if (CHOSEN) console.log([story, ...dumps].join("\n\n"));
       const known = KNOWN_FAULTS[`${name} ${seed}`] ?? [];
@@ -92,7 +92,8 @@ for (const { name, create, pinned } of ENGINES) {
       total.overridden += counts.overridden;
       if (seed > pinned) continue;
 
-      const line = `${seed} served ${digestLines(steps)} stored ${digestLines(dumps)}`;
+      const [served, reported, stored] = [steps, reports, dumps].map(digestLines);
+      const line = `${seed} served ${served} reported ${reported} stored ${stored}`;
       const wanted = isRewrite ? line : released[seed - 1];
       assert.ok(line === wanted, `"${line}" was released as "${wanted}"\n${story}`);
       lines.push(line);

@@ -72,8 +72,10 @@ interface Version<Source> extends Files<Source> {
 type Staged = Map<string, { readonly to: number; readonly isWarned: boolean }>;
 
 export class History<Source> {
-  /** Each step, and what was served and reported after it. */
+  /** Each step, and what was served after it. */
   readonly steps: string[] = [];
+  /** By the index of a step: what it has reported, or "". */
+  readonly reports: string[] = [];
   /** The rows of the store after each round. */
   readonly dumps: string[] = [];
   /** Where the engine contradicts the model, or itself. */
@@ -103,7 +105,7 @@ export class History<Source> {
   }
 
   play(): this {
-    this.steps.push(`start: ${JSON.stringify(this.#variant)} ${showValues(this.#engine.read())}`);
+    this.#record(`start: ${JSON.stringify(this.#variant)} ${showValues(this.#engine.read())}`);
     for (let round = 1; round <= ROUNDS; round += 1) {
       for (const item of this.#pickItems(round === 1 ? 70 : 15)) {
         this.#change(item);
@@ -132,6 +134,11 @@ export class History<Source> {
     return this.#pick([0, 0, 0, ...NUMBERS].filter((value) => value !== from));
   }
 
+  #record(step: string, report = ""): void {
+    this.steps.push(step);
+    this.reports.push(report);
+  }
+
   #object(item: string, what: string): void {
     this.faults.push(`after step ${this.steps.length}, ${item} ${what}`);
     delete this.#model.served[item];
@@ -139,7 +146,8 @@ export class History<Source> {
 
   #request(item: string, to: number) {
     const reply = this.#engine.change(item, to);
-    this.steps.push(`API ${item}=${to}: ${reply}`);
+    const outcome = reply === "refused" ? "refused" : "done";
+    this.#record(`API ${item}=${to}: ${outcome}`, reply === "warned" ? "warned" : "");
     if (reply === "refused" && item in this.#model.served) this.#object(item, "is refused");
     return reply;
   }
@@ -153,7 +161,7 @@ export class History<Source> {
   /** An export that may be edited, and that later changes may overtake. */
   #export(): Version<Source> {
     const { seen } = this.#model.export();
-    this.steps.push("export");
+    this.#record("export");
     const files = { values: this.#engine.read(), source: this.#engine.export(), seen };
     const edited = this.#edit(files);
 
@@ -167,7 +175,7 @@ export class History<Source> {
     const from = this.#pick(
       this.#versions.filter((version) => version === inForce || version.seen > inForce.seen),
     );
-    this.steps.push(`copy ${from.number}`);
+    this.#record(`copy ${from.number}`);
     return this.#edit({ ...from, source: this.#engine.edit(from.source) });
   }
 
@@ -176,7 +184,7 @@ export class History<Source> {
     for (const item of this.#pickItems(20)) {
       if (!this.#engine.canEdit(files, item)) continue;
       values[item] = this.#pickOther(values[item]!);
-      this.steps.push(`edit ${item}=${values[item]}`);
+      this.#record(`edit ${item}=${values[item]}`);
     }
     return { ...files, values, number: this.#revision + 1 };
   }
@@ -189,7 +197,7 @@ export class History<Source> {
   }
 
   #stage(files: Version<Source>): Staged {
-    this.steps.push(`stage ${files.number}`);
+    this.#record(`stage ${files.number}`);
     this.#engine.stage(files, { revision: files.number });
 
     const staged: Staged = new Map();
@@ -212,7 +220,8 @@ export class History<Source> {
     const served = this.#engine.read();
     const named = this.#items.filter((item) => lines.some((line) => line.includes(item)));
     this.counts.overridden += named.length;
-    this.steps.push(`${way} ${files.number}: ${showValues(served)}; overridden: ${named}`);
+    const report = named.length > 0 ? `overridden: ${named}` : "";
+    this.#record(`${way} ${files.number}: ${showValues(served)}`, report);
     this.#judge(files, isRollback, { served, named, staged });
 
     this.#engine.settle();
