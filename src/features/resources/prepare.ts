@@ -4,6 +4,7 @@
 import { listText } from "../../base/list-text.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { Type } from "../../dns/iana.ts";
+import { adjustWrittenRows } from "../../merge/steering/after-export.ts";
 import { type Merged, merge, wantedCopies } from "../../merge/steering/merge.ts";
 import { lostAddresses, presentHealth, type Version } from "../../planning/lost-addresses.ts";
 import type { CoreView } from "../../reconcile/state.ts";
@@ -18,6 +19,7 @@ import {
   keyAt,
   keyOf,
   keyText,
+  type Override,
   type Overrides,
   pathOfKey,
   resourceText,
@@ -138,33 +140,41 @@ export function prepareChange(
       ...lost,
       ...harms,
       ...warnOfForcedStates(written, core.forced),
-      ...lostToRollout(present, changes, next.view, writes),
+      ...lostToRollout(present, changes, next, rows),
       ...next.warnings.map(({ detail }) => detail).filter((one) => !known.has(one)),
     ],
   };
 }
 
-/** A change wins against the staged revision, unless that removes its pool, or the two are not valid together. */
+/** Tries the promotion, and warns of each change that would not outlast it. `rows`: those that are written. */
 function lostToRollout(
-  { staged, context }: Present,
+  { staged, context, overrides }: Present,
   changes: readonly ResourceChange[],
-  view: View,
-  writes: ReturnType<typeof steeringWrites>,
+  next: Merged,
+  rows: ReadonlyMap<string, Override | null>,
 ): string[] {
   if (staged === null) return [];
+
   // The zones of the API are not among these files. src/live-review/rollout.ts judges the zone of a name.
   const isKnown = ({ kind, parent }: ResourceChange): boolean =>
     kind !== "names" || zoneAt(staged.files.state, parent) !== undefined;
-  const keys = changes.filter((key) => isKnown(key) && !key.reset && valueIn(view, key) !== null);
+  const keys = changes.filter((key) => isKnown(key) && !key.reset);
   if (keys.length === 0) return [];
-  const overrides = withRows(staged.overrides, writes);
-  const after = merge(staged.files, overrides, staged.revision, {
+
+  const stagedRows = adjustWrittenRows(rows, overrides, next.files.state, staged);
+  const writes = steeringWrites(overrides, stagedRows, wantedCopies(next));
+  const after = merge(staged.files, withRows(staged.overrides, writes), staged.revision, {
     ...context,
     cache: new CombineCache(),
   });
+
   return keys.flatMap((key) => {
     const what = `the ${resourceText(key)}`;
-    if (valueIn(after.view, key) === null) return lostToRolloutText(`removes ${what}`);
+    const willExist = valueIn(after.view, key) !== null;
+    if (valueIn(next.view, key) === null)
+      return willExist ? lostToRolloutText(`restores ${what}`) : [];
+    if (!willExist) return lostToRolloutText(`removes ${what}`);
+
     const isLost = after.conflicting.has(keyText(key)) || after.suspended.has(keyText(key));
     return isLost ? lostToRolloutText(`replaces ${what}`) : [];
   });

@@ -16,7 +16,7 @@ import {
   type TakenChange,
 } from "../../resource/overlay/keys.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";
-import { viewOfFiles } from "../../resource/overlay/view.ts";
+import { type View, viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { canonicalText } from "../../resource/written.ts";
 import type { StoreReader } from "../../store/reader.ts";
@@ -72,6 +72,33 @@ export function createOverridesAfterExport(
   };
 }
 
+/**
+ * Predicts how the promotion of `staged` will adjust the rows that a change by API has `written`. They were made from
+ * the `stored` rows, which lack the changes of a staged export. `inForce`: the export of the files in force.
+ */
+export function adjustWrittenRows(
+  written: ReadonlyMap<string, Override | null>,
+  stored: Overrides,
+  inForce: ExportMark,
+  staged: { readonly files: View; readonly overrides: Overrides },
+): Map<string, Override | null> {
+  const { exportNumber = 0, exportPoint } = staged.files.state;
+  const isNewExport = exportPoint !== undefined && exportNumber > (inForce.exportNumber ?? 0);
+
+  const adjustRow = (key: string, row: Override): Override => {
+    const before = stored.rows.get(key);
+    const { taken = [] } = staged.overrides.rows.get(key) ?? {};
+    if (!isSame(taken, before?.taken ?? [])) return { ...row, taken };
+
+    // So far the row has needed no adjustment, because the export has its value.
+    if (!isNewExport || before === undefined || before.base === null) return row;
+    if (!isSame(before.value, rowValueIn(staged.files, keyOf(key)))) return row;
+    const { base, value } = before;
+    return rememberExport(row, { exportNumber, base, value, isAhead: true });
+  };
+  return new Map([...written].map(([key, row]) => [key, row && adjustRow(key, row)]));
+}
+
 function findReplacedChanges(reader: StoreReader, state: DesiredState): Map<string, TakenChange> {
   const changes = findExportedChanges(reader, readLaterChanges(reader, state), state);
   if (changes.size === 0 || state.written === undefined || isOwnExport(reader, state))
@@ -119,7 +146,8 @@ function adjustEditedRows(
     if (isSame(overrides.rows.get(key), row)) rows.set(key, rememberExport(row, change));
     else edited.delete(key);
   }
-  return withRows(overrides, rows);
+  if (rows.size === 0) return overrides;
+  return { ...withRows(overrides, rows), inExport: new Set(rows.keys()) };
 }
 
 /** Removes from `replaced` the changes that the rows remember by now. */

@@ -53,12 +53,13 @@ const TRIES_MAX = 16;
 /** `revision`: that of the files in a cluster. `unfit`: mixed rows that an earlier pass has found invalid. */
 export function merge(
   files: View,
-  { rows: stored, copies }: Overrides,
+  overrides: Overrides,
   revision: number | undefined,
   context: CombineContext,
   unfit: ReadonlySet<string> = new Set(),
 ): Merged {
-  const settled = settle(files, stored, revision, unfit);
+  const { rows: stored, copies, inExport } = overrides;
+  const settled = settle(files, stored, revision, unfit, inExport);
   let { rows } = settled;
   const suspended = new Map<string, { row: Override; reason: string }>();
   const held = new Map<string, unknown>();
@@ -81,7 +82,7 @@ export function merge(
     const invalid = [...settled.mixed].filter((text) => blamed.has(text));
     if (invalid.length > 0) {
       const all = new Set([...unfit, ...invalid]);
-      return merge(files, { rows: stored, copies }, revision, context, all);
+      return merge(files, overrides, revision, context, all);
     }
 
     // Hold all needed resources that the files have removed, or else one that they have changed.

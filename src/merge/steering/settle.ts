@@ -37,12 +37,16 @@ export interface Settled {
   readonly early: readonly string[];
 }
 
-/** `revision`: that of the files in a cluster. `unfit`: mixed rows that were found invalid, and give way. */
+/**
+ * `revision`: that of the files in a cluster. `unfit`: mixed rows that were found invalid, and give way. `inExport`: see
+ * `Overrides`.
+ */
 export function settle(
   files: View,
   stored: ReadonlyMap<string, Override>,
   revision: number | undefined,
   unfit: ReadonlySet<string> = new Set(),
+  inExport: ReadonlySet<string> = new Set(),
 ): Settled {
   const all = RowMap.from(stored);
   const counting = new Map<string, Override | undefined>();
@@ -87,7 +91,8 @@ export function settle(
   }
 
   const conflicting = new Set(lines.keys());
-  const overridden = [...lines.values()].sort();
+  const overridden = [...lines].flatMap(([text, line]) => (inExport.has(text) ? [] : line));
+  overridden.sort();
   return { rows: all.with(counting), resting, mixed, conflicting, updates, overridden, early };
 }
 

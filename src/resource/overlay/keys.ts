@@ -99,6 +99,8 @@ export interface Overrides {
   readonly rows: ReadonlyMap<string, Override>;
   /** Resources of the files that rows depend on, as they were served last. Pools are whole. */
   readonly copies: ReadonlyMap<string, unknown>;
+  /** Not stored. Rows that the export in the files was written with, so that its edits override nothing. */
+  readonly inExport?: ReadonlySet<string>;
 }
 
 export const NO_OVERRIDES: Overrides = { rows: new Map(), copies: new Map() };
