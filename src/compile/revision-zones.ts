@@ -227,6 +227,7 @@ function* listOverriddenRows(reader: StoreReader, apex: string, file: string): G
   const past = readZonePast(reader, scope, { ...changed, isUnexported });
   for (const verdict of judgeRows(zone, rows, past)) {
     if (verdict.fate === "overridden") yield describeRow(verdict.row);
+    else if (verdict.lostChange) yield describeRow(verdict.lostChange);
     else if (isOverride(verdict)) yield overrideText(verdict);
   }
 }

@@ -136,6 +136,22 @@ export function zonesAfterExport(
   return zones;
 }
 
+/** By apex, for each zone that the API has changed since an export: its settings before the first of these changes. */
+export function readSettingsAtExport(
+  reader: StoreReader,
+  mark: ExportMark,
+): Map<string, ZoneSettings> {
+  const later = isOwnExport(reader, mark) ? readHistory(reader, versionAt(mark.exportPoint!)) : [];
+  const byApex = Map.groupBy(later, ({ zone, apex }) => zone && apex);
+
+  const found = new Map<string, ZoneSettings>();
+  for (const [apex, newestFirst] of byApex) {
+    const settings = newestFirst.at(-1)!.zone?.properties?.settings;
+    if (apex !== undefined && settings !== undefined) found.set(apex, settings);
+  }
+  return found;
+}
+
 /** By the key of its row, for each steering resource that was changed later: the change that the export has. */
 export function findExportedChanges(
   reader: StoreReader,

@@ -3,19 +3,28 @@
 
 import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
-import { keysInExport } from "../merge/after-export.ts";
+import { isSameExport } from "../config/export-mark.ts";
+import { keysInExport, readSettingsAtExport } from "../merge/after-export.ts";
 import {
   ignoredZoneText,
+  lostAfterExport,
   lostByAdoption,
   overriddenIn,
   settleHome,
 } from "../merge/settings/exported-zones.ts";
-import { contestedFields } from "../merge/settings/fields.ts";
+import {
+  contestedFields,
+  exportedSettings,
+  FIELDS,
+  type Field,
+  isAlike,
+} from "../merge/settings/fields.ts";
 import { deletionIn, hasFilePast, isDeleted, zoneOfFiles } from "../merge/settings/home.ts";
 import { apexOf, zoneAt } from "../resource/changes.ts";
 import { lostToRolloutText } from "../resource/staged.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { decodeSettings } from "../resource/zone-settings.ts";
+import type { Write } from "../store/transaction.ts";
 import {
   findLaterZones,
   findOwnSettings,
@@ -26,7 +35,7 @@ import {
   settingsText,
   type ZoneCache,
 } from "./stored-zone-cache.ts";
-import { type StoredZone, ZONES_SCOPE } from "./stored-zone-rows.ts";
+import { decodeStoredZone, type StoredZone, ZONES_SCOPE } from "./stored-zone-rows.ts";
 
 export interface ZonesPreview {
   /** The files with the exported zones as they would be. */
@@ -69,11 +78,47 @@ export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview
   const changes = resolveZones(trial, next, apexes);
   const ended = changes.removed.filter(isFromApiNow);
   const zones = withChanges(next.zones, changes, apexOf);
-  return { state: { ...next, zones }, ended, overridden };
+  const state = { ...next, zones };
+
+  const lines = new Set([...overridden, ...listLostToOtherExport(trial, next, state)]);
+  return { state, ended, overridden: [...lines] };
+}
+
+/** `state`: as it would be served with `files`. An edit of the export in force has seen what that export serves. */
+function listLostToOtherExport(
+  trial: ZoneCache,
+  files: DesiredState,
+  state: DesiredState,
+): string[] {
+  const { last } = trial;
+  if (last === null || isSameExport(last.given, files)) return [];
+
+  try {
+    return [...readSettingsAtExport(trial.reader(), files)].flatMap(([apex, atExport]) => {
+      const versions = { atExport, inForce: zoneAt(last.state, apex), next: zoneAt(state, apex) };
+      return lostAfterExport(files, apex, findRow(trial, files, apex) ?? NO_ROW, versions);
+    });
+  } catch {
+    // unreadable-keeps-zones. The error is logged where the rows are read.
+    return [];
+  }
+}
+
+/** One line for each setting of the API that the files in force override, until its row is settled. */
+export function listOverriddenNow(cache: ZoneCache, apex: string): string[] {
+  const { given: files, state } = cache.last!;
+  const row = findRow(cache, files, apex) ?? NO_ROW;
+  const lines = listOverridden(cache, files, apex, row);
+
+  const later = cache.later.get(apex);
+  if (later === undefined || later.isEdited || later.isTakenOut) return lines;
+
+  const versions = { atExport: later.settings, next: zoneAt(state, apex) };
+  return [...new Set([...lines, ...lostAfterExport(files, apex, row, versions)])];
 }
 
 /** One line for each setting of the API that these files override, also if they get the zone without an export. */
-export function listOverridden(
+function listOverridden(
   cache: ZoneCache,
   files: DesiredState,
   apex: string,
@@ -85,13 +130,21 @@ export function listOverridden(
   return isUnseen ? lost : overriddenIn(files, apex, row);
 }
 
-/** For a request that turns `before` into `after` while `staged` is rolled out. `before` is undefined for a new zone. */
+/** A request that changes or creates a zone. */
+export interface ZoneRequest {
+  /** Undefined for a new zone. */
+  readonly before: Zone | undefined;
+  readonly after: Zone;
+  readonly writes: readonly Write[];
+}
+
+/** One line for each part of a request that is lost when `staged` comes into force. */
 export function listRolloutLosses(
   cache: ZoneCache,
   staged: DesiredState,
-  before: Zone | undefined,
-  after: Zone,
+  request: ZoneRequest,
 ): string[] {
+  const { before, after } = request;
   const { apex } = after;
   const theirs = previewZone(cache, staged, apex);
 
@@ -103,9 +156,48 @@ export function listRolloutLosses(
   if (theirs === undefined) return before ? [lostToRolloutText(`removes the zone ${apex}`)] : [];
   // It can differ only by other `zoneDefaults`, which override nothing.
   if (theirs.isFromApi) return [];
-  return contestedFields(staged, before, after, theirs).map((field) =>
-    lostToRolloutText(`replaces ${field} of the zone ${apex}`),
+
+  const fields = new Set([
+    ...contestedFields(staged, before, after, theirs),
+    ...tryPromotion(cache, staged, request),
+  ]);
+  return [...fields].map((field) => lostToRolloutText(`replaces ${field} of the zone ${apex}`));
+}
+
+/**
+ * The fields of a request that the merge with `staged` drops. The served values cannot show them all: the staged files
+ * may have been edited to the value that the API has set before, and that edit conflicts with the next change.
+ */
+function tryPromotion(
+  cache: ZoneCache,
+  staged: DesiredState,
+  { before, after, writes }: ZoneRequest,
+): Field[] {
+  const { apex } = after;
+  const row = findWrittenZone(writes, apex);
+  if (before === undefined || row === undefined) return [];
+
+  const trial = { ...copyForFiles(cache, staged, apex), rows: new Map([[apex, row]]) };
+
+  // The history will show that this is the first change after the export, which has the settings that it replaces.
+  if (keysInExport(cache.reader(), staged, ZONES_SCOPE, apex).includes(apex)) {
+    const settings = exportedSettings(cache.last!.given, before);
+    trial.later.set(apex, { settings, wasDeleted: false });
+  }
+
+  const promoted = resolveZone(trial, staged, apex);
+  if (promoted === undefined || promoted.isFromApi) return [];
+  return FIELDS.filter((field) =>
+    [before, promoted].every((zone) => !isAlike(staged, zone, after, field)),
   );
+}
+
+function findWrittenZone(writes: readonly Write[], apex: string): StoredZone | undefined {
+  for (const write of writes) {
+    const isItsRow = write.kind === "put" && write.scope === ZONES_SCOPE && write.key === apex;
+    if (isItsRow && write.value !== null) return decodeStoredZone(write.value);
+  }
+  return undefined;
 }
 
 /** One line for each zone that works now, and refers to a key, remote or signing policy that `next` lacks. */

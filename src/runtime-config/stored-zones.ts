@@ -29,18 +29,17 @@ import {
   CLOSED_ROW,
   COPIES_FOLDER,
   findLaterZones,
-  findRow,
   locateCopy,
-  NO_ROW,
   resolveZones,
   type ZoneCache,
 } from "./stored-zone-cache.ts";
 import {
   listBrokenZones,
-  listOverridden,
+  listOverriddenNow,
   listRolloutLosses,
   previewZone,
   previewZones,
+  type ZoneRequest,
   type ZonesPreview,
 } from "./stored-zone-preview.ts";
 import {
@@ -70,7 +69,7 @@ export interface StoredZones {
   /** The zone as it will be with those files. Undefined if they remove it, and without a rollout. */
   stagedZone(apex: string): Zone | undefined;
   /** One line for each part of a change that will be lost when those files come into force. */
-  lostToRollout(before: Zone | undefined, after: Zone): readonly string[];
+  lostToRollout(request: ZoneRequest): readonly string[];
   /** To be called when the result of `extend` is in force. Returns the files of secondaries that are gone. */
   handedOn(): readonly string[];
   warnings(): readonly string[];
@@ -127,17 +126,13 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     unsettled: cache.unsettled,
     lastExport: () =>
       cache.rows.values().reduce((last, row) => Math.max(last, lastExportIn(row)), 0),
-    overriddenOf(apex) {
-      const files = cache.last!.given;
-      return listOverridden(cache, files, apex, findRow(cache, files, apex) ?? NO_ROW);
-    },
+    overriddenOf: (apex) => listOverriddenNow(cache, apex),
     preview: (next) => previewZones(cache, next),
     stage(files) {
       staged = files;
     },
     stagedZone: (apex) => (staged ? previewZone(cache, staged, apex) : undefined),
-    lostToRollout: (before, after) =>
-      staged ? listRolloutLosses(cache, staged, before, after) : [],
+    lostToRollout: (request) => (staged ? listRolloutLosses(cache, staged, request) : []),
     handedOn: () => cache.unusedCopies.splice(0),
     brokenBy: (next) => listBrokenZones(cache, next),
     warnings() {

@@ -100,7 +100,7 @@ export async function commitPlan(
 
     after = plan.zone;
     const { resource, sets } = plan;
-    const change = { before, after, resource, records: sets, staged };
+    const change = { before, after, resource, writes: plan.writes, records: sets, staged };
     const harms = reviewZoneChange(host, change, options);
     if ("outcome" in harms) return { declined: harms };
 

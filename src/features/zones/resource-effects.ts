@@ -58,6 +58,7 @@ export interface PlannedZoneChange {
   /** Undefined if the zone is deleted. */
   readonly after: Zone | undefined;
   readonly resource: ZoneResource;
+  readonly writes: readonly Write[];
   /** The records that a new primary gets. */
   readonly records: readonly RRset[] | undefined;
   /** The names of the revision in a rollout that a new zone would hide. A text says why they are not known. */
@@ -71,7 +72,7 @@ export function reviewZoneChange(
   { holder, refusesHarm, dryRun, sets }: ZoneOptions,
 ): readonly string[] | ZoneFailure {
   const { memory, loop, catalogs, configuration } = host;
-  const { before, after, records, staged } = change;
+  const { before, after, records, staged, writes } = change;
   const apex = change.resource.zone;
   const served = servedNames(memory);
 
@@ -107,7 +108,7 @@ export function reviewZoneChange(
     warnings.push(
       `${apex}: its records will be replaced by those of its primaries, or will expire if no transfer succeeds`,
     );
-  if (after) warnings.push(...host.storedZones.lostToRollout(before, after));
+  if (after) warnings.push(...host.storedZones.lostToRollout({ before, after, writes }));
   else {
     const isShown = holder && createReadTest(holder);
     warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));

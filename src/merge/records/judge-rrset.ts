@@ -23,6 +23,8 @@ export interface Verdict {
   readonly fate: "counts" | "absorbed" | "overridden";
   /** The TTL of the change, if the file has overridden only that. */
   readonly lostTtl?: number | undefined;
+  /** A change that had no row because the last file agreed with it, and that this file overrides. */
+  readonly lostChange?: RRsetRow;
   /** The row as the store has it. Missing for a change that a file had taken up. */
   readonly stored?: RRsetRow | undefined;
   /** The changes of this RRset that are to be remembered. */
@@ -56,8 +58,8 @@ const UNDONE_SIZE_MAX = 1024 * 1024;
 export const isChange = (row: RRsetRow): boolean => baseOf(row) !== row.base;
 
 /** Whether the file wins a conflict, if only about the TTL. */
-export function isOverride({ fate, lostTtl }: Verdict): boolean {
-  return fate === "overridden" || lostTtl !== undefined;
+export function isOverride({ fate, lostTtl, lostChange }: Verdict): boolean {
+  return fate === "overridden" || lostTtl !== undefined || lostChange !== undefined;
 }
 
 export const withoutAhead = ({ taken = [] }: Verdict): Taken[] =>
@@ -84,8 +86,32 @@ export function judgeRRset(
   if (verdict.fate !== "absorbed") return verdict;
 
   const duringRollout = judgeRolloutChange(context, key, stored, inFile);
-  if (duringRollout?.fate !== "counts") return verdict;
-  return { ...duringRollout, taken: withoutAhead(verdict) };
+  if (duringRollout?.fate === "counts") return { ...duringRollout, taken: withoutAhead(verdict) };
+
+  const isHidden = changes.sum === undefined && !context.later.has(key);
+  return isHidden ? { ...verdict, ...findHiddenLoss(context, changes.unseen, inFile) } : verdict;
+}
+
+/**
+ * Changes that are ahead have no row while the file in force agrees with them, so the usual merge sees no conflict.
+ * Example: the API deletes `www`, and a rollback leads to the zone without a file. The next file has another `www`.
+ *
+ * An edit of a file that agrees is no conflict, since its author has seen the value. A rollback is no such edit.
+ */
+function findHiddenLoss(
+  { fileSerial, isCluster, known, ttls }: MergeContext,
+  unseen: readonly Taken[],
+  inFile: RRset,
+): Pick<Verdict, "lostChange" | "lostTtl"> {
+  const mayBeEdit = fileSerial !== null && !(isCluster && known !== undefined);
+  if (mayBeEdit || unseen.at(-1)?.result !== null) return {};
+
+  const rows = unseen.map(({ row }) => row);
+  const sum = squashRows(rows, ttls);
+  if (!isChange(sum)) return {};
+
+  const { fate, lostTtl } = mergeWithFile(sum, inFile, ttls, false);
+  return fate === "absorbed" ? { lostTtl } : { lostChange: sum };
 }
 
 /** The file still has the only remembered change. That is so for nearly all RRsets when an export is edited. */

@@ -233,14 +233,62 @@ function markAllTaken<T extends ZoneHome>(files: DesiredState, row: T): T {
 /** One line for each change by API that these files override. */
 export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): string[] {
   const { settings, exported } = settleHome(files, apex, row);
+  const before = row.exported ?? resumeExport(files, row);
+  const zone = zoneOfFiles(files, apex, row);
+
+  // A change can end without a loss: the API has restored an edit that these files have too.
+  const isInFiles = (field: Field): boolean =>
+    zone !== undefined && isAlike(files, zone, decodeSettings(before!.settings, files), field);
   const isLost = ({ field }: FieldChange): boolean =>
-    settings === null && !(exported && findChange(exported, field));
+    settings === null && !(exported && findChange(exported, field)) && !isInFiles(field);
   const isUnseen = ({ takenBy, wasTakenBy }: FieldChange): boolean =>
     (takenBy ?? wasTakenBy ?? Number.POSITIVE_INFINITY) > (files.exportNumber ?? 0);
 
-  const before = row.exported ?? resumeExport(files, row);
   return (before?.changes ?? [])
     .filter((change) => isLost(change) && isUnseen(change))
+    .map(({ field }) => replacedText(field, apex));
+}
+
+/** The versions of one zone that show what an export overrides. */
+export interface ZoneVersions {
+  /** Before the API's first change after the export was written. */
+  readonly atExport: ZoneSettings;
+  /** As served so far. Undefined if that is not known. */
+  readonly inForce?: Zone | undefined;
+  /** As served with the export. Undefined if it removes the zone. */
+  readonly next: Zone | undefined;
+}
+
+/**
+ * The same for changes that count as taken up, although they are later than this export. Example: the files have `.1`,
+ * and the API sets `.2`. An export is edited to `.3`, and the API sets `.1` again. The files in force take that up at
+ * once, so the export seems to have seen it.
+ */
+export function lostAfterExport(
+  files: DesiredState,
+  apex: string,
+  row: ZoneHome,
+  versions: ZoneVersions,
+): string[] {
+  const exported = row.exported ?? resumeExport(files, row);
+  if (exported === undefined) return [];
+
+  // An edit that the API has only restored is no change of the API.
+  const uncovered = dropRestoredEdit(files, exported);
+  if (uncovered !== exported)
+    return lostAfterExport(files, apex, { ...row, exported: uncovered }, versions);
+
+  const { atExport, inForce, next } = versions;
+  const ours = decodeSettings(exported.settings, files);
+  const seen = decodeSettings(atExport, files);
+  const wasServed = ({ field, base }: FieldChange): boolean =>
+    inForce ? isAlike(files, inForce, ours, field) : base === fieldText(files, ours, field);
+  const isConflict = ({ field }: FieldChange): boolean =>
+    !isAlike(files, ours, seen, field) &&
+    (next === undefined || [ours, seen].every((side) => !isAlike(files, next, side, field)));
+
+  return exported.changes
+    .filter((change) => wasServed(change) && isConflict(change))
     .map(({ field }) => replacedText(field, apex));
 }
 

@@ -159,7 +159,7 @@ export function createRecordEngine(store: Store, seed: number): Engine<ZoneSourc
 
   return {
     first,
-    isZone: false,
+    kind: "records",
     read: () =>
       mapItems(Object.keys(HOSTS), (item) => {
         const rrset = findRRset(item);
@@ -252,6 +252,7 @@ const POLICIES = Object.fromEntries(
 /** The value of a pool that exists without its endpoint. */
 const EMPTY_POOL = 9;
 const ROLLOUT_WORDS = lostToRolloutText("\n").split("\n");
+const isLostToRollout = (line: string) => ROLLOUT_WORDS.every((words) => line.includes(words));
 const EMPTY_TABLE = createImage(createArena(new Uint8Array(2 ** 26)));
 const NO_TABLE = { control: new Int32Array(64), table: null };
 
@@ -314,7 +315,7 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
 
   return {
     first,
-    isZone: false,
+    kind: "steering",
     read: () =>
       mapItems(items, (item) => readResource(item, valueIn(merged.view, findResourceKey(item)))),
     change(item, to) {
@@ -342,8 +343,7 @@ export function createSteeringEngine(store: Store, seed: number): Engine<ExportM
         { ...key, value: former, etag: null, ...(!isSame(inFiles, former) && { inFiles }) },
       ];
       commit(prepared.writes, { by: "", exportNumber, exportPoint, resources });
-      const isLost = (line: string) => ROLLOUT_WORDS.every((words) => line.includes(words));
-      return prepared.warnings.some(isLost) ? "warned" : "done";
+      return prepared.warnings.some(isLostToRollout) ? "warned" : "done";
     },
     export: () => markExport(store, files.state),
     canEdit: () => true,
@@ -399,7 +399,7 @@ export function createSettingsEngine(store: Store, seed: number): Engine<ExportM
 
   return {
     first,
-    isZone: true,
+    kind: "settings",
     read: () =>
       mapItems(items, (item) => {
         const zone = findZone(item);
@@ -424,14 +424,14 @@ export function createSettingsEngine(store: Store, seed: number): Engine<ExportM
         return { ...before!, exported, ...deletionIn(before) };
       };
       const after = to > 0 && { apex, file: "", steered: [], ...decodeSettings(settings, files) };
-      const warnings = after ? zones.lostToRollout(zone, after) : [];
+      const put = putStoredZone(apex, { ...makeRow(), attributes: {} });
+      const warnings = after ? zones.lostToRollout({ before: zone, after, writes: [put] }) : [];
 
       const { exportNumber = 0, exportPoint } = files;
       const properties = shown ? { settings: shown, attributes: {} } : null;
       const former = { properties, tag: after ? "tag" : null, serial: 1 };
-      const put = putStoredZone(apex, { ...makeRow(), attributes: {} });
       commit([put], { by: "", exportNumber, exportPoint, apex, zone: former });
-      return warnings.length > 0 ? "warned" : "done";
+      return warnings.some(isLostToRollout) ? "warned" : "done";
     },
     export: () => markExport(store, files),
     // The model does not know zones that are written into the files by hand.
@@ -444,6 +444,10 @@ export function createSettingsEngine(store: Store, seed: number): Engine<ExportM
       files = state;
       zones.stage(null);
       return overridden;
+    },
+    listLogged() {
+      zones.extend(files);
+      return [...zones.unsettled.keys()].flatMap(zones.overriddenOf);
     },
     settle: () => commit([...zones.unsettled].map(([apex, row]) => putStoredZone(apex, row))),
     dump: () => store.dump(ZONES_SCOPE, showJson),

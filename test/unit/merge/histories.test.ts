@@ -5,7 +5,7 @@
  * has three digests for each seed: of what was served, of what was reported, and of the stored rows.
  *
  * SEEDS=7,12 prints these histories with their rows. Run that before and after a change, and compare.
- * REWRITE=1 writes the digests anew. A changed line means that an upgrade changes what operators get.
+ * REWRITE=1 writes the digests anew. Only that of the reports may change, and only to correct one.
  */
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
@@ -31,24 +31,6 @@ const ENGINES = [
   { name: "steering", create: createSteeringEngine, pinned: 80 },
   { name: "settings", create: createSettingsEngine, pinned: 100 },
 ];
-
-/** Where released behaviour contradicts the model, by engine and seed. */
-const KNOWN_FAULTS = {
-  // A zone of the API is exported, the API deletes an RRset, and a rollback leads to the zone without a file.
-  // A file that has changed that RRset then wins the conflict, as it should, but nothing reports it.
-  "records 93": ["after step 27, host1 loses a change without a warning"],
-  // Older files meet a change that was made on top of later ones. The files win and that is reported, where the model
-  // sees no conflict.
-  "steering 221": ["after step 39, name2 has no conflict, but is reported"],
-  "steering 273": ["after step 42, group2 has no conflict, but is reported"],
-  "steering 312": [
-    "after step 38, machine1 has no conflict, but is reported",
-    "after step 38, machine2 has no conflict, but is reported",
-  ],
-  // The API and the staged files have both removed a name, and the API adds it again during the rollout. The promotion
-  // removes it and reports that, but the reply to the change had no warning.
-  "steering 320": ["after step 15, name2 is lost in a rollout"],
-};
 
 async function play(parent: string, create, seed: number): Promise<History<unknown>> {
   const folder = join(parent, String(seed));
@@ -86,8 +68,7 @@ for (const { name, create, pinned } of ENGINES) {
       const { steps, reports, dumps, faults, counts } = history;
       const story = `${name}, seed ${seed}:\n${numberSteps(history)}`;
       if (CHOSEN) console.log([story, ...dumps].join("\n\n"));
-      const known = KNOWN_FAULTS[`${name} ${seed}`] ?? [];
-      assert.deepEqual(faults, known, `${faults.join("\n")}\n${story}`);
+      assert.deepEqual(faults, [], `${faults.join("\n")}\n${story}`);
       total.judged += counts.judged;
       total.overridden += counts.overridden;
       if (seed > pinned) continue;

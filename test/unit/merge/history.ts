@@ -31,7 +31,8 @@ export interface Revision {
 export interface Engine<Source> {
   /** In force at the start, as revision 1. */
   readonly first: Files<Source>;
-  readonly isZone: boolean;
+  /** What its items are. */
+  readonly kind: "records" | "steering" | "settings";
   read(): Values;
   /** "warned": the reply says that the change will not outlast the rollout. */
   change(item: string, to: number): "done" | "warned" | "refused";
@@ -42,6 +43,8 @@ export interface Engine<Source> {
   stage(files: Files<Source>, revision: Revision): void;
   /** Brings files into force and ends a rollout. Returns the lines about overridden changes. */
   load(files: Files<Source>, revision: Revision): readonly string[];
+  /** The lines that the log gets after `load`, if other code than that of the review makes them. */
+  listLogged?(): readonly string[];
   /** Writes the merged rows to the store. */
   settle(): void;
   /** The rows of the store, as text. */
@@ -65,6 +68,7 @@ export const joinFields = (first: number, second: boolean): number => first + (s
 interface Version<Source> extends Files<Source> {
   /** For the model: how many changes these files have seen. */
   readonly seen: number;
+  readonly exportId?: number;
   readonly number: number;
 }
 
@@ -101,7 +105,7 @@ export class History<Source> {
     this.#versions = [this.#inForce];
 
     const values = this.#variant.hasTwoFields ? {} : engine.first.values;
-    this.#model = createMergeModel({ values, seen: 0 }, () => engine.isZone);
+    this.#model = createMergeModel({ values, seen: 0 }, () => engine.kind === "settings");
   }
 
   play(): this {
@@ -160,9 +164,9 @@ export class History<Source> {
 
   /** An export that may be edited, and that later changes may overtake. */
   #export(): Version<Source> {
-    const { seen } = this.#model.export();
+    const { seen, exportId } = this.#model.export();
     this.#record("export");
-    const files = { values: this.#engine.read(), source: this.#engine.export(), seen };
+    const files = { values: this.#engine.read(), source: this.#engine.export(), seen, exportId };
     const edited = this.#edit(files);
 
     for (const item of this.#pickItems(this.#pick([0, 25]))) this.#change(item);
@@ -236,15 +240,23 @@ export class History<Source> {
     { served, named, staged }: { served: Values; named: readonly string[]; staged: Staged },
   ): void {
     const model = this.#model;
-    for (const [item, { isWarned }] of staged) if (isWarned) delete model.served[item];
+    for (const [item, { to, isWarned }] of staged) {
+      if (isWarned && served[item] === to)
+        this.#object(item, "outlasts a rollout despite a warning");
+      if (isWarned) delete model.served[item];
+    }
 
     const before = { ...model.served };
     for (const [item, value] of Object.entries(model.bring(files, isRollback))) {
       const isLost = served[item] !== value && !staged.has(item);
       if (isLost && !named.includes(item)) this.#object(item, "loses a change without a warning");
     }
-    for (const item of named)
-      if (item in model.served) this.#object(item, "has no conflict, but is reported");
+    for (const item of named.filter((name) => name in model.served)) {
+      const mayBeOverridden = this.#engine.kind === "steering" && model.mayOverride(item);
+      if (served[item] === model.served[item]) this.#object(item, "loses nothing, but is reported");
+      else if (mayBeOverridden && served[item] === files.values[item]) delete model.served[item];
+      else this.#object(item, "is overridden without a conflict");
+    }
 
     for (const [item, { to, isWarned }] of staged) {
       if (isWarned) continue;
