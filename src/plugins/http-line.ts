@@ -7,27 +7,12 @@
  *       sends anything in between. So an old response cannot pass for that of the next request.
  */
 import type { ProbeTarget } from "../health/types.ts";
-import { authorityOf, type Connection } from "./connect.ts";
-import {
-  type RequestHeaders,
-  type ReusableProtocol,
-  type ReusedConnection,
-  startPooledProbes,
-} from "./connection-pool.ts";
-import { hasResponseParser, type OnResponse, ResponseParser } from "./http-parser.ts";
-import { blocked, type ProbeRunner, type ProbeTools, type Settle } from "./probe.ts";
+import { authorityOf } from "./connect.ts";
+import type { RequestHeaders, ReusedConnection } from "./connection-pool.ts";
+import type { Settle } from "./probe.ts";
 
-export function startHttpRequests(
-  ask: ReusableProtocol<HttpLine>["ask"],
-  tools: ProbeTools,
-): ProbeRunner {
-  if (!hasResponseParser()) {
-    const result = blocked(`HTTP probes do not work with Node.js ${process.versions.node}`);
-    return { run: async () => result, retain() {} };
-  }
-
-  const begin = (_: ProbeTarget, connection: Connection) => new HttpLine(connection);
-  return startPooledProbes({ alpn: "http/1.1", begin, ask }, tools);
+export interface HttpLine extends ReusedConnection {
+  send(request: HttpRequest): void;
 }
 
 export interface HttpRequest {
@@ -40,136 +25,42 @@ export interface HttpRequest {
   readonly onResponse: OnResponse;
 }
 
-/** Idle time before TCP checks a kept connection. */
-const KEEP_ALIVE_MS = 1000;
-
-/** Of thousands of connections only a few are in the middle of a response. */
-const spareParsers: ResponseParser[] = [];
-
-export class HttpLine implements ReusedConnection {
-  readonly #connection: Connection;
-  #request: HttpRequest | null = null;
-  #parser: ResponseParser | null = null;
-  #isClosed = false;
-  #wasKept = false;
-  /** A connection has one target, so only its headers can change the request. */
-  #last: { readonly headers: RequestHeaders; readonly text: string | Error } | null = null;
-
-  constructor(connection: Connection) {
-    this.#connection = connection;
-    const onEnd = () => this.#onEnd();
-    connection.socket
-      .on("data", (chunk: Buffer) => this.#onData(chunk))
-      .on("error", (error) => this.#fail(error))
-      .on("end", onEnd)
-      .on("close", onEnd);
-  }
-
-  isOpen(): boolean {
-    return !this.#isClosed && this.#request === null;
-  }
-
-  close(): void {
-    if (!this.#isClosed) this.#connection.drop();
-    this.#isClosed = true;
-  }
-
-  send(request: HttpRequest): void {
-    const { headers } = request;
-    if (this.#last?.headers !== headers) this.#last = { headers, text: formatRequest(request) };
-
-    const { text } = this.#last;
-    if (typeof text !== "string") {
-      request.settle.broken(text);
-      return;
-    }
-
-    this.#request = request;
-    this.#connection.socket.write(text, "latin1");
-  }
-
-  #onData(chunk: Buffer): void {
-    const request = this.#request;
-    if (request === null) {
-      this.close();
-      return;
-    }
-
-    if (this.#parser === null) {
-      this.#parser = spareParsers.pop() ?? new ResponseParser();
-      this.#parser.begin(request.target.probe.method, request.onResponse);
-    }
-
-    const error = this.#parser.push(chunk);
-    const { phase, isPersistent } = this.#parser;
-    if (error !== null) this.#fail(error);
-    else if (phase === "switched") this.#fail(createError("ECONNRESET"));
-    else if (phase === "complete") this.#complete(isPersistent);
-  }
-
-  #complete(isPersistent: boolean): void {
-    const { socket } = this.#connection;
-    this.#endRequest();
-    if (this.#isClosed) return;
-
-    if (!isPersistent) {
-      this.#isClosed = true;
-      socket.destroySoon();
-    } else if (!this.#wasKept) {
-      this.#wasKept = true;
-      // During an attempt its deadline keeps the thread alive.
-      socket.setKeepAlive(true, KEEP_ALIVE_MS).unref();
-    }
-  }
-
-  #onEnd(): void {
-    this.#isClosed = true;
-    this.#connection.socket.destroy();
-    this.#parser?.finish();
-
-    if (this.#parser?.phase === "complete") this.#endRequest();
-    else if (this.#request !== null) this.#fail(createError("ECONNRESET"));
-  }
-
-  #fail(error: NodeJS.ErrnoException): void {
-    const request = this.#request;
-    const isAnswered = this.#parser !== null && this.#parser.phase !== "head";
-    this.#endRequest();
-    this.close();
-
-    const isClosedByPeer = error.code === "ECONNRESET" || error.code === "EPIPE";
-    if (isClosedByPeer && !isAnswered) request?.closed(error);
-    else request?.settle.broken(error);
-  }
-
-  #endRequest(): void {
-    if (this.#parser !== null) {
-      this.#parser.forget();
-      spareParsers.push(this.#parser);
-    }
-    this.#parser = null;
-    this.#request = null;
-  }
+export interface ResponseHead {
+  readonly status: number;
+  /** Names and values in turn. */
+  readonly headers: readonly string[];
 }
 
-/** Refuses a path or a value that would end its line. The configuration has checked the names of headers. */
-function formatRequest({ target, headers }: HttpRequest): string | Error {
-  const { method, path } = target.probe;
-  if (/[^!-\xff]/.test(path)) return createError("ERR_UNESCAPED_CHARACTERS");
-
-  const all: RequestHeaders = {
-    host: authorityOf(target),
-    "user-agent": "azimuth-probe",
-    ...headers,
-  };
-  let text = `${method} ${path || "/"} HTTP/1.1\r\n`;
-  for (const name in all) {
-    if (/[^\t -~\x80-\xff]/.test(all[name]!)) return createError("ERR_INVALID_CHAR");
-    text += `${name}: ${all[name]}\r\n`;
-  }
-  return `${text}Connection: keep-alive\r\n\r\n`;
+export interface BodyReader {
+  data(chunk: Buffer): void;
+  end(): void;
 }
 
-function createError(code: string): NodeJS.ErrnoException {
-  return Object.assign(new Error(code), { code });
+/** Returns null if the body is of no interest. */
+export type OnResponse = (head: ResponseHead) => BodyReader | null;
+
+/** The values of all headers with this lower-case name. */
+export function findHeaders({ headers }: ResponseHead, name: string): string[] {
+  const values: string[] = [];
+  for (let i = 0; i < headers.length; i += 2) {
+    const written = headers[i]!;
+    if (written.length !== name.length) continue;
+    if (written.toLowerCase() === name) values.push(headers[i + 1]!);
+  }
+  return values;
+}
+
+export function isCompressed(head: ResponseHead): boolean {
+  return !/^(identity)?$/i.test(findHeaders(head, "content-encoding").join());
+}
+
+export const HEAD_SIZE_MAX = 256 * 1024;
+
+export function completeHeaders({ target, headers }: HttpRequest): RequestHeaders {
+  return { host: authorityOf(target), "user-agent": "azimuth-probe", ...headers };
+}
+
+/** RFC 9112 §9.3. */
+export function asksToClose(head: ResponseHead): boolean {
+  return findHeaders(head, "connection").some((value) => /\bclose\b/i.test(value));
 }

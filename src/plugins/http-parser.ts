@@ -10,35 +10,14 @@
  * allows bare line feeds, as health scripts write them. Strictness guards against smuggled messages, which
  * are no danger here: no response is passed on.
  */
-
-export interface ResponseHead {
-  readonly status: number;
-  /** Names and values in turn. */
-  readonly headers: readonly string[];
-}
-
-export interface BodyReader {
-  data(chunk: Buffer): void;
-  end(): void;
-}
-
-/** Returns null if the body is of no interest. */
-export type OnResponse = (head: ResponseHead) => BodyReader | null;
-
-/** The values of all headers with this lower-case name. */
-export function findHeaders({ headers }: ResponseHead, name: string): string[] {
-  const values: string[] = [];
-  for (let i = 0; i < headers.length; i += 2) {
-    const written = headers[i]!;
-    if (written.length !== name.length) continue;
-    if (written.toLowerCase() === name) values.push(headers[i + 1]!);
-  }
-  return values;
-}
-
-export function isCompressed(head: ResponseHead): boolean {
-  return !/^(identity)?$/i.test(findHeaders(head, "content-encoding").join());
-}
+import {
+  asksToClose,
+  type BodyReader,
+  findHeaders,
+  HEAD_SIZE_MAX,
+  type OnResponse,
+  type ResponseHead,
+} from "./http-line.ts";
 
 interface Llhttp {
   initialize(type: number, resource: object, headSizeMax: number, leniency: number): void;
@@ -50,14 +29,18 @@ interface Llhttp {
 type Callback = "kOnHeaders" | "kOnHeadersComplete" | "kOnBody" | "kOnMessageComplete";
 type LlhttpClass = (new () => Llhttp) & Record<Callback | "RESPONSE" | "kLenientAll", number>;
 
+/** From this version on, Node.js prints a warning when the module is loaded. */
+const DEPRECATING_NODE = 27;
+
 function findLlhttp(): LlhttpClass | undefined {
+  if (Number.parseInt(process.versions.node, 10) >= DEPRECATING_NODE) return undefined;
+
   const common = process.getBuiltinModule("node:_http_common");
   return (common as { HTTPParser?: LlhttpClass } | undefined)?.HTTPParser;
 }
 
 export const hasResponseParser = (): boolean => findLlhttp() !== undefined;
 
-const HEAD_SIZE_MAX = 256 * 1024;
 /** What llhttp is to do after the headers. */
 const NEXT = { readBody: 0, skipBody: 1, stop: 2 } as const;
 
@@ -148,11 +131,6 @@ export class ResponseParser {
     this.#body = this.#onResponse!(head);
     return isHead || status === 304 ? NEXT.skipBody : NEXT.readBody;
   }
-}
-
-/** RFC 9112 §9.3. */
-function asksToClose(head: ResponseHead): boolean {
-  return findHeaders(head, "connection").some((value) => /\bclose\b/i.test(value));
 }
 
 function closesSoon(head: ResponseHead): boolean {

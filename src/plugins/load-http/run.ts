@@ -4,8 +4,14 @@
  * token must not be sent to another server.
  */
 import type { LoadQuery, ProbeTarget } from "../../health/types.ts";
-import { type HttpLine, startHttpRequests } from "../http-line.ts";
-import { type BodyReader, findHeaders, isCompressed, type ResponseHead } from "../http-parser.ts";
+import {
+  type BodyReader,
+  findHeaders,
+  type HttpLine,
+  isCompressed,
+  type ResponseHead,
+} from "../http-line.ts";
+import { startHttpRequests } from "../http-requests.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { headerAgeMs, readFigures } from "./read.ts";
 

@@ -6,8 +6,8 @@
 
 import type { ProbeTarget } from "../../health/types.ts";
 import type { RequestHeaders } from "../connection-pool.ts";
-import { type HttpLine, startHttpRequests } from "../http-line.ts";
-import { type BodyReader, isCompressed, type ResponseHead } from "../http-parser.ts";
+import { type BodyReader, type HttpLine, isCompressed, type ResponseHead } from "../http-line.ts";
+import { startHttpRequests } from "../http-requests.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { jsonFailure } from "./json.ts";
 

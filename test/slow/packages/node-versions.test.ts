@@ -133,9 +133,11 @@ async function runCluster(t: TestContext, program: Program): Promise<void> {
   for (const server of servers) await servesSigned(server, "new", "192.0.2.3");
 }
 
-test("HTTP probes can use the parser of other versions of Node.js", { skip }, async () => {
-  const file = join(import.meta.dirname, "../../unit/plugins/http-line.test.ts");
-  for (const node of NODES) await promisify(execFile)(node, [file], { env: {} });
+test("HTTP probes have the same results on other versions of Node.js", { skip }, async () => {
+  const files = ["../../unit/plugins/http-line.test.ts", "../steering/probes-http-client.test.ts"];
+  for (const file of files.map((name) => join(import.meta.dirname, name))) {
+    for (const node of NODES) await promisify(execFile)(node, [file], { env: {} });
+  }
 });
 
 test("the installed package works on other versions of Node.js", { skip }, async (t) => {

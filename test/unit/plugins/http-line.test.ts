@@ -1,82 +1,85 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { Agent, request } from "node:http";
 import type { Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { ProbeTarget } from "../../../src/health/types.ts";
-import { startHttpRequests } from "../../../src/plugins/http-line.ts";
-import type { ResponseHead } from "../../../src/plugins/http-parser.ts";
-import { attempt, type Settle } from "../../../src/plugins/probe.ts";
 import { probeHttp } from "../../../src/plugins/probe-http/index.ts";
-import { probeTools, SELDOM, serveStream, startProbe, target } from "./servers.ts";
+import { SELDOM, serveStream, startProbe, target } from "./servers.ts";
 
 const OK = "HTTP/1.1 200 OK\r\n";
 const BODY = "Content-Length: 4\r\n\r\nwell";
 const CHUNKED = `${OK}Transfer-Encoding: chunked\r\n\r\n`;
 
-/** Passes with the whole response as its reason. */
-function describeResponse(settle: Settle, { status, headers }: ResponseHead) {
-  let text = `${status} ${headers} `;
-  return { data: (chunk: Buffer) => void (text += chunk), end: () => settle.passed(text) };
-}
+const PASSED = "status 200";
+const RESET = "connection reset";
 
-function askByNode({ address, port, probe: { method, path, headers, host } }: ProbeTarget) {
-  return attempt(3000, (settle) => {
-    const agent = new Agent({ keepAlive: true });
-    const all = { host, "user-agent": "azimuth-probe", ...headers };
-    request({ host: address, port, agent, method, path, headers: all, insecureHTTPParser: true })
-      .on("response", (response) => {
-        const head = { status: response.statusCode!, headers: response.rawHeaders };
-        const { data, end } = describeResponse(settle, head);
-        response.on("data", data).on("end", end).on("error", settle.broken);
-      })
-      .on("error", settle.broken)
-      .end();
-    return () => agent.destroy();
-  });
-}
+/** With what release 0.5.0 reports for a probe that expects "well". */
+const RESPONSES = [
+  [OK + BODY, PASSED],
+  [`${OK}\r\nwell until the end`, PASSED],
+  ["HTTP/1.0 200\nA: b\n c\n\nwell", PASSED],
+  [`HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n${OK}${BODY}`, PASSED],
+  [`HTTP/1.1 100 Continue\r\n\r\n${OK}${BODY}`, PASSED],
+  [`${CHUNKED}2;a=b\r\nwe\r\n2\r\nll\r\n0\r\nLate: 1\r\n\r\n`, PASSED],
+  [`${OK}${BODY} and more than its length`, PASSED],
+  [`${OK}${BODY}HTTP/1.1 500 Late\r\n\r\n`, PASSED],
+  [`${CHUNKED}4\r\nwell\r\nzz\r\n`, PASSED],
+  [`${OK}Content-Length: 9\r\n\r\nwell`, PASSED],
+  [`${OK}Upgrade: h2\r\nConnection: Upgrade\r\n${BODY}`, PASSED],
+  [
+    `${OK}Content-Length: 2\r\n\r\nwell`,
+    "status 200, but the body does not contain the expected text",
+  ],
+  [
+    `${OK}${"A: b\r\n".repeat(2100)}Content-Encoding: br\r\n\r\n`,
+    "status 200, but the body does not contain the expected text: the server compressed the body without being asked to",
+  ],
+  ["HTTP/1.1 304 Not Modified\r\nContent-Length: 4\r\n\r\n", "status 304"],
+  ["HTTP/1.1 101 Switching\r\nUpgrade: h2\r\nConnection: Upgrade\r\n\r\n", RESET],
+  [`${CHUNKED}2\r\nwe\r\n`, RESET],
+  [`${OK}Content-Length: 9\r\n\r\nshort`, RESET],
+  [`${OK}Content-Le`, RESET],
+  [`${CHUNKED}zz\r\n`, "HPE_INVALID_CHUNK_SIZE"],
+  ["220 mail.example.org ESMTP\r\n", "HPE_INVALID_CONSTANT"],
+] as const;
 
-test("requests and results are those of http.request, however a response is split", async (t) => {
+test("requests and results are those of release 0.5.0, however a response is split", async (t) => {
   let pieces: string[] = [];
-  const requests: string[] = [];
+  const requests = new Set<string>();
   const port = await serveStream(t, (socket) => {
     socket.setNoDelay().once("data", async (octets) => {
-      requests.push(octets.toString("latin1"));
+      requests.add(octets.toString("latin1"));
       for (const piece of pieces) await nextTurn(socket.write(piece));
       socket.end();
     });
   });
-  const { run, retain } = startHttpRequests((target, line, settle, closed, headers) => {
-    const onResponse = (head: ResponseHead) => describeResponse(settle, head);
-    line.send({ target, headers, settle, closed, onResponse });
-  }, probeTools());
-  t.after(() => retain(new Set()));
+  const { run } = startProbe(t, probeHttp);
+  const own = { path: "/é?a=1", host: "example.org", headers: { cookie: "a=1", "x-empty": "" } };
+  const asked = target(port, { ...own, method: "GET", expect: "well", requestsPerConnection: 1 });
 
-  for (const [method, response] of [
-    ["HEAD", `${OK}Content-Length: 4\r\n\r\n`],
-    ["GET", OK + BODY],
-    ["GET", `${OK}\r\nuntil the end`],
-    ["GET", "HTTP/1.0 200\nA: b\n c\n\nwell"],
-    ["GET", `HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n${OK}${BODY}`],
-    ["GET", "HTTP/1.1 304 Not Modified\r\nContent-Length: 4\r\n\r\n"],
-    ["GET", "HTTP/1.1 204 No Content\r\n\r\n"],
-    ["GET", OK + "A: b\r\n".repeat(70) + BODY],
-    ["GET", `${CHUNKED}2;a=b\r\nwe\r\n2\r\nll\r\n0\r\nLate: 1\r\n\r\n`],
-    ["GET", `${CHUNKED}2\r\nwe\r\n`],
-    ["GET", `${CHUNKED}zz\r\n`],
-    ["GET", `${OK}Content-Length: 9\r\n\r\nshort`],
-    ["GET", `${OK}Content-Le`],
-    ["GET", "220 mail.example.org ESMTP\r\n"],
-  ] as const) {
-    const own = { path: "/é?a=1", host: "example.org", headers: { cookie: "a=1", "x-empty": "" } };
-    const asked = target(port, { ...own, method, requestsPerConnection: 1 });
+  for (const [response, reason] of RESPONSES) {
     for (pieces of [[response], response.match(/.{1,7}/gs)!]) {
-      const [ours, theirs] = [await run(asked), await askByNode(asked)];
-      assert.deepEqual([ours.passed, ours.reason], [theirs.passed, theirs.reason], response);
-      assert.equal(requests.at(-2), requests.at(-1));
+      const result = await run(asked);
+      assert.deepEqual([result.passed, result.reason], [reason === PASSED, reason], response);
     }
   }
+  assert.deepEqual(
+    [...requests],
+    [
+      "GET /é?a=1 HTTP/1.1\r\nhost: example.org\r\nuser-agent: azimuth-probe\r\naccept-encoding: identity\r\ncookie: a=1\r\nx-empty: \r\nConnection: keep-alive\r\n\r\n",
+    ],
+  );
+});
+
+test("the private module is not loaded on a Node.js that would warn of it", async (t) => {
+  const loader = t.mock.method(process, "getBuiltinModule");
+  const real = Object.getOwnPropertyDescriptor(process.versions, "node")!;
+  Object.defineProperty(process.versions, "node", { ...real, value: "27.0.0" });
+  t.after(() => Object.defineProperty(process.versions, "node", real));
+
+  const port = await serveStream(t, (socket) => socket.on("data", () => socket.end(`${OK}\r\n`)));
+  assert.equal((await startProbe(t, probeHttp).run(target(port))).reason, PASSED);
+  assert.ok(!loader.mock.calls.some(({ arguments: [id] }) => id.includes("_http")));
 });
 
 test("own-response: a connection is reused only after one whole response that allows it", async (t) => {

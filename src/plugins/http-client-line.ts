@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A line (http-line.ts) by the public client of Node.js.
+ *
+ * Node's agent decides whether a connection can be used again (RFC 9112 §9.3). Each connection has its own
+ * agent, which cannot open another one, so it is known which connection a request uses.
+ */
+import type { Agent, ClientRequest, IncomingMessage } from "node:http";
+import type { Connection } from "./connect.ts";
+import {
+  asksToClose,
+  type BodyReader,
+  completeHeaders,
+  HEAD_SIZE_MAX,
+  type HttpLine,
+  type HttpRequest,
+} from "./http-line.ts";
+
+/** An import would make every export, and one of them loads a second HTTP client. */
+const http = () => process.getBuiltinModule("node:http");
+
+const SWITCHED = Object.assign(new Error("the server switched protocols"), { code: "ECONNRESET" });
+
+export class ClientLine implements HttpLine {
+  readonly #connection: Connection;
+  readonly #agent: Agent;
+  /** The last request is kept only until its response is complete. */
+  #exchange: Exchange | null = null;
+
+  constructor(connection: Connection) {
+    const { socket } = connection;
+    this.#connection = connection;
+    this.#agent = new (http().Agent)({ keepAlive: true });
+    this.#agent.createConnection = () => socket;
+
+    // own-response. This listener precedes that of the client, so it sees the state before each chunk.
+    socket.on("data", () => {
+      if (this.#exchange === null || this.#exchange.isComplete()) this.close();
+    });
+  }
+
+  isOpen(): boolean {
+    return this.#connection.socket.writable && Object.keys(this.#agent.freeSockets).length > 0;
+  }
+
+  close(): void {
+    if (!this.#connection.socket.destroyed) this.#connection.drop();
+  }
+
+  send(request: HttpRequest): void {
+    const { target, settle } = request;
+    const { method, path } = target.probe;
+
+    try {
+      const sent = http().request({
+        agent: this.#agent,
+        method,
+        path,
+        // A list is sent as it is, and with less work than an object.
+        headers: [...Object.entries(completeHeaders(request)).flat(), "Connection", "keep-alive"],
+        maxHeaderSize: HEAD_SIZE_MAX,
+        // An endpoint that browsers and curl can use must not be down. RFC 9112 §2.2 allows bare line feeds, as
+        // health scripts write them. Strictness guards against smuggled messages, but no response is passed on.
+        insecureHTTPParser: true,
+      });
+      this.#exchange = new Exchange(request, sent, () => (this.#exchange = null));
+    } catch (error) {
+      // The path or a value would end its line.
+      settle.broken(error as NodeJS.ErrnoException);
+    }
+  }
+}
+
+/** One request and its response. */
+class Exchange {
+  readonly #request: HttpRequest;
+  readonly #sent: ClientRequest;
+  readonly #onEnd: () => void;
+  #response: IncomingMessage | null = null;
+  #body: BodyReader | null = null;
+
+  constructor(request: HttpRequest, sent: ClientRequest, onEnd: () => void) {
+    this.#request = request;
+    this.#sent = sent;
+    this.#onEnd = onEnd;
+
+    // Only their size limits the headers.
+    sent.maxHeadersCount = 0;
+    sent
+      .on("response", (response) => this.#takeHead(response))
+      .on("error", (error) => this.#fail(error))
+      // Without a listener, Node closes the connection after status 101 and reports nothing.
+      .on("upgrade", () => request.settle.broken(SWITCHED))
+      .end();
+  }
+
+  isComplete(): boolean {
+    return this.#response?.complete === true;
+  }
+
+  #takeHead(response: IncomingMessage): void {
+    const head = { status: response.statusCode!, headers: response.rawHeaders };
+
+    // Node takes a response without Content-Length for one that ends with its connection, also if it
+    // answers HEAD and therefore has no body (RFC 9112 §6.3).
+    if (this.#sent.method === "HEAD")
+      this.#sent.shouldKeepAlive = response.httpVersion === "1.1" && !asksToClose(head);
+
+    this.#response = response;
+    this.#body = this.#request.onResponse(head);
+    response
+      .on("data", (chunk: Buffer) => this.#body?.data(chunk))
+      .on("end", () => this.#finish())
+      .on("error", (error) => this.#fail(error));
+  }
+
+  #finish(): void {
+    this.#body?.end();
+    this.#body = null;
+    this.#onEnd();
+  }
+
+  #fail(error: NodeJS.ErrnoException): void {
+    // The error overtakes the body that came before it in the same packet. That part may decide the probe, as
+    // with a Content-Length that is too small. Each read emits "data".
+    while (this.#response?.read());
+    if (this.isComplete()) this.#finish();
+
+    const isClosedByPeer = error.code === "ECONNRESET" || error.code === "EPIPE";
+    if (isClosedByPeer && this.#response === null) this.#request.closed(error);
+    else this.#request.settle.broken(error);
+  }
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A line (http-line.ts) that writes its requests itself, and reads responses with http-parser.ts. */
+import type { Connection } from "./connect.ts";
+import type { RequestHeaders } from "./connection-pool.ts";
+import { completeHeaders, type HttpLine, type HttpRequest } from "./http-line.ts";
+import { ResponseParser } from "./http-parser.ts";
+
+/** Idle time before TCP checks a kept connection. */
+const KEEP_ALIVE_MS = 1000;
+
+/** Of thousands of connections only a few are in the middle of a response. */
+const spareParsers: ResponseParser[] = [];
+
+export class DirectLine implements HttpLine {
+  readonly #connection: Connection;
+  #request: HttpRequest | null = null;
+  #parser: ResponseParser | null = null;
+  #isClosed = false;
+  #wasKept = false;
+  /** A connection has one target, so only its headers can change the request. */
+  #last: { readonly headers: RequestHeaders; readonly text: string | Error } | null = null;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    const onEnd = () => this.#onEnd();
+    connection.socket
+      .on("data", (chunk: Buffer) => this.#onData(chunk))
+      .on("error", (error) => this.#fail(error))
+      .on("end", onEnd)
+      .on("close", onEnd);
+  }
+
+  isOpen(): boolean {
+    return !this.#isClosed && this.#request === null;
+  }
+
+  close(): void {
+    if (!this.#isClosed) this.#connection.drop();
+    this.#isClosed = true;
+  }
+
+  send(request: HttpRequest): void {
+    const { headers } = request;
+    if (this.#last?.headers !== headers) this.#last = { headers, text: formatRequest(request) };
+
+    const { text } = this.#last;
+    if (typeof text !== "string") {
+      request.settle.broken(text);
+      return;
+    }
+
+    this.#request = request;
+    this.#connection.socket.write(text, "latin1");
+  }
+
+  #onData(chunk: Buffer): void {
+    const request = this.#request;
+    if (request === null) {
+      this.close();
+      return;
+    }
+
+    if (this.#parser === null) {
+      this.#parser = spareParsers.pop() ?? new ResponseParser();
+      this.#parser.begin(request.target.probe.method, request.onResponse);
+    }
+
+    const error = this.#parser.push(chunk);
+    const { phase, isPersistent } = this.#parser;
+    if (error !== null) this.#fail(error);
+    else if (phase === "switched") this.#fail(createError("ECONNRESET"));
+    else if (phase === "complete") this.#complete(isPersistent);
+  }
+
+  #complete(isPersistent: boolean): void {
+    const { socket } = this.#connection;
+    this.#endRequest();
+    if (this.#isClosed) return;
+
+    if (!isPersistent) {
+      this.#isClosed = true;
+      socket.destroySoon();
+    } else if (!this.#wasKept) {
+      this.#wasKept = true;
+      // During an attempt its deadline keeps the thread alive.
+      socket.setKeepAlive(true, KEEP_ALIVE_MS).unref();
+    }
+  }
+
+  #onEnd(): void {
+    this.#isClosed = true;
+    this.#connection.socket.destroy();
+    this.#parser?.finish();
+
+    if (this.#parser?.phase === "complete") this.#endRequest();
+    else if (this.#request !== null) this.#fail(createError("ECONNRESET"));
+  }
+
+  #fail(error: NodeJS.ErrnoException): void {
+    const request = this.#request;
+    const isAnswered = this.#parser !== null && this.#parser.phase !== "head";
+    this.#endRequest();
+    this.close();
+
+    const isClosedByPeer = error.code === "ECONNRESET" || error.code === "EPIPE";
+    if (isClosedByPeer && !isAnswered) request?.closed(error);
+    else request?.settle.broken(error);
+  }
+
+  #endRequest(): void {
+    if (this.#parser !== null) {
+      this.#parser.forget();
+      spareParsers.push(this.#parser);
+    }
+    this.#parser = null;
+    this.#request = null;
+  }
+}
+
+/** Refuses a path or a value that would end its line. The configuration has checked the names of headers. */
+function formatRequest(request: HttpRequest): string | Error {
+  const { method, path } = request.target.probe;
+  if (/[^!-\xff]/.test(path)) return createError("ERR_UNESCAPED_CHARACTERS");
+
+  const all = completeHeaders(request);
+  let text = `${method} ${path || "/"} HTTP/1.1\r\n`;
+  for (const name in all) {
+    if (/[^\t -~\x80-\xff]/.test(all[name]!)) return createError("ERR_INVALID_CHAR");
+    text += `${name}: ${all[name]}\r\n`;
+  }
+  return `${text}Connection: keep-alive\r\n\r\n`;
+}
+
+function createError(code: string): NodeJS.ErrnoException {
+  return Object.assign(new Error(code), { code });
+}

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The tests of HTTP probes and of requests for load once more, on a Node.js without its private modules. */
+import { mock } from "node:test";
+
+const { getBuiltinModule } = process;
+mock.method(process, "getBuiltinModule", (id: string) =>
+  /^(node:)?_/.test(id) ? undefined : getBuiltinModule(id),
+);
+
+await import("../../unit/plugins/http-line.test.ts");
+await import("../../unit/plugins/probe-http/run.test.ts");
+await import("../../unit/plugins/load-http/run.test.ts");
