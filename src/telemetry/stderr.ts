@@ -137,13 +137,14 @@ interface PipeHandle {
 
 /**
  * All processes that have a pipe share its mode, and Node.js resets it when it starts a child or
- * ends, as in an upgrade. So the mode is set before each write. Only the handle can do that.
+ * ends, as in an upgrade. So the mode is set before each write. Only the handle can do that. It is
+ * not documented, and a Node.js without it must still log.
  */
 function openPipe(): WriteSome {
   const { Socket } = process.getBuiltinModule("node:net");
   const socket = new Socket({ fd: STDERR, readable: false, writable: true }).unref();
   return (octets) => {
-    (socket as unknown as { readonly _handle: PipeHandle })._handle.setBlocking(false);
+    (socket as unknown as { readonly _handle?: Partial<PipeHandle> })._handle?.setBlocking?.(false);
     return writeSync(STDERR, octets);
   };
 }
