@@ -4,17 +4,23 @@
  *
  * A service has them as ambient capabilities, which every child inherits (capabilities(7)). The server
  * cannot give these up, since the next version needs them in an upgrade. So setpriv(1) drops them in the child.
+ *
+ * Only CAP_NET_RAW is passed on, and only to probes: `ping` needs it, and no unit of ours grants it by itself.
  */
 import { existsSync, readFileSync } from "node:fs";
 
 const SETPRIV = ["/usr/bin/setpriv", "/bin/setpriv"];
 
-/** What to start instead of `program`. Throws if there are capabilities that cannot be dropped. */
+/** The number of capabilities(7). */
+export const CAP_NET_RAW = 13;
+
+/** What to start instead of `program`, so that it has at most those in `kept`. Throws if there are capabilities that cannot be dropped. */
 export function dropCapabilities(
   program: string,
   args: readonly string[],
+  kept: readonly number[] = [],
 ): [string, readonly string[]] {
-  const numbers = listAmbient();
+  const numbers = listAmbientCapabilities().filter((number) => !kept.includes(number));
   if (numbers.length === 0) return [program, args];
 
   const setpriv = SETPRIV.find((file) => existsSync(file));
@@ -28,7 +34,7 @@ export function dropCapabilities(
   return [setpriv, [`--inh-caps=${list}`, `--ambient-caps=${list}`, "--", program, ...args]];
 }
 
-function listAmbient(): number[] {
+export function listAmbientCapabilities(): number[] {
   if (!existsSync("/proc/self/status")) return [];
 
   return parseCapabilities(readFileSync("/proc/self/status", "latin1"), "CapAmb");

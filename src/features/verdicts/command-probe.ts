@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { PROGRAM_NAME } from "../../base/probe.ts";
 import { reasonOf } from "../../base/reason.ts";
 import type { ProbeTarget } from "../../health/types.ts";
-import { dropCapabilities } from "../../system/capabilities.ts";
+import { CAP_NET_RAW, dropCapabilities } from "../../system/capabilities.ts";
 import type { Finding, OutsideRunner } from "./finding.ts";
 import { killGroup, type Notice, type Order } from "./launcher.ts";
 
@@ -76,7 +76,7 @@ function createLauncher(entry: string) {
   let lastId = 0;
   let isWanted = true;
   const start = (): ChildProcess => {
-    const [program, args] = dropCapabilities(process.execPath, [entry]);
+    const [program, args] = dropCapabilities(process.execPath, [entry], [CAP_NET_RAW]);
     startAt = performance.now() + RESTART_MS;
     const own = spawn(program, args, {
       env: {},

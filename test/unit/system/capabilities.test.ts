@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** slow/pop.test.ts checks the same for command probes. */
+/** slow/steering/probes-capabilities.test.ts checks the same for command probes. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
