@@ -225,9 +225,10 @@ function refuseZones(before: DesiredState, after: DesiredState, file: string): F
 }
 
 /** At a start: the refusal of steering that does not fit, if the last good configuration has less. */
-function refuseAtStart({ data, servesSaved }: ConfigurationOptions, { state }: LastGood) {
+function refuseAtStart(options: ConfigurationOptions, { state }: LastGood) {
+  const { data, servesSaved } = options;
   const refusal = servesSaved ? refuseGrowth(NOTHING_DESIRED, state, data.configFile) : null;
-  const last = refusal && readLastGood(data.node.stateFolder, data.configFile);
+  const last = refusal && readSaved(options);
   return last && estimateSteering(last.state).total < estimateSteering(state).total
     ? { refusal, last }
     : null;
@@ -287,9 +288,8 @@ function chooseFirst(
     first.value && before && refuseRemoval(before.state, first.value.state, data.configFile);
 
   // The main thread does not read large folders, so it may have passed no last good configuration.
-  const kept = (): LastGood | null =>
-    before ?? readLastGood(data.node.stateFolder, data.configFile);
-  const good = first.value === null || unasked !== null ? kept() : first.value;
+  const isRefused = first.value === null || unasked !== null;
+  const good = isRefused ? (before ?? readSaved(options)) : first.value;
   if (good === null && !servesSaved) throw new Error(first.faults.map(faultLine).join("\n"));
   return { good, first, unasked };
 }
@@ -303,6 +303,10 @@ function readCredentials(
   const faults = fileFaults(loaded);
   for (const line of faults.map(faultLine)) if (!known.has(line)) log.error(line);
   return faults;
+}
+
+function readSaved({ data, log }: ConfigurationOptions): LastGood | null {
+  return readLastGood(data.node.stateFolder, data.configFile, (problem) => log.error(problem));
 }
 
 function unpackLastGood({ lastGood, configFile }: ConfigurationOptions["data"]): LastGood | null {

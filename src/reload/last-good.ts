@@ -9,6 +9,7 @@
  * All versions share the file, so that it survives an upgrade and a rollback. It has the decoded
  * configuration and not its text, because another version may refuse that text. So members of
  * NodeConfig and DesiredState are only added, and a new one is optional or is filled in by `adopt`.
+ * V8's format is used within the process; src/state-files/value-file.ts has that of the file.
  *
  * If the configuration file has not changed since, a start takes it from here, and saves the time to
  * import the parsers and the schema.
@@ -20,10 +21,16 @@ import { availableParallelism, hostname } from "node:os";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
 import type { Fault } from "../base/faults.ts";
+import { reasonOf } from "../base/reason.ts";
 import { readConfig } from "../config/read-text.ts";
 import { octetsDigest } from "../config/text-digest.ts";
 import { changeState, type StateChanges, stateChanges } from "../resource/changes.ts";
 import { packedZones, unpackedZones } from "../resource/steered-names.ts";
+import {
+  decodeValueFile,
+  encodeValueFile,
+  type ReportUnreadable,
+} from "../state-files/value-file.ts";
 import { writePieces } from "../state-files/write-file.ts";
 import { defaultCountryFile, movedCountryFile } from "../system/default-country.ts";
 import { readFileStart } from "../system/file.ts";
@@ -45,6 +52,8 @@ const PACKED_FORMAT = "0.3.0";
 
 /** The same with the zones of large folders in `runs`. Release 0.2.0 ignores such a file. */
 const FORMAT_WITH_RUNS = "runs";
+/** The format is the first field of the file. Octets. */
+const FORMAT_END_MAX = 32;
 
 /** Stands within the first WRITER_END_MAX octets of the file, so that a start finds it without decoding the rest. */
 const WRITER = `<azimuth ${version}>`;
@@ -202,18 +211,16 @@ function fewChanges(before: LastGood, after: LastGood): StateChanges | null {
 
 /** Null if they are none for this file. */
 export function openLastGood(octets: Uint8Array, configFile: string): LastGood | null {
-  return open(() => unpack(octets), configFile);
+  return open(unpack(octets), configFile);
 }
 
 /** The whole configuration, and the edit of it if there is one. */
 type Found = readonly [Saved, SavedEdit?];
 
-/** `baseOf` gives the octets of the configuration that an edit refers to, unless they follow it. */
-function unpack(octets: Uint8Array, baseOf?: () => Uint8Array): Found {
+/** The configuration that an edit refers to follows it. */
+function unpack(octets: Uint8Array): Found {
   const found = deserialize(octets) as Saved | SavedEdit;
-  if (!("baseSize" in found)) return [found];
-  const isBehind = baseOf === undefined || found.baseId === undefined;
-  return [deserialize(isBehind ? octets.subarray(-found.baseSize) : baseOf()), found];
+  return "baseSize" in found ? [deserialize(octets.subarray(-found.baseSize)), found] : [found];
 }
 
 function withZones({ runs, ...saved }: Saved): Saved {
@@ -222,19 +229,14 @@ function withZones({ runs, ...saved }: Saved): Saved {
   return { ...saved, version: FORMAT, lastGood: { ...saved.lastGood, state } };
 }
 
-function open(find: () => Found, configFile: string): LastGood | null {
-  try {
-    const [whole, edit] = find();
-    const saved = edit === undefined ? withZones(whole) : edited(edit, withZones(whole));
-    const isKnown = saved.version === FORMAT || saved.version === PACKED_FORMAT;
-    if (!isKnown || saved.configFile !== configFile) return null;
-    const { state } = saved.lastGood;
-    const lastGood = { ...saved.lastGood, state: { ...state, zones: packedZones(state.zones) } };
-    const isOwn = saved.reader === thisReader();
-    return isOwn ? { ...lastGood, ...saved.verdict } : adopt(lastGood);
-  } catch {
-    return null;
-  }
+function open([whole, edit]: Found, configFile: string): LastGood | null {
+  const saved = edit === undefined ? withZones(whole) : edited(edit, withZones(whole));
+  const isKnown = saved.version === FORMAT || saved.version === PACKED_FORMAT;
+  if (!isKnown || saved.configFile !== configFile) return null;
+  const { state } = saved.lastGood;
+  const lastGood = { ...saved.lastGood, state: { ...state, zones: packedZones(state.zones) } };
+  const isOwn = saved.reader === thisReader();
+  return isOwn ? { ...lastGood, ...saved.verdict } : adopt(lastGood);
 }
 
 /** A configuration that another program has read. The folder of that program may be gone. */
@@ -256,7 +258,7 @@ function edited({ baseId, changes, nodes, verdict }: SavedEdit, saved: Saved): S
 
 /** Throws if it cannot be written. */
 export function writeLastGood(folder: string, whole: Uint8Array): void {
-  writePieces(join(folder, LAST_GOOD_NAME), [whole]);
+  writePieces(join(folder, LAST_GOOD_NAME), encodeValueFile(whole));
   rmSync(join(folder, LAST_BASE_NAME), { force: true });
 }
 
@@ -269,44 +271,65 @@ export function createLastGoodWriter(folder: string): (pieces: Packed) => void {
   let written: Uint8Array | null = null;
   return ([first, base]) => {
     if (base === undefined) return writeLastGood(folder, first!);
-    if (base !== written || !existsSync(baseFile)) writePieces(baseFile, [base]);
+    if (base !== written || !existsSync(baseFile)) writePieces(baseFile, encodeValueFile(base));
     written = base;
-    writePieces(join(folder, LAST_GOOD_NAME), [first!]);
+    writePieces(join(folder, LAST_GOOD_NAME), encodeValueFile(first!));
   };
 }
 
 /** Null if there is none for this file. */
-export function readLastGood(folder: string, configFile: string): LastGood | null {
-  return open(() => readFound(folder), configFile);
+export function readLastGood(
+  folder: string,
+  configFile: string,
+  report?: ReportUnreadable,
+): LastGood | null {
+  try {
+    return open(readFound(folder), configFile);
+  } catch (error) {
+    const file = join(folder, LAST_GOOD_NAME);
+    if (existsSync(file))
+      report?.(`the last good configuration in ${file} cannot be read: ${reasonOf(error)}`);
+    return null;
+  }
 }
 
 function readFound(folder: string): Found {
-  const read = (name: string): Uint8Array => readFileSync(join(folder, name));
-  return unpack(read(LAST_GOOD_NAME), () => read(LAST_BASE_NAME));
+  const octets = readFileSync(join(folder, LAST_GOOD_NAME));
+  const found = decodeValueFile(octets) as Saved | SavedEdit;
+  if (!("baseSize" in found)) return [found];
+  if (found.baseId === undefined) return unpack(octets);
+
+  return [decodeValueFile(readFileSync(join(folder, LAST_BASE_NAME))) as Saved, found];
 }
 
-/** Whether the last good configuration has large folders. Only the start of its file is read. */
+/**
+ * Whether the last good configuration has large folders. Only the start of its file is read. A wrong "no" costs
+ * nothing but time.
+ */
 export function hadLargeFolders(folder: string): boolean {
   // V8 writes the fields of an object in their order, and strings as they are.
-  const mark = serialize({ version: FORMAT_WITH_RUNS }).subarray(0, -2);
+  const mark = new RegExp(`version\\W{1,4}${FORMAT_WITH_RUNS}`);
   return [LAST_GOOD_NAME, LAST_BASE_NAME].some((name) =>
-    readFileStart(join(folder, name), mark.length).equals(mark),
+    mark.test(readFileStart(join(folder, name), FORMAT_END_MAX).toString("latin1")),
   );
 }
 
 /** The release that wrote the file; null without one. Only a file of a release before 0.5.0 is read whole. */
 export function readLastGoodWriter(folder: string): string | null {
   const start = readFileStart(join(folder, LAST_GOOD_NAME), WRITER_END_MAX).toString("latin1");
-  const [, release] = /<azimuth (\S+?)>/.exec(start) ?? [];
+  const release = findRelease(start);
   if (release !== undefined) return release;
 
   try {
     const [whole] = readFound(folder);
+    if (whole.writer !== undefined) return findRelease(whole.writer)!;
     return whole.verdict === undefined ? "0.2.0" : "0.3.0 or 0.4.0";
   } catch {
     return null;
   }
 }
+
+const findRelease = (text: string): string | undefined => /<azimuth (\S+?)>/.exec(text)?.[1];
 
 /**
  * What `configFile` says, if `folder` has it from an equal text; null if it must be read. What a

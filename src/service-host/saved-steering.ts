@@ -6,9 +6,10 @@
  * The table contains the numbers of policies and endpoints, but not their rules. These are saved in a
  * file beside it. Without that file they are looked for in the present and the last good configuration.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { deserialize, serialize } from "node:v8";
+import { serialize } from "node:v8";
+import { reasonOf } from "../base/reason.ts";
 import { adoptPlans, type Publisher } from "../dataplane/publisher.ts";
 import type { Region } from "../geo/types.ts";
 import { VERDICT_UNPROBED } from "../health/verdict.ts";
@@ -24,6 +25,11 @@ import {
 } from "../planning/state.ts";
 import { readLastGood } from "../reload/last-good.ts";
 import type { DesiredState } from "../resource/types.ts";
+import {
+  decodeValueFile,
+  encodeValueFile,
+  type ReportUnreadable,
+} from "../state-files/value-file.ts";
 import { writeSynced } from "../state-files/write-file.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { sha256 } from "../system/digest.ts";
@@ -43,15 +49,19 @@ interface SavedRules extends DesiredState {
 }
 
 /** The rules that were saved with the table, if there are any. */
-export function savedRules(stateFolder: string): readonly SavedRules[] {
-  return readRules(stateFolder).filter(({ isOfLastTable }) => isOfLastTable);
+export function savedRules(stateFolder: string, report?: ReportUnreadable): readonly SavedRules[] {
+  return readRules(stateFolder, report).filter(({ isOfLastTable }) => isOfLastTable);
 }
 
-function readRules(stateFolder: string): readonly SavedRules[] {
+function readRules(stateFolder: string, report?: ReportUnreadable): readonly SavedRules[] {
+  const file = join(stateFolder, RULES_NAME);
+  // A table without policies has no such file.
+  if (!existsSync(file)) return [];
+
   try {
-    return [deserialize(readFileSync(join(stateFolder, RULES_NAME)))];
-  } catch {
-    // A table without policies has no such file.
+    return [decodeValueFile(readFileSync(file)) as SavedRules];
+  } catch (error) {
+    report?.(`the saved steering in ${file} cannot be read: ${reasonOf(error)}`);
     return [];
   }
 }
@@ -93,7 +103,8 @@ export function createRulesKeeper(core: () => SteeringCore, stateFolder: string)
           isOfLastTable: true,
           release: version,
         };
-        await writeSynced(join(stateFolder, RULES_NAME), serialize(rules));
+        const octets = Buffer.concat(encodeValueFile(serialize(rules)));
+        await writeSynced(join(stateFolder, RULES_NAME), octets);
         kept = state;
       };
     },

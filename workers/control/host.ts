@@ -324,7 +324,8 @@ function resumeSteering(host: ControlHost, known: KnownHealth | null): () => Res
   if (known !== null) loop.feed({ kind: "delays", now: now(), delays: known.delays });
 
   const restored = (): Restored => ({ ...services.get(probeService).restored(), ...known });
-  const saved = servesSaved ? adoptSteering(publisher, savedRules(stateFolder)) : null;
+  const report = (problem: string): void => host.log.warn(problem);
+  const saved = servesSaved ? adoptSteering(publisher, savedRules(stateFolder, report)) : null;
   if (saved !== null) {
     const { state } = saved;
     const ends = plannedEnds(state, Date.now(), now());

@@ -85,6 +85,10 @@ test("of an edit only its rows are written, and they belong to no other configur
   rmSync(base);
   keepTtl(8);
   assert.equal(keptTtl(), 8);
+
+  // A newer Node.js would have written a later version of V8's format.
+  for (const file of [main, base]) writeFileSync(file, readFileSync(file).fill(99, 1, 2));
+  assert.equal(keptTtl(), 8);
 });
 
 test("an edit and its base in one file, as earlier versions wrote it, is read", (t) => {
