@@ -29,7 +29,7 @@ const verbs: readonly Verb[] = [
   {
     name: "upgrade",
     summary: "replace the running server with this version",
-    doc: "The running server starts the program that this command belongs to, and hands its sockets over when the new program is ready. No query is lost. The command then names the endpoints and names that the new version treats differently. If the new program does not become ready, the old one keeps running. To change to a version in another folder, run the command there.",
+    doc: "The running server starts the program that this command belongs to, and hands its sockets over when the new program is ready. No query is lost. The command then lists what the new version does differently on this server. If the new program does not become ready, the old one keeps running. To change to a version in another folder, run the command there.",
     arguments: [],
     options: [
       {

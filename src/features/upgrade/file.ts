@@ -8,6 +8,8 @@ export const UPGRADE_FILE_NAME = "upgrade.json";
 export interface SavedUpgrade {
   /** The release that ran before. */
   readonly from: string;
+  /** The release before that one, if it is known. */
+  readonly earlierFrom?: string | undefined;
   /** UNIX time. */
   readonly atMs: number;
   /** Null until they are found. */

@@ -49,7 +49,7 @@ export class UpgradeNotice {
     if (!isConfigured || !hasStarted || maps.values().some(({ compiling }) => compiling)) return;
     if (zones.compiling.size > 0 && Date.now() < this.#saved.atMs + ZONES_WAIT_MS) return;
 
-    const differences = findDifferences(this.#host, this.#saved.from);
+    const differences = findDifferences(this.#host, this.#saved);
     for (const difference of differences) log.warn(`upgrade: ${describeDifference(difference)}`);
     this.#save({ ...this.#saved, differences });
   }
@@ -71,7 +71,10 @@ export class UpgradeNotice {
   #begin(from: string): void {
     const isNoted = this.#saved?.from === from && this.#saved.atMs >= this.#host.data.startedAtMs;
     if (isNoted || !isEarlierRelease(from, version)) return;
-    this.#save({ from, atMs: Date.now(), differences: null });
+
+    // After a failed attempt, the file is about this upgrade already.
+    const earlierFrom = this.#saved?.from === from ? this.#saved.earlierFrom : this.#saved?.from;
+    this.#save({ from, earlierFrom, atMs: Date.now(), differences: null });
   }
 
   #save(saved: SavedUpgrade): void {

@@ -1,31 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * What each release treats differently with an unchanged configuration, and how to recognise whom that concerns.
- * A release that changes answers or probes adds a row here.
+ * Each change of behaviour in the changelog has a row here, if a server can tell that it applies.
  */
 import { isHidden } from "../../base/alias-id.ts";
-import { hasHeaders, hasTls, isOutside, probeChoiceOf } from "../../base/probe.ts";
+import { hasHeaders, hasTls, isOutside } from "../../base/probe.ts";
 import { remembered } from "../../base/remembered.ts";
 import type { NodeConfig } from "../../config/node.ts";
 import { hadOtherArea } from "../../geo/routes.ts";
 import type { Region } from "../../geo/types.ts";
-import { reachOf } from "../../resource/chain.ts";
 import type { DesiredState, Endpoint, Policy, Pool, Probe } from "../../resource/types.ts";
+import type { DiscoverySource } from "../../resource/types-sources.ts";
+import { CAP_NET_RAW } from "../../system/capabilities.ts";
 
 /** What the rows need to know of a server. */
 export interface Setting {
   readonly state: DesiredState;
-  readonly node: Pick<NodeConfig, "cluster" | "databases">;
+  readonly node: NodeConfig;
   readonly hasIpv6: boolean;
+  /** systemd runs it. */
+  readonly isService: boolean;
+  /** systemd passes key files to it. */
+  readonly hasKeyFiles: boolean;
+  /** The ambient ones, by number. */
+  readonly capabilities: readonly number[];
+  readonly isTableNearlyFull: boolean;
+  readonly isMemoryNearlyFull: boolean;
   readonly listRegions: (map: string) => readonly Region[];
   /** Zones with keys that a signed primary zone of this server delegates. */
   readonly signedChildren: readonly string[];
+  /** Ids of sources whose kubeconfig runs a program. */
+  readonly sourcesWithPlugin: readonly string[];
+  /** Ids of maps whose file of latencies has lines that 0.4.0 read differently. */
+  readonly mapsWithOtherLatencies: readonly string[];
+  readonly listReflectOwners: () => readonly string[];
 }
 
 export interface ReleaseChange {
   readonly since: string;
   /** Continues "since 0.4.0, ". */
   readonly change: string;
+  /** The first release with this row, if that is later than `since`. */
+  readonly namedSince?: string;
+  /** It takes back a change of that release, so it is no news to a server that comes from an earlier one. */
+  readonly reverts?: string;
+  readonly concernsServer?: (setting: Setting) => boolean;
   readonly concernsEndpoint?: (
     endpoint: Endpoint,
     probes: readonly Probe[],
@@ -33,8 +52,64 @@ export interface ReleaseChange {
   ) => boolean;
   /** `pools`: all that may answer for it. */
   readonly concernsPolicy?: (policy: Policy, pools: readonly Pool[], setting: Setting) => boolean;
-  readonly listZones?: (setting: Setting) => readonly string[];
+  readonly listNames?: (setting: Setting) => readonly string[];
 }
+
+/** Changes of 0.5.0 that its own upgrade did not name. */
+const NAMED_LATE: readonly Omit<ReleaseChange, "since">[] = [
+  {
+    change: "command probes get none of the service's capabilities except CAP_NET_RAW",
+    concernsEndpoint: (_, probes, { capabilities }) =>
+      capabilities.some((number) => number !== CAP_NET_RAW) && probes.some(isCommand),
+  },
+  {
+    change: "credential plugins of Kubernetes get none of the service's capabilities",
+    concernsPolicy: (_, pools, { capabilities, sourcesWithPlugin }) =>
+      capabilities.length > 0 &&
+      pools.some(({ discover }) => discover?.some((id) => sourcesWithPlugin.includes(id))),
+  },
+  {
+    change:
+      'a file of latencies follows its header. Without one, a line with several numbers is left out: add a header that names the latency "ms"',
+    concernsPolicy: (policy, _, { mapsWithOtherLatencies }) =>
+      usesLatencies(policy) && mapsWithOtherLatencies.includes(policy.map),
+  },
+  {
+    change:
+      "a pool below `minUpRatio` is passed over for all its clients, also near its healthy POPs",
+    concernsPolicy: (_, pools) => pools.some(({ minUpRatio = 0 }) => minUpRatio > 0),
+  },
+  {
+    change: "a `TYPE65453` record is shown as REFLECT, and acts as one if its data is valid",
+    listNames: ({ listReflectOwners }) => listReflectOwners(),
+  },
+  {
+    change:
+      "answers at XDP follow the routes of the machine, and XDP is off with more than 10,000 routes. `node.xdp.replyTo: sender` sends them to the sender of the query, as before",
+    concernsServer: ({ node: { xdp } }) => xdp.interfaces.length > 0 && xdp.replyTo !== "sender",
+  },
+  {
+    change:
+      "the unit of the Debian package and of `azimuth install-service` leaves the service stopped after SIGTERM or `azimuth stop`. Restart it with `systemctl restart`",
+    concernsServer: ({ isService }) => isService,
+  },
+  {
+    change:
+      "with the unit of the Debian package or of `azimuth install-service`, `systemctl reload` waits, and fails if a file is refused",
+    concernsServer: ({ isService }) => isService,
+  },
+  {
+    change:
+      "with `node.requireForce`, `apply` refuses an edit that will not be served, and a revision that names files which the server lacks",
+    concernsServer: ({ node }) => Boolean(node.cluster && node.requireForce),
+  },
+  {
+    change:
+      "a backup has the key files of the service, the programs of probes and the files of sources. A restore puts key files into /etc/azimuth/keys",
+    concernsServer: ({ hasKeyFiles, node, state: { sources = [] } }) =>
+      hasKeyFiles || node.commandsFolder !== undefined || sources.some(hasFiles),
+  },
+];
 
 export const RELEASE_CHANGES: readonly ReleaseChange[] = [
   {
@@ -130,7 +205,7 @@ export const RELEASE_CHANGES: readonly ReleaseChange[] = [
     since: "0.5.0",
     change:
       "Azimuth both maintains the DS of a zone in a parent on the same server, and removes a DS that it added when the zone is gone",
-    listZones: ({ signedChildren }) => signedChildren,
+    listNames: ({ signedChildren }) => signedChildren,
   },
   {
     since: "0.5.0",
@@ -144,60 +219,74 @@ export const RELEASE_CHANGES: readonly ReleaseChange[] = [
   {
     since: "0.5.0",
     change:
-      "measured POPs are compared by the same client networks, and `costKm` and `bias` count for them too",
-    concernsPolicy: ({ scorer = "distance" }) => scorer !== "distance" && scorer !== "static",
+      "measured POPs are compared by the same client networks, a region leaves its nearest POP only for 3 ms or more, and `costKm` and `bias` count for them too",
+    concernsPolicy: usesLatencies,
+  },
+  ...NAMED_LATE.map((row) => ({ since: "0.5.0", namedSince: "0.6.0", ...row })),
+  {
+    since: "0.6.0",
+    reverts: "0.5.0",
+    change: "command probes get the service's CAP_NET_RAW again, so `ping` works in them",
+    concernsEndpoint: (_, probes, { capabilities }) =>
+      capabilities.includes(CAP_NET_RAW) && probes.some(isCommand),
+  },
+  {
+    since: "0.6.0",
+    change:
+      "systemd can keep the sockets through a restart or a crash. Outside the Debian package, run `azimuth install-service` and `systemctl reload azimuth` for that. Either raises `net.core.rmem_max` to 4 MiB",
+    concernsServer: ({ isService }) => isService,
+  },
+  {
+    since: "0.6.0",
+    change:
+      "work leaves up to 128 MiB of memory free, and waits or is refused otherwise. This server has little more than that",
+    concernsServer: ({ isMemoryNearlyFull }) => isMemoryNearlyFull,
+  },
+  {
+    since: "0.6.0",
+    change:
+      "changes by API or UPDATE leave 1/32 of the table free. This server has less, so raise `node.limits.tableMiB`",
+    concernsServer: ({ isTableNearlyFull }) => isTableNearlyFull,
+  },
+  {
+    since: "0.6.0",
+    change:
+      "an interface that had another XDP program is tried again only at a reload, restart or upgrade",
+    concernsServer: ({ node }) => node.xdp.interfaces.length > 0,
+  },
+  {
+    since: "0.6.0",
+    change:
+      "dynamic records of octoDNS share their maps, where only the last change of subnets can be undone. Once it is rewritten, a record with a private subnet takes every private client subnet as it is",
+    concernsPolicy: ({ map }, _, { state }) => listDynamicMaps(state).has(map),
   },
 ];
+
+const listDynamicMaps = remembered(({ maps }: DesiredState) => {
+  const dynamic = maps.filter(
+    ({ id, networks }) => id.startsWith("octodns-") && networks.length > 0,
+  );
+  return new Set(dynamic.map(({ id }) => id));
+});
 
 const listMovedPops = remembered(
   ({ pops }: DesiredState) =>
     new Set(pops.filter((pop) => hadOtherArea(pop, pop.country)).map(({ id }) => id)),
 );
 
-export interface Affected {
-  /** `pool/endpoint`. */
-  readonly endpoints: readonly string[];
-  /** With those that answer with one of the endpoints, or by way of another affected policy. */
-  readonly policies: ReadonlySet<string>;
-  readonly zones: readonly string[];
+function usesLatencies({ scorer = "distance" }: Policy): boolean {
+  return scorer !== "distance" && scorer !== "static";
 }
 
-export function findAffected(row: ReleaseChange, setting: Setting): Affected {
-  const { state } = setting;
-  const [probeById, poolById, policyById] = [
-    indexById(state.probes),
-    indexById(state.pools),
-    indexById(state.policies),
-  ];
-
-  const endpoints: string[] = [];
-  const affectedPools = new Set<string>();
-  for (const pool of state.pools.filter(({ id }) => !isHidden(id))) {
-    for (const endpoint of pool.endpoints) {
-      const isAddressOfHost = endpoint.from !== undefined && "endpoint" in endpoint.from;
-      const probes = probeChoiceOf(pool, endpoint).probes.flatMap((id) => probeById.get(id) ?? []);
-      if (isAddressOfHost || !row.concernsEndpoint?.(endpoint, probes, setting)) continue;
-      endpoints.push(`${pool.id}/${endpoint.id}`);
-      affectedPools.add(pool.id);
-    }
-  }
-
-  const policies = state.policies.filter((policy) => {
-    const reach = reachOf(policy, policyById);
-    if (reach.pools.values().some((id) => affectedPools.has(id))) return true;
-    const pools = [...reach.pools].flatMap((id) => poolById.get(id) ?? []);
-    return reach.policies.values().some((inner) => row.concernsPolicy?.(inner, pools, setting));
-  });
-
-  return {
-    endpoints,
-    policies: new Set(policies.map(({ id }) => id)),
-    zones: row.listZones?.(setting) ?? [],
-  };
+function isCommand({ kind }: Probe): boolean {
+  return kind === "command";
 }
 
-function indexById<Row extends { readonly id: string }>(rows: readonly Row[]): Map<string, Row> {
-  return new Map(rows.map((row) => [row.id, row]));
+function hasFiles({ lookup }: DiscoverySource): boolean {
+  if (lookup.kind === "srv") return false;
+  if (lookup.kind === "file") return true;
+  if (lookup.kind === "kubernetes") return lookup.kubeconfig !== "";
+  return [lookup.tokenFile, lookup.ca, lookup.certificate].some(Boolean);
 }
 
 function isProbedInBothFamilies(

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** However a server of an earlier release is upgraded, it names what it treats differently. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -159,6 +160,67 @@ test("a restart logs the changes of the releases since the one that ran last", {
     );
     assert.equal(PROBE_HOST.test(server.stderr()), changes.length > 0, release);
   }
+});
+
+test("a service of 0.4.0 learns of its command probes, latencies, records and unit", {
+  skip: skip || (process.getuid!() !== 0 && "needs root"),
+}, async (t) => {
+  const site = createSite(t, {});
+  const endpoints = { one: { pop: "fra", v4: "192.0.2.1" } };
+  site.configure({
+    node: {
+      listen: [`127.0.0.1:${await freePort()}`],
+      commands: "/usr/bin",
+      log: { level: "info" },
+    },
+    pops: { fra: { latitude: 50, longitude: 8 } },
+    maps: { world: { default: "EU", latency: site.path("latency.csv") } },
+    probes: { own: { kind: "command", command: ["true"] } },
+    pools: { probed: { probes: ["own"], endpoints }, plain: { endpoints } },
+    policies: { probed: { pool: "probed" }, fast: { pool: "plain", scorer: "rtt" } },
+    zones: { "a.test": { file: "a.zone", steer: { www: "probed", fast: "fast" } } },
+  });
+  site.write("latency.csv", "10.1.1.1,fra,5,20\n".repeat(20));
+  // The second record only has the octets of that type in its data.
+  site.write("a.zone", zoneText(1, "me TYPE65453 \\# 2 0001", "other TYPE65400 \\# 4 ffad0001"));
+
+  const rights = ["--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service"];
+  const asService = ["env", `NOTIFY_SOCKET=${site.path("systemd")}`, "setpriv", ...rights];
+  const released = earlierProgram(RELEASES["0.4.0"]);
+  site.atEnd(() => runVerb(site, "stop"));
+  const startReleased = async () => {
+    const [program, ...words] = [
+      ...asService,
+      process.execPath,
+      released,
+      "serve",
+      site.configFile,
+    ];
+    const child = spawn(program!, words, { stdio: "ignore" });
+    site.atEnd(async () => child.kill("SIGKILL"));
+    await until("it is ready", () => run(site, "status"));
+  };
+  const assertNotices = (text: string) => {
+    assert.match(text, /except CAP_NET_RAW\. Endpoints: probed\/one\. Names: www\.a\.test\./);
+    assert.match(text, /follows its header.* Names: fast\.a\.test\./);
+    assert.match(text, /REFLECT.* Names: me\.a\.test\./);
+    assert.match(text, /stopped after SIGTERM/);
+    assert.doesNotMatch(text, /XDP|requireForce|1\/32|CAP_NET_RAW again/);
+  };
+
+  await startReleased();
+  const upgrade = runAzimuth(site, ["upgrade", "--config", site.configFile, "--wait", "300"]);
+  assert.equal(await upgrade.ended, 0, upgrade.stderr());
+  assertNotices(upgrade.stderr());
+  await run(site, "stop");
+
+  await startReleased();
+  await run(site, "stop");
+  const restarted = await startProcess(site, 1, asService);
+  await readUpgrade(site.socket);
+  await run(site, "stop");
+  await restarted.ended;
+  assertNotices(restarted.stderr());
 });
 
 test("a voter and a follower name what they have from their cluster", { skip }, async (t) => {

@@ -2,11 +2,16 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
+import { findAffected, listChanges } from "../../../../src/features/upgrade/affected.ts";
 import {
   findPreviousRelease,
   isEarlierRelease,
 } from "../../../../src/features/upgrade/previous-release.ts";
-import { findAffected, RELEASE_CHANGES } from "../../../../src/features/upgrade/release-changes.ts";
+import { RELEASE_CHANGES } from "../../../../src/features/upgrade/release-changes.ts";
+import {
+  listMapsWithOtherLatencies,
+  listSourcesWithPlugin,
+} from "../../../../src/features/upgrade/setting.ts";
 import { createFolder } from "../../../support/control.ts";
 
 type Part = "endpoint" | "probe" | "pool" | "policy" | "pop" | "setting";
@@ -39,13 +44,27 @@ function createSetting({ endpoint, probe, pool, policy, pop, setting, count = 1 
       inner,
       { id: "outer", picker: "all", match: [rule("default", `policy:${inner.id}`)] },
     ],
-    maps: [{ id: "world", countryFile: "/world.mmdb" }],
+    maps: [
+      { id: "world", countryFile: "/world.mmdb", networks: [] },
+      { id: "octodns-1", networks: [{ name: "rule-0" }] },
+      { id: "octodns-2", networks: [] },
+    ],
     sources: [
-      { id: "pods", lookup: { kind: "kubernetes" } },
-      { id: "list", lookup: { kind: "file" } },
+      { id: "pods", lookup: { kind: "kubernetes", kubeconfig: "" } },
+      { id: "list", lookup: { kind: "srv" } },
     ],
   };
-  return { state, node: {}, hasIpv6: true, listRegions: () => [], signedChildren: [], ...setting };
+  return {
+    state,
+    node: { xdp: { interfaces: [] } },
+    hasIpv6: true,
+    capabilities: [],
+    listRegions: () => [],
+    signedChildren: [],
+    sourcesWithPlugin: [],
+    mapsWithOtherLatencies: [],
+    ...setting,
+  };
 }
 
 const rule = (location: string, pool = "web") => ({ location, pools: [pool] });
@@ -54,6 +73,8 @@ const DELHI = { latitude: 28.6, longitude: 77.2 };
 const DUAL = { v6: "2001:db8::1" };
 const TWO_RULES = { match: [rule("default"), rule("NA/US/CA", "spare")] };
 const databases = [{ file: "/world.mmdb" }];
+const COMMAND = { kind: "command" };
+const [BIND, RAW] = [10, 13];
 const withAlias = (alias: string) => ({ listRegions: () => [{ alias }] });
 
 /** Words of a change, a setting that it concerns, and edits of that setting after which it does not. */
@@ -101,6 +122,32 @@ const CASES: readonly (readonly [string, Parts, ...Parts[]])[] = [
     { setting: {} },
   ],
   ["same client networks", { policy: { scorer: "rtt" } }, { policy: { scorer: "static" } }],
+  [
+    "except CAP_NET_RAW",
+    { probe: COMMAND, setting: { capabilities: [BIND, RAW] } },
+    { setting: { capabilities: [RAW] } },
+    { probe: {} },
+  ],
+  [
+    "CAP_NET_RAW again",
+    { probe: COMMAND, setting: { capabilities: [RAW] } },
+    { setting: { capabilities: [BIND] } },
+    { probe: {} },
+  ],
+  [
+    "credential plugins",
+    { pool: { discover: ["pods"] }, setting: { capabilities: [RAW], sourcesWithPlugin: ["pods"] } },
+    { setting: { sourcesWithPlugin: ["pods"] } },
+    { setting: { capabilities: [RAW] } },
+  ],
+  [
+    "follows its header",
+    { policy: { scorer: "rtt" }, setting: { mapsWithOtherLatencies: ["world"] } },
+    { policy: {} },
+    { setting: {} },
+  ],
+  ["minUpRatio", { pool: { minUpRatio: 0.5 } }, { pool: { minUpRatio: 0 } }],
+  ["octoDNS", { policy: { map: "octodns-1" } }, { policy: { map: "octodns-2" } }],
 ];
 
 for (const [words, concerned, ...edits] of CASES) {
@@ -115,6 +162,79 @@ for (const [words, concerned, ...edits] of CASES) {
       assert.equal(countPolicies({ ...concerned, ...edit }), 0, JSON.stringify(edit));
   });
 }
+
+const XDP = { interfaces: ["eth0"], replyTo: "route" };
+
+/** The same for changes that concern a server as a whole. Each of the last settings replaces the first. */
+const SERVER_CASES: readonly (readonly [string, object, ...object[]])[] = [
+  ["follow the routes", { node: { xdp: XDP } }, { node: { xdp: { ...XDP, replyTo: "sender" } } }],
+  ["another XDP program", { node: { xdp: XDP } }],
+  ["SIGTERM", { isService: true }],
+  ["`systemctl reload` waits", { isService: true }],
+  ["keep the sockets", { isService: true }],
+  [
+    "node.requireForce",
+    { node: { cluster: {}, requireForce: true } },
+    { node: { cluster: {} } },
+    { node: { requireForce: true } },
+  ],
+  ["a backup", { hasKeyFiles: true }],
+  ["programs of probes", { node: { commandsFolder: "/commands" } }],
+  ["files of sources", { state: { sources: [{ lookup: { kind: "file" } }] } }],
+  ["128 MiB", { isMemoryNearlyFull: true }],
+  ["1/32", { isTableNearlyFull: true }],
+];
+
+for (const [words, concerned, ...others] of SERVER_CASES) {
+  test(`the change with "${words}" is named only on a server where it applies`, () => {
+    const row = RELEASE_CHANGES.find(({ change }) => change.includes(words))!;
+    const applies = (setting: object) => row.concernsServer!(createSetting({ setting }) as never);
+
+    assert.ok(applies(concerned));
+    for (const other of [{}, ...others]) assert.ok(!applies(other), JSON.stringify(other));
+  });
+}
+
+test("an upgrade names a change once: also one that the upgrade to 0.5.0 has left out", () => {
+  const isNamed = (words: string, from: string, earlierFrom?: string) =>
+    listChanges({ from, earlierFrom }).some(({ change }) => change.includes(words));
+
+  assert.ok(isNamed("SIGTERM", "0.4.0"));
+  assert.ok(isNamed("SIGTERM", "0.5.0", "0.4.0"));
+  assert.ok(!isNamed("SIGTERM", "0.5.0"));
+  assert.ok(!isNamed("SIGTERM", "0.6.0", "0.4.0"));
+  assert.ok(!isNamed("cities around it", "0.5.0", "0.4.0"));
+  assert.ok(isNamed("CAP_NET_RAW again", "0.5.0"));
+  assert.ok(!isNamed("CAP_NET_RAW again", "0.4.0"));
+});
+
+test("a file of latencies is named only if 0.4.0 read it differently", (t) => {
+  const { write } = createFolder(t);
+  for (const [text, isNamed] of [
+    ["10.1.1.1,lhr,5,20", true],
+    ["client,pop,ms,samples\n10.1.1.1,lhr,5,20", true],
+    ["client,pop,rtt_us\n10.1.1.1,lhr,5000", true],
+    ["10.1.1.1,lhr,5", false],
+    ["client,pop,samples,ms\n10.1.1.1,lhr,20,5", false],
+  ] as const) {
+    const maps = [{ id: "world", latencyFile: write("latency.csv", text) }, { id: "plain" }];
+    const named = listMapsWithOtherLatencies({ maps, pops: [{ id: "lhr" }] } as never);
+    assert.deepEqual(named, isNamed ? ["world"] : [], text);
+  }
+});
+
+test("a source is named only if its kubeconfig runs a program", (t) => {
+  const { write } = createFolder(t);
+  const texts = {
+    yaml: "user:\n  exec:\n",
+    json: '{"user":{"exec":{}}}',
+    token: "# exec:\ntoken: a",
+  };
+  const sources = Object.entries(texts).map(([id, text]) => {
+    return { id, lookup: { kind: "kubernetes", kubeconfig: write(id, text) } };
+  });
+  assert.deepEqual(listSourcesWithPlugin({ sources } as never), ["yaml", "json"]);
+});
 
 test("a new state folder has no previous release, and that of 0.1.0 is known by its table", (t) => {
   const sample = join(import.meta.dirname, "../../../released/e44e299/stored");

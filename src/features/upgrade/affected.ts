@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Chooses the rows of release-changes.ts for an upgrade, and finds the endpoints and policies that a row concerns. */
+import { isHidden } from "../../base/alias-id.ts";
+import { probeChoiceOf } from "../../base/probe.ts";
+import { reachOf } from "../../resource/chain.ts";
+import type { SavedUpgrade } from "./file.ts";
+import { isEarlierRelease } from "./previous-release.ts";
+import { RELEASE_CHANGES, type ReleaseChange, type Setting } from "./release-changes.ts";
+
+export function listChanges({
+  from,
+  earlierFrom = from,
+}: Pick<SavedUpgrade, "from" | "earlierFrom">): readonly ReleaseChange[] {
+  return RELEASE_CHANGES.filter(({ since, namedSince = since, reverts }) => {
+    if (reverts !== undefined && isEarlierRelease(from, reverts)) return false;
+    if (isEarlierRelease(from, since)) return true;
+
+    // The upgrade before this one has made the change, and has not named it.
+    return isEarlierRelease(earlierFrom, since) && isEarlierRelease(from, namedSince);
+  });
+}
+
+export interface Affected {
+  /** `pool/endpoint`. */
+  readonly endpoints: readonly string[];
+  /** With those that answer with one of the endpoints, or by way of another affected policy. */
+  readonly policies: ReadonlySet<string>;
+  readonly names: readonly string[];
+  readonly isServerAffected: boolean;
+}
+
+export function findAffected(row: ReleaseChange, setting: Setting): Affected {
+  const { state } = setting;
+  const [probeById, poolById, policyById] = [
+    indexById(state.probes),
+    indexById(state.pools),
+    indexById(state.policies),
+  ];
+
+  const endpoints: string[] = [];
+  const affectedPools = new Set<string>();
+  for (const pool of state.pools.filter(({ id }) => !isHidden(id))) {
+    for (const endpoint of pool.endpoints) {
+      const isAddressOfHost = endpoint.from !== undefined && "endpoint" in endpoint.from;
+      const probes = probeChoiceOf(pool, endpoint).probes.flatMap((id) => probeById.get(id) ?? []);
+      if (isAddressOfHost || !row.concernsEndpoint?.(endpoint, probes, setting)) continue;
+      endpoints.push(`${pool.id}/${endpoint.id}`);
+      affectedPools.add(pool.id);
+    }
+  }
+
+  const policies = state.policies.filter((policy) => {
+    const reach = reachOf(policy, policyById);
+    if (reach.pools.values().some((id) => affectedPools.has(id))) return true;
+    const pools = [...reach.pools].flatMap((id) => poolById.get(id) ?? []);
+    return reach.policies.values().some((inner) => row.concernsPolicy?.(inner, pools, setting));
+  });
+
+  return {
+    endpoints,
+    policies: new Set(policies.map(({ id }) => id)),
+    names: row.listNames?.(setting) ?? [],
+    isServerAffected: row.concernsServer?.(setting) ?? false,
+  };
+}
+
+function indexById<Row extends { readonly id: string }>(rows: readonly Row[]): Map<string, Row> {
+  return new Map(rows.map((row) => [row.id, row]));
+}

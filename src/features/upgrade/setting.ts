@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Gathers what the rows of release-changes.ts ask about this server: from its table, its files and its machine. */
+import { networkInterfaces } from "node:os";
+import { Type } from "../../dns/iana.ts";
+import { nameFromText, nameToText, parentName } from "../../dns/names.ts";
+import { type Header, readHeader, readLine } from "../../geo/latency-lines.ts";
+import { SEGMENT_LENGTH } from "../../layout/gen/table.ts";
+import { served } from "../../planning/state.ts";
+import { zoneAt } from "../../resource/changes.ts";
+import { isPrimary } from "../../resource/roles.ts";
+import type { DesiredState, Zone } from "../../resource/types.ts";
+import type { Host } from "../../service-host/service.ts";
+import { isKeyState } from "../../sign/key-state.ts";
+import { KEY_SCOPES, readKeyRow } from "../../store/key-rows.ts";
+import { findLedger } from "../../system/budget/ledger.ts";
+import { measureReserve, measureResident } from "../../system/budget/room.ts";
+import { listAmbientCapabilities } from "../../system/capabilities.ts";
+import { readFileStart } from "../../system/file.ts";
+import { currentRoot } from "../../table/publish.ts";
+import { describeShortage, measureRoom } from "../../table/room.ts";
+import { sourceZone, zoneNode, zoneRRsets } from "../../table/zone-records.ts";
+import type { Setting } from "./release-changes.ts";
+
+export function readSetting(host: Host): Setting {
+  const { core, publisher } = host.loop;
+  const state = served(core).desired;
+  const anyGrowth = { growth: 1, copies: 0 };
+
+  return {
+    state,
+    node: host.data.node,
+    hasIpv6: hasIpv6Address(),
+    isService: Boolean(process.env["NOTIFY_SOCKET"]),
+    hasKeyFiles: Boolean(process.env["CREDENTIALS_DIRECTORY"]),
+    capabilities: listAmbientCapabilities(),
+    isTableNearlyFull: describeShortage(measureRoom(publisher.image), anyGrowth) !== null,
+    isMemoryNearlyFull: isMemoryNearlyFull(),
+    listRegions: (map) => core.maps.get(map)?.regions ?? [],
+    signedChildren: listSignedChildren(host),
+    sourcesWithPlugin: listSourcesWithPlugin(state),
+    mapsWithOtherLatencies: listMapsWithOtherLatencies(state),
+    listReflectOwners: () => [...listReflectOwners(host)],
+  };
+}
+
+/** What work may need beside the reserve on an ordinary server: about as much as a city database. Octets. */
+const USUAL_WORK_SIZE = 128 * 1024 * 1024;
+
+/** Free memory would mislead here, since the previous server may still be running. */
+function isMemoryNearlyFull(): boolean {
+  const ledger = findLedger();
+  if (ledger === null) return false;
+
+  const unused = ledger.readFigure("limit") - (measureResident() ?? 0);
+  return unused < measureReserve(ledger) + USUAL_WORK_SIZE;
+}
+
+/** The start of a file shows its form, and the whole of it would hold up the control thread. Octets. */
+const SAMPLE_SIZE = 256 * 1024;
+
+function readSample(file: string): string {
+  const [text = ""] = readFileStart(file, SAMPLE_SIZE).toString().split("\0", 1);
+  return text;
+}
+
+export function listSourcesWithPlugin({ sources = [] }: DesiredState): string[] {
+  const hasPlugin = (file: string): boolean => /^[^#\n]*\bexec"?\s*:/m.test(readSample(file));
+  return sources
+    .filter(({ lookup }) => lookup.kind === "kubernetes" && hasPlugin(lookup.kubeconfig))
+    .map(({ id }) => id);
+}
+
+export function listMapsWithOtherLatencies({ maps, pops }: DesiredState): string[] {
+  const popIds = new Set(pops.map(({ id }) => id));
+  return maps
+    .filter(({ latencyFile }) => latencyFile && hasOtherLatencies(readSample(latencyFile), popIds))
+    .map(({ id }) => id);
+}
+
+/** Release 0.4.0 ignored headers, and took the last number of a line as milliseconds. */
+function hasOtherLatencies(text: string, pops: ReadonlySet<string>): boolean {
+  let header: Header | null = null;
+  for (const line of text.split(/[\r\n]+/)) {
+    header = readHeader(line) ?? header;
+    if (header !== null && header.msPerUnit !== 1) return true;
+    if (header !== null && header.time === header.width - 1) continue;
+
+    const bare = readLine(line, pops, null);
+    if ("error" in bare && bare.error.includes("several numbers")) return true;
+  }
+  return false;
+}
+
+/** The type and the class IN, as each record of the table has them. */
+const REFLECT_HEAD = Buffer.of(Type.REFLECT >> 8, Type.REFLECT & 0xff, 0, 1);
+
+function* listReflectOwners({ loop, memory: { table, control } }: Host): Generator<string> {
+  // A search of the octets is far quicker than unpacking the records, and rules out nearly all shards.
+  const mayHaveOne = (ref: number): boolean =>
+    Buffer.from(table.u8.buffer, ref, table.u32[(ref + SEGMENT_LENGTH) >> 2]).includes(
+      REFLECT_HEAD,
+    );
+
+  for (const { apex } of loop.core.desired.zones) {
+    const zone = sourceZone(table, currentRoot(control), nameFromText(apex)!);
+    if (zone === null) continue;
+
+    const place = {
+      ...zone,
+      shardRefs: zone.shardRefs.filter(mayHaveOne),
+      denialRefs: new Uint32Array(),
+    };
+    for (const { type, owner } of zoneRRsets(table, place)) {
+      if (type === Type.REFLECT) yield nameToText(owner);
+    }
+  }
+}
+
+/** Removed zones are among them, since they keep their keys and may have left a DS. */
+function listSignedChildren({ store, loop, memory }: Host): string[] {
+  if (store.trouble() !== "") return [];
+  const findPolicy = (apex: string) => {
+    const state = readKeyRow(store.reader, apex)?.state;
+    return isKeyState(state) && state.phase !== "off" ? state.policy : null;
+  };
+
+  const apexes = store.reader.scopes(KEY_SCOPES).map((scope) => scope.slice(KEY_SCOPES.length));
+  return apexes.filter((apex) => {
+    const name = nameFromText(apex)!;
+    const parent = findParentZone(loop.core.desired, name);
+    if (parent === undefined || !isPrimary(parent) || findPolicy(parent.apex) === null)
+      return false;
+
+    const policy = findPolicy(apex);
+    if (policy === null || policy.parents.length + policy.providers.length > 0) return false;
+
+    const zone = sourceZone(memory.table, currentRoot(memory.control), nameFromText(parent.apex)!);
+    return zone !== null && zoneNode(memory.table, zone, name)?.rrsets.has(Type.NS);
+  });
+}
+
+function findParentZone(state: DesiredState, name: Uint8Array): Zone | undefined {
+  const above = parentName(name);
+  return above === null
+    ? undefined
+    : (zoneAt(state, nameToText(above)) ?? findParentZone(state, above));
+}
+
+function hasIpv6Address(): boolean {
+  try {
+    const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+    return addresses.some(
+      ({ family, internal, scopeid }) => family === "IPv6" && !internal && !scopeid,
+    );
+  } catch {
+    // A sandbox may forbid the question. Then too many endpoints are named, and none is missed.
+    return false;
+  }
+}
