@@ -2,6 +2,8 @@
 /** `upgrade.json` in the state folder: the last upgrade, and what is treated differently since. */
 import type { UpgradeDifference } from "../../documents/documents.ts";
 import { stateFile } from "../../state-files/state-file.ts";
+import { version } from "../../system/version.ts";
+import { isEarlierRelease } from "./previous-release.ts";
 
 export const UPGRADE_FILE_NAME = "upgrade.json";
 
@@ -16,11 +18,19 @@ export interface SavedUpgrade {
   readonly differences: readonly UpgradeDifference[] | null;
 }
 
-export const upgradeFile = stateFile<SavedUpgrade>(UPGRADE_FILE_NAME, {
+/** After a rollback, release 0.5.0 would show `differences` as its own. So later ones are written here. */
+interface WrittenUpgrade extends SavedUpgrade {
+  readonly found?: { readonly by: string; readonly differences: readonly UpgradeDifference[] };
+}
+
+export const upgradeFile = stateFile<WrittenUpgrade>(UPGRADE_FILE_NAME, {
   sizeMax: 16 * 1024 * 1024,
   indent: 1,
   parse(document) {
-    const saved = document as SavedUpgrade;
+    const { found, ...rest } = document as WrittenUpgrade;
+    const applies = found !== undefined && !isEarlierRelease(version, found.by);
+    const saved = applies ? { ...rest, differences: found.differences } : rest;
+
     const hasLists =
       saved.differences === null ||
       saved.differences.every(({ endpoints, names }) => [endpoints, names].every(Array.isArray));
@@ -30,3 +40,10 @@ export const upgradeFile = stateFile<SavedUpgrade>(UPGRADE_FILE_NAME, {
       : { value: null, problem: "a field is missing" };
   },
 });
+
+/** Throws errors of the file system. */
+export function writeUpgrade(stateFolder: string, saved: SavedUpgrade): void {
+  const { differences } = saved;
+  const found = differences && { differences: [], found: { by: version, differences } };
+  upgradeFile.write(stateFolder, { ...saved, ...found });
+}

@@ -14,7 +14,7 @@ import { logProblem } from "../../state-files/state-file.ts";
 import { version } from "../../system/version.ts";
 import { describeDifference } from "./difference-text.ts";
 import { findDifferences } from "./differences.ts";
-import { type SavedUpgrade, UPGRADE_FILE_NAME, upgradeFile } from "./file.ts";
+import { type SavedUpgrade, UPGRADE_FILE_NAME, upgradeFile, writeUpgrade } from "./file.ts";
 import { findPreviousRelease, isEarlierRelease } from "./previous-release.ts";
 
 /** How long the notice is among the troubles. An unattended upgrade may be noticed days later. */
@@ -80,7 +80,7 @@ export class UpgradeNotice {
   #save(saved: SavedUpgrade): void {
     this.#saved = saved;
     try {
-      upgradeFile.write(this.#host.stateFolder, saved);
+      writeUpgrade(this.#host.stateFolder, saved);
     } catch (error) {
       this.#host.log.warn({ reason: reasonOf(error) }, `${UPGRADE_FILE_NAME} could not be saved`);
     }
