@@ -8,12 +8,15 @@
  *
  * Invariants
  *   T1  Work and memory have a bound: CONNECTIONS_MAX lines are read, and `ss` is ended then. Linux
- *       lists connections by a hash, so the first ones are no special ones.
+ *       lists the connections of one family by a hash, so the first ones are no special ones.
  *   T2  A report has at most NETWORKS_MAX networks, other ones each time, and never an address.
+ *   T3  A measurement without any network has a problem that gives the reason.
  */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
+import type { LatencyProblem } from "../base/latency-problem.ts";
+import { reasonOf } from "../base/reason.ts";
 import type { LatencySource } from "./options.ts";
-import type { NetworkLatencies } from "./report.ts";
+import type { NetworkLatencies, Report } from "./report.ts";
 
 export const CONNECTIONS_MAX = 4000;
 export const NETWORKS_MAX = 256;
@@ -25,29 +28,116 @@ const TIMEOUT_MS = 5000;
 const FILE_AGE_MAX_MS = 600_000;
 /** The newest lines of a log are its last ones. */
 const FILE_END_SIZE = 40_000;
+/** Fewer unusable lines may be a heading. */
+const UNUSABLE_LINES_MIN = 3;
+/** Characters that are kept of a program's error output. */
+const COMPLAINT_MAX = 200;
 
-/** Rejects with the reason if nothing can be read. */
+export type Measurement = Pick<Report, "latencies" | "latencyProblem">;
+
+type Problem = Omit<LatencyProblem, "at">;
+
+const fault = (reason: string): Problem => ({ reason, mayBeIdle: false });
+const silence = (reason: string): Problem => ({ reason, mayBeIdle: true });
+
+/** Never rejects. If the source cannot be read there is no list, not even an empty one. */
 export async function measureLatencies(
   source: LatencySource,
   ports: readonly number[],
   random: () => number = Math.random,
-): Promise<NetworkLatencies> {
+): Promise<Measurement> {
+  const at = Date.now();
   const reader = createReader();
-  if (source.kind === "file") readFile(source.file, reader);
-  else {
-    const wanted = ports.map((port) => `sport = :${port}`).join(" or ");
-    const [program, ...words] =
-      source.kind === "ss"
-        ? ["ss", "-tinH", "state", "established", `( ${wanted} )`]
-        : ["/bin/sh", "-c", source.command];
-    await readOutput(program!, words, reader);
+  try {
+    if (source.kind === "file" && at - statSync(source.file).mtimeMs > FILE_AGE_MAX_MS) {
+      const problem = silence(`${source.file} has not changed for ten minutes`);
+      return { latencyProblem: { at, ...problem } };
+    }
+
+    const complaint = await readSource(source, ports, reader);
+    const latencies = { at, ms: reader.result(random) };
+    if (Object.keys(latencies.ms).length > 0) return { latencies };
+
+    const problem = await explainEmptyList(source, ports, complaint, reader.countUnusable());
+    return { latencies, latencyProblem: { at, ...problem } };
+  } catch (error) {
+    const place = source.kind === "file" ? `${source.file}: ` : "";
+    return { latencyProblem: { at, ...fault(place + reasonOf(error)) } };
   }
-  return { at: Date.now(), ms: reader.result(random) };
+}
+
+/** Returns the error output of a command that has succeeded. */
+async function readSource(
+  source: LatencySource,
+  ports: readonly number[],
+  reader: LineReader,
+): Promise<string> {
+  if (source.kind === "command")
+    return runProgram("the command", ["/bin/sh", "-c", source.command], reader.take);
+
+  if (source.kind === "file") {
+    readFile(source.file, reader);
+    return "";
+  }
+
+  // In one list, all of IPv4 comes first, and a busy machine would never reach IPv6.
+  for (const family of ["-4", "-6"]) {
+    reader.begin(CONNECTIONS_MAX / 2);
+    const words = ["ss", family, "-tinH", "state", "established", filterPorts(ports)];
+    await runProgram("ss", words, reader.take);
+  }
+  return "";
+}
+
+function filterPorts(ports: readonly number[]): string {
+  return `( ${ports.map((port) => `sport = :${port}`).join(" or ")} )`;
+}
+
+/** T3 */
+async function explainEmptyList(
+  source: LatencySource,
+  ports: readonly number[],
+  complaint: string,
+  unusableCount: number,
+): Promise<Problem> {
+  if (source.kind === "ss") {
+    const named = `port ${ports.join(" or ")}`;
+    const remedy = "check `ports`, and whether the web server runs in a container";
+    return (await listListeners(ports)) === ""
+      ? fault(`nothing listens on ${named} in the agent's network namespace: ${remedy}`)
+      : silence(`ss shows no connections to ${named}: ${remedy}`);
+  }
+
+  // A pipe has the exit code of its last command, so only this shows that an earlier one has failed.
+  if (complaint !== "") return fault(`the command gives no measurements: ${complaint}`);
+
+  const name = source.kind === "file" ? source.file : "the output of the command";
+  if (unusableCount < UNUSABLE_LINES_MIN) return silence(`${name} has no measurements`);
+  return fault(
+    `no line in ${name} has an address and up to ${MS_MAX} milliseconds: check the format and the unit`,
+  );
+}
+
+/** The lines of `ss` for sockets that listen on these ports. `withPrograms` adds those that the user may see. */
+export async function listListeners(
+  ports: readonly number[],
+  withPrograms = false,
+): Promise<string> {
+  let lines = "";
+  await runProgram("ss", ["ss", withPrograms ? "-tlnHp" : "-tlnH", filterPorts(ports)], (text) => {
+    lines += text;
+    return lines.length < FILE_END_SIZE;
+  });
+  return lines.trim();
 }
 
 interface LineReader {
+  /** Another output begins, of which so many measurements are taken. */
+  begin(countMax: number): void;
   /** False if it has enough. */
-  take(text: string): boolean;
+  readonly take: (text: string) => boolean;
+  /** Lines that gave no time. It means nothing for `ss`, which has two lines for a connection. */
+  countUnusable(): number;
   readonly result: (random: () => number) => NetworkLatencies["ms"];
 }
 
@@ -59,16 +149,24 @@ export function createReader(): LineReader {
   const networks = new Map<string, number[]>();
   let rest = "";
   let peer: string | null = null;
-  let count = 0;
+  let room = CONNECTIONS_MAX;
+  let unusableCount = 0;
   const note = (network: string | null, text: string | undefined): void => {
     const ms = Number(text);
-    if (network === null || !(ms > 0 && ms <= MS_MAX)) return;
+    if (!(ms > 0 && ms <= MS_MAX)) return;
+    unusableCount -= 1;
+    if (network === null) return;
+
     const all = networks.get(network);
     if (all === undefined) networks.set(network, [ms]);
     else all.push(ms);
-    count += 1;
+    room -= 1;
   };
   const takeLine = (line: string): void => {
+    if (line.trim() === "") return;
+    // Until `note` finds a time in it.
+    unusableCount += 1;
+
     const plain = PLAIN.exec(line);
     if (plain !== null) {
       note(networkOf(plain[1]!), plain[2]);
@@ -82,14 +180,18 @@ export function createReader(): LineReader {
     peer = null;
   };
   return {
+    begin(countMax) {
+      [rest, peer, room] = ["", null, countMax];
+    },
+    countUnusable: () => unusableCount,
     take(text) {
       const lines = (rest + text).split("\n");
       rest = lines.pop()!;
-      for (const line of lines) if (count < CONNECTIONS_MAX) takeLine(line);
-      return count < CONNECTIONS_MAX;
+      for (const line of lines) if (room > 0) takeLine(line);
+      return room > 0;
     },
     result(random) {
-      takeLine(rest);
+      if (room > 0) takeLine(rest);
       const chosen = [...networks];
       for (let i = 0; i < Math.min(NETWORKS_MAX, chosen.length); i += 1) {
         const other = i + Math.floor(random() * (chosen.length - i));
@@ -121,10 +223,7 @@ export function networkOf(address: string): string | null {
 }
 
 function readFile(file: string, reader: LineReader): void {
-  const { mtimeMs, size } = statSync(file);
-  if (Date.now() - mtimeMs > FILE_AGE_MAX_MS) {
-    throw new Error(`${file} is ignored, because it has not changed for ten minutes`);
-  }
+  const { size } = statSync(file);
   const fd = openSync(file, "r");
   try {
     const octets = Buffer.alloc(FILE_END_SIZE);
@@ -136,24 +235,43 @@ function readFile(file: string, reader: LineReader): void {
   }
 }
 
-function readOutput(program: string, words: readonly string[], reader: LineReader): Promise<void> {
+/**
+ * Passes the output to `take` until that returns false. Resolves to the first line of the error output, and
+ * rejects if the program fails.
+ */
+function runProgram(
+  name: string,
+  [program, ...words]: readonly string[],
+  take: (text: string) => boolean,
+): Promise<string> {
   // As in server.ts, not imported as a module.
   const { spawn } = process.getBuiltinModule("node:child_process");
   return new Promise((resolve, reject) => {
-    const child = spawn(program, words, { stdio: ["ignore", "pipe", "ignore"] });
-    const end = (reason: string | null): void => {
+    const child = spawn(program!, words, { stdio: ["ignore", "pipe", "pipe"] });
+    let errors = "";
+    const end = (failure: string | null): void => {
       clearTimeout(timer);
       child.stdout.destroy();
+      child.stderr.destroy();
       child.kill("SIGKILL");
-      if (reason === null) resolve();
-      else reject(new Error(reason));
+
+      const complaint = errors.trim().split("\n", 1)[0]!;
+      if (failure === null) resolve(complaint);
+      else reject(new Error(complaint === "" ? failure : `${failure}: ${complaint}`));
     };
-    const timer = setTimeout(end, TIMEOUT_MS, `${program} took too long`);
-    child.stdout.setEncoding("latin1");
-    child.stdout.on("data", (text: string) => {
-      if (!reader.take(text)) end(null);
+    const timer = setTimeout(end, TIMEOUT_MS, `${name} took too long`);
+
+    child.stdout.setEncoding("latin1").on("data", (text: string) => {
+      if (!take(text)) end(null);
     });
-    child.on("error", () => end(`${program} cannot be run`));
-    child.on("close", (code) => end(code === 0 ? null : `${program} exited with ${code}`));
+    child.stderr.setEncoding("utf8").on("data", (text: string) => {
+      errors = (errors + text).slice(0, COMPLAINT_MAX);
+    });
+    child.on("error", () =>
+      end(`${name} cannot be run${name === "ss" ? ": install iproute2" : ""}`),
+    );
+    child.on("close", (code, signal) =>
+      end(code === 0 ? null : `${name} exited with ${code ?? signal}`),
+    );
   });
 }

@@ -34,23 +34,32 @@ export async function pushReport(options: PushOptions, report: Report): Promise<
   });
   const token = tokenFile === "" ? "" : readFileSync(tokenFile, "utf8").trim();
   const headers: Record<string, string> = token === "" ? {} : { authorization: `Bearer ${token}` };
-  const { latencies } = report;
+  const { latencies, latencyProblem } = report;
   const resources = (options.resources ?? []).flatMap((name) => {
     const [load, capacity] = [report.load[name], report.capacity[name]];
     return load === undefined ? [] : [{ name, load, capacity }];
   });
   // Earlier name servers refuse a body with resources.
   const more = { ...(latencies && { latencies }), ...(resources.length > 0 && { resources }) };
-  const body = Object.keys(more).length === 0 ? null : JSON.stringify(more);
-  if (body !== null) headers["content-type"] = "application/json";
+  const send = async (url: string, document: object): Promise<number> => {
+    const body = Object.keys(document).length === 0 ? null : JSON.stringify(document);
+    const reply = await fetch(`${url.replace(/\/$/, "")}/api/v1/load?${query}`, {
+      method: "POST",
+      headers: body === null ? headers : { ...headers, "content-type": "application/json" },
+      body,
+      signal: AbortSignal.timeout(ANSWER_MS),
+      // A token must not end up with somebody else.
+      redirect: "error",
+    });
+    return reply.status;
+  };
+
   const failures = await Promise.all(
     urls.map(async (url) => {
       try {
-        const signal = AbortSignal.timeout(ANSWER_MS);
-        const target = `${url.replace(/\/$/, "")}/api/v1/load?${query}`;
-        // A token must not end up with somebody else.
-        const options = { method: "POST", headers, body, signal, redirect: "error" } as const;
-        const { status } = await fetch(target, options);
+        let status = await send(url, { ...more, ...(latencyProblem && { latencyProblem }) });
+        // Name servers up to 0.5.0 refuse that field, and must still get the load.
+        if (status === 400 && latencyProblem !== undefined) status = await send(url, more);
         return status === 200 ? "" : `${url}: status ${status}`;
       } catch (error) {
         return `${url}: ${reasonOf((error as Error).cause ?? error)}`;

@@ -5,6 +5,7 @@
  * A load that could not be measured is left out, because any number would be read as a real load.
  * src/plugins/load-http/read.ts reads the JSON.
  */
+import type { LatencyProblem } from "../base/latency-problem.ts";
 
 export interface Report {
   /** When it was measured: UNIX time, milliseconds. */
@@ -17,6 +18,8 @@ export interface Report {
   readonly capacity: Readonly<Record<string, number>>;
   /** Not given if the operator has not asked for it. */
   readonly latencies?: NetworkLatencies;
+  /** Given if they are asked for, but missing or empty. Name servers up to 0.5.0 ignore it. */
+  readonly latencyProblem?: LatencyProblem;
 }
 
 /** Round trips between this machine and its clients. */
@@ -27,8 +30,9 @@ export interface NetworkLatencies {
   readonly ms: Readonly<Record<string, number>>;
 }
 
-export function jsonReport({ at, draining, load, capacity, latencies }: Report): string {
-  return `${JSON.stringify({ at, draining, load, capacity, latencies })}\n`;
+export function jsonReport(report: Report): string {
+  const { at, draining, load, capacity, latencies, latencyProblem } = report;
+  return `${JSON.stringify({ at, draining, load, capacity, latencies, latencyProblem })}\n`;
 }
 
 /** The metrics of the agent. All are gauges. */

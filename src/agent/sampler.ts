@@ -9,8 +9,7 @@
  *   S2  Values that cannot be measured are not in the report.
  */
 import { closeSync, existsSync, openSync, readFileSync, readSync } from "node:fs";
-import { reasonOf } from "../base/reason.ts";
-import { measureLatencies } from "./latencies.ts";
+import { type Measurement, measureLatencies } from "./latencies.ts";
 import type { AgentOptions, Source } from "./options.ts";
 import {
   type CpuTimes,
@@ -20,7 +19,7 @@ import {
   memoryShare,
   trafficByInterface,
 } from "./proc.ts";
-import type { NetworkLatencies, Report } from "./report.ts";
+import type { Report } from "./report.ts";
 import { readSource } from "./sources.ts";
 
 /** What rates are made of. */
@@ -50,6 +49,8 @@ const CHUNK_SIZE = 65_536;
 const BITS = 8;
 /** From one list of latencies to the next: they change slowly, and the list is long. */
 const LATENCIES_MS = 60_000;
+/** An empty list costs little, so it is repeated after so many intervals, if that is sooner. */
+const RETRY_INTERVALS = 12;
 
 export function createSampler({ options, trouble, root = "" }: SamplerOptions): Sampler {
   let before: Counters | null = null;
@@ -66,17 +67,16 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
     });
     return Object.fromEntries(await Promise.all(all));
   };
-  let latencies: NetworkLatencies | undefined;
+  let measured: Measurement = {};
   const readLatencies = async (): Promise<void> => {
     const source = options.latencies;
-    if (source === null || Date.now() < (latencies?.at ?? 0) + LATENCIES_MS) return;
-    try {
-      latencies = await measureLatencies(source, options.ports);
-      trouble("latencies", null);
-    } catch (error) {
-      latencies = undefined;
-      trouble("latencies", reasonOf(error));
-    }
+    // After the clock was set back, the last list seems to be from the future.
+    const ageMs = Math.abs(Date.now() - (measured.latencies?.at ?? 0));
+    const retryMs = Math.min(LATENCIES_MS, RETRY_INTERVALS * options.intervalMs);
+    if (source === null || ageMs < (measured.latencyProblem ? retryMs : LATENCIES_MS)) return;
+
+    measured = await measureLatencies(source, options.ports);
+    trouble("latencies", measured.latencyProblem?.reason ?? null);
   };
   return {
     last: () => last,
@@ -110,7 +110,7 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
           ...own,
         }),
         capacity: known({ cpu: 1, memory: 1, bandwidth: speed, ...limits }),
-        ...(latencies === undefined ? {} : { latencies }),
+        ...measured,
       };
       before = counters;
     },

@@ -9,6 +9,7 @@
  *
  * All times are milliseconds on the monotonic clock of this process.
  */
+import type { LatencyProblem } from "../base/latency-problem.ts";
 import type { EndpointProbe, ProbeChoice, ProbeSettings } from "../base/probe.ts";
 
 export type { ProbeSettings, Thresholds } from "../base/probe.ts";
@@ -79,6 +80,7 @@ export interface LoadFigures {
   /** The endpoint wants no new clients. */
   readonly draining: boolean;
   readonly latencies?: ClientLatencies;
+  readonly latencyProblem?: LatencyProblem;
 }
 
 /** Round trips between an endpoint and its clients. */

@@ -117,7 +117,7 @@ function createPushes({ loop: { core }, now, reportProbes }: Options) {
     reported(readings: readonly LoadReading[]): void {
       for (const reading of readings) {
         if (reading.figures === null || pushedTarget(reading.key) === undefined) continue;
-        const { latencies: _, ...figures } = reading.figures;
+        const { latencies: _, latencyProblem: __, ...figures } = reading.figures;
         last.set(reading.key, { ...reading, figures });
         if (foreign.has(reading)) continue;
         waiting.push({ endpoint: core.loadTable.users.get(reading.key)![0]!, figures });

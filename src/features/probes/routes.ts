@@ -57,6 +57,14 @@ const loadBody = z.strictObject({
     })
     .optional()
     .describe("Latencies between the endpoint and its clients."),
+  latencyProblem: z
+    .strictObject({
+      at: z.number().describe("When it was found: UNIX time, milliseconds."),
+      reason: z.string().describe("For the list of troubles."),
+      mayBeIdle: z.boolean().describe("An endpoint without clients would report the same."),
+    })
+    .optional()
+    .describe("Why latencies are missing or empty."),
 });
 
 export const routes: readonly RouteRow[] = [
@@ -86,7 +94,7 @@ export const routes: readonly RouteRow[] = [
       probes,
       { endpoint, load, capacity = null, draining },
       _,
-      { latencies, resources },
+      { latencies, latencyProblem, resources },
     ) => {
       const further = resources?.map(
         ({ name, load, capacity = null }) => [name, { load, capacity }] as const,
@@ -100,6 +108,7 @@ export const routes: readonly RouteRow[] = [
         ...(latencies === undefined
           ? {}
           : { latencies: { at: latencies.at, networks: Object.entries(latencies.ms) } }),
+        ...(latencyProblem && { latencyProblem }),
       };
       if (probes.reportLoad(endpoint, figures)) return jsonReply({ ok: true, reasons: [] });
       const detail = `There is no endpoint ${endpoint} whose pool accepts pushed load reports (format: push).`;

@@ -257,7 +257,7 @@ const verbs: readonly Verb<SetupActions>[] = [
   {
     name: "install-agent",
     summary: "set up and start the agent on an edge server",
-    doc: "Writes the token and a configuration for an agent that reports load and the latencies of clients. It starts the agent, waits for a report, and prints what the name servers need. The command can be repeated, and replaces no other configuration.",
+    doc: "Writes the token and a configuration for an agent that reports load and the latencies of clients. It starts the agent, waits for a report, and prints what the name servers need. It warns if the agent cannot see the connections of clients. The command can be repeated, and replaces no other configuration.",
     arguments: [
       {
         name: "token",

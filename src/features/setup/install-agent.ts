@@ -4,11 +4,13 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readOptions } from "../../agent/agent.ts";
+import { listListeners } from "../../agent/latencies.ts";
 import type { AgentOptions } from "../../agent/options.ts";
 import type { Report } from "../../agent/report.ts";
 import { KEYS_FOLDER } from "../../system/credentials.ts";
 import { makeFolder } from "../../system/folder.ts";
 import { type Call, pathOf } from "../../terminal/command.ts";
+import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { waitFor, writeConfig } from "./start.ts";
 import { AGENT_CONFIG, canUseSystemd, handOverKey, startAgentService } from "./systemd.ts";
@@ -25,6 +27,9 @@ const TOKEN = /^[\w.~+/=-]{16,512}$/;
 const KEY_NAME = "load";
 const START_WAIT_MS = 30_000;
 const REQUEST_MS = 2000;
+/** Programs of Docker and Podman that hold a published port, as `ss -p` names them. */
+const FORWARDERS = /\("(docker-proxy|conmon|rootlesskit|rootlessport)"/;
+const CONTAINERS = "docs/latency.md#edges-in-containers";
 
 export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<number> {
   const { terminal, options, args } = call;
@@ -61,8 +66,11 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
   if (start === "no") return exitCodes.GOOD;
 
   if (start === "service") startAgentService(call.actions.program, keyFile);
-  await bringUpAgent(call, file, start, () => askAgent(agent, token));
-  terminal.out(describeNextStep(agent));
+  const report = await bringUpAgent(call, file, start, () => askAgent(agent, token));
+  terminal.out(describeNextStep(agent, report));
+  // The web server may be started later, so these are no errors.
+  for (const warning of await listWarnings(agent, report))
+    terminal.err(`azimuth: warning: ${printable(warning)}\n`);
   return exitCodes.GOOD;
 }
 
@@ -82,7 +90,7 @@ async function bringUpAgent(
   file: string,
   start: "service" | "background",
   ask: () => Promise<Report | null>,
-): Promise<void> {
+): Promise<Report> {
   const log =
     start === "service" ? "journalctl -u azimuth-agent" : join(dirname(file), "agent.log");
   let report = start === "service" ? null : await ask();
@@ -101,10 +109,29 @@ async function bringUpAgent(
     );
   if (report.latencies === undefined)
     throw new Error(
-      `the agent runs, but cannot measure latencies: install iproute2, and see ${log}`,
+      `the agent runs, but cannot measure latencies: ${report.latencyProblem?.reason ?? "install iproute2"}; see ${log}`,
     );
   if (child !== null)
     call.terminal.out(`The agent runs until the next reboot, or until \`kill ${child.pid}\`.\n`);
+  return report;
+}
+
+/** What keeps a running agent from being useful. */
+async function listWarnings(agent: AgentOptions, { latencyProblem }: Report): Promise<string[]> {
+  const warnings: string[] = [];
+  if (latencyProblem?.mayBeIdle === false)
+    warnings.push(`the agent measures nothing, because ${latencyProblem.reason} (${CONTAINERS})`);
+
+  const listeners = await listListeners(agent.ports, true).catch(() => "");
+  const forwarder = FORWARDERS.exec(listeners)?.[1];
+  if (forwarder !== undefined)
+    warnings.push(
+      `${forwarder} passes the clients on to a container, where the agent cannot see their connections (${CONTAINERS})`,
+    );
+
+  if (/^(127\.|::1$)/.test(agent.listen.host))
+    warnings.push(`name servers on other machines cannot reach the agent at ${agent.listen.host}`);
+  return warnings;
 }
 
 function startInBackground(
@@ -139,9 +166,10 @@ async function askAgent({ listen }: AgentOptions, token: string): Promise<Report
   }
 }
 
-function describeNextStep({ listen: { port } }: AgentOptions): string {
+function describeNextStep({ listen: { port } }: AgentOptions, { latencies }: Report): string {
+  const networkCount = Object.keys(latencies?.ms ?? {}).length;
   const tokenFile = `/run/credentials/azimuth.service/keys_${KEY_NAME}`;
-  return `The agent reports load and latencies on port ${port}.
+  return `The agent reports load and latencies on port ${port}. Client networks in its last measurement: ${networkCount}.
 
 Do this once on the name servers: put the token into ${KEYS_FOLDER}/${KEY_NAME}, restart them, and add
 

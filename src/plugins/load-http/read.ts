@@ -4,6 +4,7 @@
  * refuses them and reports the reason.
  */
 import { atPath } from "../../base/json-path.ts";
+import { REASON_MAX } from "../../base/latency-problem.ts";
 import { parseSelector, sumSeries } from "../../base/prometheus.ts";
 import { byResource } from "../../health/load.ts";
 import type { Figure, LoadFigures, LoadQuery } from "../../health/types.ts";
@@ -39,7 +40,7 @@ export function readFigures(
 
 /** The document of `azimuth agent`: src/agent/report.ts. */
 function readReport(query: LoadQuery, value: unknown, nowMs: number): LoadFigures | string {
-  const { at, draining, load, capacity, latencies } = mappingOf(value);
+  const { at, draining, load, capacity, latencies, latencyProblem } = mappingOf(value);
   if (typeof load !== "object") return "the page is not the report of an agent";
   const read = (names: Names) => ({
     load: figureOf(mappingOf(load)[names.load]),
@@ -53,6 +54,7 @@ function readReport(query: LoadQuery, value: unknown, nowMs: number): LoadFigure
     ageMs: typeof at === "number" && Number.isFinite(at) ? nowMs - at : null,
     draining: draining === true,
     ...latenciesOf(latencies),
+    ...readLatencyProblem(latencyProblem),
   };
 }
 
@@ -70,6 +72,14 @@ function latenciesOf(value: unknown): Pick<LoadFigures, "latencies"> {
       return typeof row[1] === "number" && row[1] > 0 && row[1] <= MS_MAX;
     });
   return { latencies: { at, networks } };
+}
+
+function readLatencyProblem(value: unknown): Pick<LoadFigures, "latencyProblem"> {
+  const { at, reason, mayBeIdle } = mappingOf(value);
+  if (typeof at !== "number" || typeof reason !== "string") return {};
+  return {
+    latencyProblem: { at, reason: reason.slice(0, REASON_MAX), mayBeIdle: mayBeIdle === true },
+  };
 }
 
 function readMetrics(

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import {
   CONNECTIONS_MAX,
   createReader,
@@ -70,19 +70,71 @@ test("work and report have a bound, and other networks come each time", () => {
   assert.notDeepEqual(Object.keys(reader.result(() => 0.7)), some);
 });
 
-test("files and commands; failed and stale sources are reported", async (t) => {
+function createTemporaryFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
-  const file = join(folder, "rtt.log");
+  return folder;
+}
+
+const run = (command: string) => measureLatencies({ kind: "command", command }, []);
+
+test("a file gives its last lines, unless it is stale or missing", async (t) => {
+  const file = join(createTemporaryFolder(t), "rtt.log");
+  const measure = () => measureLatencies({ kind: "file", file }, []);
+  const { latencyProblem: missing } = await measure();
+  assert.deepEqual([missing.reason, missing.mayBeIdle], [`${file}: no such file or folder`, false]);
+
   writeFileSync(file, `${"198.51.100.7 900\n".repeat(20_000)}192.0.2.1 5\n`);
-  const { ms, at } = await measureLatencies({ kind: "file", file }, []);
-  assert.deepEqual(ms, { "198.51.100.0/24": 900, "192.0.2.0/24": 5 });
-  assert.ok(Math.abs(at - Date.now()) < 60_000);
+  const { latencies, latencyProblem } = await measure();
+  assert.deepEqual(latencies.ms, { "198.51.100.0/24": 900, "192.0.2.0/24": 5 });
+  assert.ok(Math.abs(latencies.at - Date.now()) < 60_000);
+  assert.equal(latencyProblem, undefined);
+
   utimesSync(file, 1, 1);
-  await assert.rejects(measureLatencies({ kind: "file", file }, []), /ten minutes/);
-  const run = (command: string) => measureLatencies({ kind: "command", command }, []);
-  assert.deepEqual((await run("echo 192.0.2.1 7")).ms, { "192.0.2.0/24": 7 });
-  await assert.rejects(run("exit 3"), /exited with 3/);
+  const stale = await measure();
+  assert.deepEqual([stale.latencies, stale.latencyProblem.mayBeIdle], [undefined, true]);
+  assert.match(stale.latencyProblem.reason, /ten minutes/);
+});
+
+test("a command that gives measurements may also complain", async () => {
+  const { latencies, latencyProblem } = await run("echo 192.0.2.1 7; echo truncated >&2");
+  assert.deepEqual([latencies.ms, latencyProblem], [{ "192.0.2.0/24": 7 }, undefined]);
+});
+
+for (const [name, command, reason, mayBeIdle, list] of [
+  ["fails", "echo broken >&2; exit 3", /the command exited with 3: broken$/, false, undefined],
+  ["fails in a pipe", "tail /no/rtt.log | awk '{ print $1 }'", /tail: .*rtt.log/, false, {}],
+  ["prints microseconds", "yes 192.0.2.1 25000 | head -n 9", /format and the unit/, false, {}],
+  ["prints another format", "yes GET / 200 | head -n 9", /format and the unit/, false, {}],
+  ["prints nothing", "true", /has no measurements/, true, {}],
+  ["prints only a heading", "echo client,ms", /has no measurements/, true, {}],
+  ["has only local clients", "yes ::1 0.1 | head -n 9", /has no measurements/, true, {}],
+  ["complains at length", "printf %0100000d 0 >&2", /^.{1,300}$/, false, {}],
+] as const) {
+  test(`T3: a command that ${name} has a reason`, async () => {
+    const { latencies, latencyProblem } = await run(command);
+    assert.match(latencyProblem.reason, reason);
+    assert.deepEqual([latencyProblem.mayBeIdle, latencies?.ms], [mayBeIdle, list]);
+  });
+}
+
+test("a missing ss is named, and many IPv4 connections do not hide IPv6", async (t) => {
+  const folder = createTemporaryFolder(t);
+  const { PATH } = process.env;
+  t.after(() => Object.assign(process.env, { PATH }));
+  process.env["PATH"] = folder;
+  const { latencyProblem } = await measureLatencies({ kind: "ss" }, [443]);
+  assert.equal(latencyProblem.reason, "ss cannot be run: install iproute2");
+
+  writeFileSync(join(folder, "4"), connection("192.0.2.9:5", "minrtt:5").repeat(CONNECTIONS_MAX));
+  writeFileSync(join(folder, "6"), connection("[2001:db8:7::1]:5", "minrtt:6"));
+  const script = `#!/bin/sh
+cd ${folder}
+case $1 in -4) cat 4;; -6) cat 6;; *) cat 4 6;; esac`;
+  writeFileSync(join(folder, "ss"), script, { mode: 0o755 });
+  process.env["PATH"] = `${folder}:${PATH}`;
+  const { latencies } = await measureLatencies({ kind: "ss" }, [443]);
+  assert.deepEqual(latencies.ms, { "192.0.2.0/24": 5, "2001:db8:7::/48": 6 });
 });
 
 test("ss measures the connections to the ports, and no others", {
@@ -91,14 +143,19 @@ test("ss measures the connections to the ports, and no others", {
   const server = createServer((socket) => socket.pipe(socket));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
+  const idle = await measureLatencies({ kind: "ss" }, [port]);
   const client = connect({ port, host: "127.0.0.1", localAddress: "127.0.7.9" });
   t.after(() => {
     client.destroy();
     server.close();
   });
   await new Promise((resolve) => client.once("data", resolve).write("x"));
-  const { ms } = await measureLatencies({ kind: "ss" }, [port]);
+  const { ms } = (await measureLatencies({ kind: "ss" }, [port])).latencies;
   assert.deepEqual(Object.keys(ms), ["127.0.7.0/24"]);
   assert.ok(ms["127.0.7.0/24"]! < 1000);
-  assert.deepEqual((await measureLatencies({ kind: "ss" }, [1])).ms, {});
+  assert.deepEqual([idle.latencies.ms, idle.latencyProblem.mayBeIdle], [{}, true]);
+
+  const { latencies, latencyProblem } = await measureLatencies({ kind: "ss" }, [1]);
+  assert.deepEqual([latencies.ms, latencyProblem.mayBeIdle], [{}, false]);
+  assert.match(latencyProblem.reason, /nothing listens on port 1 /);
 });

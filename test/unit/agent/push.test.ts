@@ -31,3 +31,18 @@ test("each name server gets the load, and one that refuses it is named", async (
   const other = { ...options, load: "players", urls: [at(ports[0]!)] };
   await assert.rejects(pushReport(other, report), /players is not measured/);
 });
+
+test("a name server that refuses the reason for missing latencies still gets the load", async (t) => {
+  const bodies: string[] = [];
+  const port = await serveHttp(t, async (request, response) => {
+    const body = (await request.toArray()).join("");
+    bodies.push(body);
+    response.writeHead(body.includes("latencyProblem") ? 400 : 200).end();
+  });
+  const latencyProblem = { at: 5, reason: "no ss", mayBeIdle: false };
+  await pushReport(
+    { endpoint: "www/fra1", load: "cpu", tokenFile: "", urls: [`http://127.0.0.1:${port}`] },
+    { at: 1, draining: false, load: { cpu: 0.5 }, capacity: {}, latencyProblem },
+  );
+  assert.deepEqual(bodies, [JSON.stringify({ latencyProblem }), ""]);
+});

@@ -97,7 +97,8 @@ test("latencies of clients are measured once a minute, and are missing after an 
   const other = createSampler({ options: options("latencies: file gone", root), trouble, root });
   await other.sample();
   assert.equal("latencies" in other.last()!, false);
-  assert.equal(heard.at(-1), "latencies: no such file or folder");
+  assert.equal(heard.at(-1), `latencies: ${root}/gone: no such file or folder`);
+  assert.match(other.last()!.latencyProblem!.reason, /gone: no such file/);
 });
 
 test("a port without a link adds no capacity; what cannot be measured is logged", async (t) => {
