@@ -24,6 +24,7 @@ import { Breach } from "../base/assert.ts";
 import { USER_HEADER } from "../documents/documents.ts";
 import { dialectRows, discoveryReply, inDialect } from "../features/powerdns/rows.ts";
 import type { SessionService } from "../features/sessions/service.ts";
+import type { BrowserRequest } from "../http/browser-request.ts";
 import { withRelativeLink } from "../http/paging.ts";
 import { jsonReply, problemReply, type Reply, rawReply } from "../http/problem.ts";
 import type { OpenKind, RouteRow } from "../http/route.ts";
@@ -36,6 +37,7 @@ import {
   SOCKET_OWNER,
 } from "./access.ts";
 import { auditEntry } from "./audit.ts";
+import { type BrowserRequests, watchBrowserRequests } from "./browser-requests.ts";
 import { carryOut, type Passer, passOnOrCarryOut } from "./carry-out.ts";
 import { boundConnections } from "./connections.ts";
 import {
@@ -84,6 +86,7 @@ export interface AppOptions extends Passer {
   readonly access?: Access | null;
   readonly sessions?: SessionService | undefined;
   readonly onRefused?: (why: Refusal) => void;
+  readonly onBrowserRequest?: (request: BrowserRequest) => void;
   /** Gets a breach after its request was answered; throws it to the thread unless given. */
   readonly onBreach?: (error: Breach) => void;
 }
@@ -143,7 +146,8 @@ export function createApp(options: AppOptions): FastifyInstance {
   app.removeAllContentTypeParsers();
   const callers = new WeakMap<FastifyRequest, Caller>();
   const plain = served.filter(({ body, upload }) => body === null && upload === undefined);
-  if (address !== null) admitCallers(app, address, options, callers);
+  const browsers = watchBrowserRequests(app, options.onBrowserRequest);
+  if (address !== null) admitCallers(app, address, options, callers, browsers);
   app.addHook("onRequest", beforeBody);
   for (const row of plain) addRoute(app, row, options, callers);
   // In a context of its own, so that the others go on knowing no type of content.
@@ -226,6 +230,7 @@ function admitCallers(
   address: string,
   options: AppOptions,
   callers: WeakMap<FastifyRequest, Caller>,
+  browsers: BrowserRequests,
 ): void {
   const admit = createAdmission(address, options);
   const { access = null } = options;
@@ -234,6 +239,7 @@ function admitCallers(
     const close = acceptTls(app.server, {
       tls: access.tls,
       plain: isLoopbackAddress(address),
+      onPlainRefused: browsers.notePlain,
       http2: grpc.accept,
       waitingMax: CONNECTIONS_MAX,
       waitMs: REQUEST_TIMEOUT_MS,
@@ -254,6 +260,7 @@ function admitCallers(
       return;
     }
     const { why, reply: refusal } = admitted;
+    browsers.noteRefusal(request, why);
     // What else comes on this connection may be the body that was refused.
     if (why === "body" || why === "rate") reply.header("connection", "close");
     send(reply, refusal);

@@ -24,6 +24,8 @@ export interface SecureOptions {
   readonly tls: () => TlsOptions;
   /** Whether plain HTTP is served as well, or only gets a hint to use TLS. */
   readonly plain: boolean;
+  /** Gets the first octets of a request that has got this hint, and the address of its sender. */
+  readonly onPlainRefused?: (octets: Buffer, peer: string) => void;
   /** Gets connections that use HTTP/2. */
   readonly http2: (socket: Socket) => void;
   readonly waitingMax: number;
@@ -89,6 +91,7 @@ export function acceptTls(server: Server, options: SecureOptions): () => void {
         if (isHttp2) options.http2(socket);
         else hand(socket);
       } else {
+        options.onPlainRefused?.(octets, socket.remoteAddress ?? "");
         socket.end(
           rawReply(400, "This address speaks HTTPS only. Use https:// instead of http://."),
         );

@@ -36,6 +36,7 @@ export interface ApiOptions {
   readonly access?: Access | null;
   readonly sessions?: AppOptions["sessions"];
   readonly onRefused?: (why: Refusal) => void;
+  readonly onBrowserRequest?: NonNullable<AppOptions["onBrowserRequest"]>;
   readonly onChange?: (entry: AuditDocument) => void;
   readonly passOn?: NonNullable<AppOptions["passOn"]>;
   /** Gets why a listener could not be opened; the others are kept then. */

@@ -13,6 +13,7 @@ import type { NodeConfig } from "../config/node.ts";
 import type { TransferReport } from "../dataplane/transfer-link.ts";
 import type { AuditDocument, Status } from "../documents/documents.ts";
 import { warned } from "../documents/symptom.ts";
+import { service as measuringService } from "../features/measuring/service.ts";
 import { type SessionService, service as sessionService } from "../features/sessions/service.ts";
 import { service as statusService } from "../features/status/service.ts";
 import { type StoredTokens, service as tokenService } from "../features/tokens/service.ts";
@@ -49,6 +50,7 @@ export interface ApiServiceOptions {
   /** The tokens that `azimuth token add` has made. */
   readonly stored?: StoredTokens;
   readonly sessions?: SessionService;
+  readonly onBrowserRequest?: NonNullable<AppOptions["onBrowserRequest"]>;
   readonly log: Log;
 }
 
@@ -58,6 +60,7 @@ export const service = defineService("api", ({ data, configuration, services, lo
     configuration,
     stored: services.get(tokenService),
     sessions: services.get(sessionService),
+    onBrowserRequest: services.get(measuringService).noteRequest,
     log,
   }),
 );
@@ -82,7 +85,7 @@ export function createControlView(host: Host): Omit<ControlView, "audit"> {
 }
 
 export function createApiService(options: ApiServiceOptions): ApiService {
-  const { node, configuration, stored, sessions, log } = options;
+  const { node, configuration, stored, sessions, onBrowserRequest, log } = options;
   const access = (): NodeConfig["apiAccess"] => configuration.state.loaded.node.apiAccess;
   const { stateFolder } = node;
   const refusalCounts = new Map<Refusal, number>();
@@ -124,6 +127,7 @@ export function createApiService(options: ApiServiceOptions): ApiService {
         onChange,
         access: credentials,
         sessions,
+        ...(onBrowserRequest && { onBrowserRequest }),
         onRefused: (reason) => refusalCounts.set(reason, (refusalCounts.get(reason) ?? 0) + 1),
       };
       const api = await startApi({

@@ -426,6 +426,30 @@ const warning = {
     effect: "Some clients may be sent to POPs that they cannot reach.",
     advice: "Check the network paths, and the limits of the map.",
   },
+  "browser-reports": {
+    title: "Measurements of browsers are lost",
+    effect: "They neither move clients to a faster POP nor away from an unreachable one.",
+    advice: "Correct the page or its web server; docs/latency.md has the recipe.",
+  },
+  "endpoint-latencies": {
+    of: "endpoint",
+    title: "The agent of {id} yields no latencies",
+    many: "The agents of {n} endpoints yield no latencies",
+    effect: "Without measurements, a POP cannot be compared with the others.",
+    advice: "Correct the agent on the machine. For containers and logs, see docs/latency.md.",
+  },
+  "learning-unmeasured": {
+    of: "policy",
+    title: "Policy {id} has `learn`, but gets no measurements",
+    many: "{n} policies have `learn`, but get no measurements",
+    effect: "Nothing is learned, so clients may not get their fastest POP.",
+    advice: "Set up agents or browsers as in docs/latency.md, or turn `learn` off.",
+  },
+  "reachability-unmeasured": {
+    title: "No browser reports which POPs it can reach",
+    effect: "Clients are still sent to POPs that they cannot reach.",
+    advice: "Add the script with `data-failures` as in docs/latency.md, or remove `reachability`.",
+  },
   strategies: {
     title: "A strategy fails",
     effect: "The last scores or the scorer decide instead.",

@@ -23,6 +23,7 @@ export const features = [
   "what-if",
   "strategies",
   "latency",
+  "measuring",
   "resources",
   "cluster",
   "databases",

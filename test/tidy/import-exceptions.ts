@@ -24,6 +24,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/discovery": ["features/drain"],
   // Gains are weighted by traffic.
   "features/latency": ["features/impact"],
+  // It passes the reports of browsers on, and expects measurements where there is traffic.
+  "features/measuring": ["features/impact", "features/latency"],
   // It edits the configuration of a server as an export does.
   "features/setup": ["features/export"],
   // A backup has the files of sources, and a restore lists tokens and may change the address.

@@ -8,6 +8,9 @@
  *
  * As another option, the report lists the POPs that could not be reached. Browsers also cancel and delay
  * requests for reasons of their own. Then the list is left out, so that no success counts either.
+ *
+ * A request that the page's Content Security Policy forbids fails like one to a dead POP. The browser
+ * announces it by an event, and such a POP is reported as blocked, never as failed.
  */
 
 /** POPs of `data-pops` that one page asks. */
@@ -17,6 +20,8 @@ const REQUESTS = 3;
 const WAIT_MS = 10_000;
 /** After the page is there, so that it does not wait for this. */
 const AFTER_MS = 1000;
+/** The event of a violated policy may come after the request has failed. */
+const VIOLATION_MS = 250;
 
 const {
   pops = "",
@@ -74,6 +79,35 @@ function watchPage(): () => boolean {
   };
 }
 
+/** Returns the function that tells whether the page's policy has blocked a request to a URL since. */
+function watchPolicy(): (url: string) => boolean {
+  const origins = new Set<string>();
+  // Browsers may name only the origin. After a redirect they name the first URL.
+  const findOrigin = (url: string): string => {
+    try {
+      return new URL(url, document.baseURI).origin;
+    } catch {
+      return url;
+    }
+  };
+  addEventListener(
+    "securitypolicyviolation",
+    ({ blockedURI, disposition, effectiveDirective }) => {
+      if (disposition !== "report" && effectiveDirective === "connect-src")
+        origins.add(findOrigin(blockedURI));
+    },
+    true,
+  );
+  // Browsers also block plain HTTP on a page with HTTPS, and have no event for that.
+  const isMixed = (origin: string): boolean =>
+    location.protocol === "https:" && origin.startsWith("http:");
+  return (url) => origins.has(findOrigin(url)) || isMixed(findOrigin(url));
+}
+
+function sendReport(report: object): void {
+  navigator.sendBeacon(send, new Blob([JSON.stringify(report)], { type: "application/json" }));
+}
+
 /** The POPs that the server wants this browser to measure, with their URLs. */
 async function askTargets(): Promise<[string, string][]> {
   if (template === "") return [];
@@ -88,6 +122,7 @@ async function askTargets(): Promise<[string, string][]> {
 
 async function run(): Promise<void> {
   const wasCalm = failures === undefined || failures === "false" ? () => false : watchPage();
+  const isBlocked = watchPolicy();
   const asked = askName();
   const all = pops
     .split(/\s+/)
@@ -96,20 +131,22 @@ async function run(): Promise<void> {
   const some = all.sort(() => Math.random() - 0.5).slice(0, POPS_MAX);
   some.push(...(await askTargets().catch(() => [])));
   const latencies: { pop: string; ms: number }[] = [];
-  const failed: string[] = [];
+  const missed: [string, string][] = [];
   // One after the other: at the same time they would slow each other down.
   for (const [pop, url] of some) {
     const ms = await measure(url).catch(() => null);
-    if (ms === null) failed.push(pop);
+    if (ms === null) missed.push([pop, url]);
     else latencies.push({ pop, ms });
   }
+
+  if (missed.length > 0) await new Promise((resolve) => setTimeout(resolve, VIOLATION_MS));
+  const blocked = missed.filter(([, url]) => isBlocked(url)).map(([pop]) => pop);
+  const failed = missed.filter(([, url]) => !isBlocked(url)).map(([pop]) => pop);
   const reachability = wasCalm() && latencies.length > 0 ? { failed } : undefined;
   const name = await asked;
-  if (latencies.length === 0 && name === undefined) return;
-  navigator.sendBeacon(
-    send,
-    new Blob([JSON.stringify({ latencies, name, reachability })], { type: "application/json" }),
-  );
+  if (latencies.length > 0 || name !== undefined) sendReport({ latencies, name, reachability });
+  // In a report of its own, because servers up to 0.5.0 refuse one with this field.
+  if (blocked.length > 0) sendReport({ latencies: [], blocked });
 }
 
 if (Math.random() < Number(share)) {

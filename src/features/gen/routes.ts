@@ -7,6 +7,7 @@ import { routes as anycast_routes } from "../anycast/routes.ts";
 import { routes as probes_routes } from "../probes/routes.ts";
 import { routes as verdicts_routes } from "../verdicts/routes.ts";
 import { routes as latency_routes } from "../latency/routes.ts";
+import { routes as measuring_routes } from "../measuring/routes.ts";
 import { routes as resources_routes } from "../resources/routes.ts";
 import { routes as cluster_routes } from "../cluster/routes.ts";
 import { routes as databases_routes } from "../databases/routes.ts";
@@ -34,6 +35,7 @@ export const routes = [
   probes_routes,
   verdicts_routes,
   latency_routes,
+  measuring_routes,
   resources_routes,
   cluster_routes,
   databases_routes,

@@ -12,6 +12,7 @@ import { service as probes_service } from "../probes/service.ts";
 import { service as verdicts_service } from "../verdicts/service.ts";
 import { service as strategies_service } from "../strategies/service.ts";
 import { service as latency_service } from "../latency/service.ts";
+import { service as measuring_service } from "../measuring/service.ts";
 import { service as resources_service } from "../resources/service.ts";
 import { service as cluster_service } from "../cluster/service.ts";
 import { service as databases_service } from "../databases/service.ts";
@@ -49,6 +50,7 @@ export const services = [
   verdicts_service,
   strategies_service,
   latency_service,
+  measuring_service,
   resources_service,
   cluster_service,
   databases_service,

@@ -11,6 +11,13 @@ import { TAGS } from "./users.ts";
 
 /** What takes longer was no measurement of a network. */
 export const MS_MAX = 10_000;
+/**
+ * An agent that reports less has measured a proxy in front of its machine, or uses another unit. Only the
+ * operator's own networks can be so near.
+ */
+export const AGENT_MS_MIN = 0.3;
+/** An agent measures once a minute, and its clock may be wrong by some minutes. */
+export const REPORT_AGE_MAX_MS = 600_000;
 
 /** Gathers reports, and hands them to the cluster thread with each tick. */
 export function createOutbox(post: Host["post"]) {

@@ -6,56 +6,19 @@ import { pageQuery, pageReply } from "../../http/paging.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { learningRoutes, NO_POLICY, policyQuery } from "./learning-routes.ts";
-import { MS_MAX } from "./passing.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
 
-/** POPs in one report. */
-const POPS_MAX = 16;
-const PATH = "/api/v1/latencies";
+export const PATH = "/api/v1/latencies";
 const REACHABILITY_PATH = "/api/v1/reachability";
 
-const measuredQuery = z.strictObject({
+export const measuredQuery = z.strictObject({
   client: z
     .string()
     .refine((text) => parseAddress(text) !== null, "is not an IP address")
     .describe("Address of the browser. Only its region is kept."),
 });
-
-const measuredFields = z.strictObject({
-  latencies: z
-    .array(
-      z.strictObject({
-        pop: z.string().max(255).describe("Id of the POP, or `pool/endpoint` of a CDN."),
-        ms: z.number().positive().max(MS_MAX).describe("Time from request to response."),
-      }),
-    )
-    .max(POPS_MAX)
-    .describe("What the browser has measured. It may be empty if there is a name."),
-  name: z
-    .string()
-    .regex(/^u-[a-z0-9]{8,61}$/)
-    .optional()
-    .describe("First label of the name that the browser looked up."),
-  // An object, because gRPC cannot tell an empty list from none.
-  reachability: z
-    .strictObject({
-      failed: z
-        .array(z.string().max(255))
-        .max(POPS_MAX)
-        .describe("POPs and CDNs that it has tried and could not reach."),
-    })
-    .optional()
-    .describe(
-      "Give it only if the report lists every POP and CDN that failed. Without it, only the latencies are used.",
-    ),
-});
-
-const measuredBody = measuredFields.refine(
-  ({ latencies, name }) => latencies.length > 0 || name !== undefined,
-  "has neither latencies nor a name",
-);
 
 const reachabilityDocument = {
   name: "Reachability",
@@ -128,30 +91,5 @@ export const routes: readonly RouteRow[] = [
         page,
         REACHABILITY_PATH,
       ),
-  }),
-  route({
-    id: "reportLatencies",
-    method: "POST",
-    // The caller names the client, so one caller can speak for all networks of a region.
-    role: "report",
-    path: PATH,
-    doc: "Reports what a browser has measured. The web server that serves the page sends it on.",
-    query: measuredQuery,
-    body: measuredBody,
-    replies: [
-      one("Condition", "The report was received."),
-      one("Problem", "None of the POPs exists.", 404),
-      one("Problem", "A latency is physically impossible. The report is ignored.", 422),
-    ],
-    handle(latency, { client }, _, { reachability, ...report }) {
-      const outcome = latency.measured(client, { ...report, failed: reachability?.failed });
-      if (outcome === "taken") return jsonReply({ ok: true, reasons: [] });
-      return outcome === "unknown"
-        ? problemReply(404, "None of these POPs exists.")
-        : problemReply(
-            422,
-            "A latency is below the travel time of light from this client to the POP.",
-          );
-    },
   }),
 ];

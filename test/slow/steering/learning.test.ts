@@ -115,6 +115,15 @@ test("a preview shows the gain, and one line takes it", { skip: noValidators }, 
   assert.equal(samples.get(slow), 0.17);
   assert.equal((await runVerb(site, "learning", "other")).code, 1);
 
+  for (const at of [1, 2, 3]) {
+    const latencyProblem = { at, reason: "ss cannot be run", mayBeIdle: false };
+    await api("/api/v1/load?endpoint=www/ams&load=1", "POST", { latencyProblem });
+  }
+  await untilPasses("the agent in Amsterdam is a trouble", async () => {
+    const { out } = await runVerb(site, "troubles");
+    assert.match(out, /agent of www\/ams yields no latencies\n.*\n +ss cannot be run/);
+  });
+
   // Amsterdam is nearer than London, but nobody has measured it.
   assert.equal((await runVerb(site, "force", "down", "fra")).code, 0);
   assert.deepEqual(await findClientsOf("lhr"), GERMANS);

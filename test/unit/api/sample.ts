@@ -260,6 +260,12 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
     drain: all,
     explain: all,
     latency: all,
+    measuring: {
+      takeReport: (...report: Parameters<SampleView["measured"]>) => ({
+        outcome: all.measured(...report),
+        unknown: [],
+      }),
+    },
     overview: createScoped(all as never, SINGLE_SERVER),
     overload: { busiestIn: (_: string, limit: number) => all.busiest(limit) },
     probes: {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { routes } from "../../../../src/features/latency/routes.ts";
+import { routes } from "../../../../src/features/measuring/routes.ts";
 import { view } from "../../api/sample.ts";
 
 async function report(client: string, latencies: unknown, name?: string): Promise<number> {

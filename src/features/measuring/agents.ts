@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds agents that yield no latencies.
+ *
+ * An agent reports what it knows to be broken. But it cannot tell an idle machine from one whose clients it
+ * does not see, as with a web server in a container. This server can: it knows where it sends clients.
+ */
+
+import { addressText } from "../../base/address.ts";
+import { REASON_MAX } from "../../base/latency-problem.ts";
+import { getOrCompute } from "../../base/remembered.ts";
+import type { Symptom } from "../../documents/symptom.ts";
+import { parsePrefix } from "../../geo/prefix.ts";
+import type { LoadFigures, LoadReading } from "../../health/types.ts";
+import { isImpossible } from "../../planning/latencies.ts";
+import type { CoreView } from "../../reconcile/state.ts";
+import { AGENT_MS_MIN, REPORT_AGE_MAX_MS } from "../latency/passing.ts";
+import type { UserLocator } from "../latency/users.ts";
+import type { Uses } from "./uses.ts";
+
+/** A fault is a trouble after so many measurements, or so long. One may fail while a log is rotated. */
+const FAULT = { count: 3, ms: 180_000 } as const;
+/** An agent must see so many networks in so long a time, if its endpoint gets so many answers all along. */
+const EXPECTED = { networks: 5, ms: 300_000, perSecond: 0.5 } as const;
+/** An agent that has stopped is reported as one without load. Milliseconds. */
+const FORGET_MS = 300_000;
+/** Networks of one list that are checked. The agent has chosen them at random. */
+const CHECKED_MAX = 32;
+
+const IMPOSSIBLE =
+  "its times are below the travel time of light: check their unit, the location of the POP, and whether a proxy in front ends the connections";
+
+interface Agent {
+  heardAt: number;
+  /** Of its last measurement, by its own clock. */
+  measuredAt: number;
+  fault: { reason: string; count: number; readonly since: number } | null;
+  /** The time since which it has had clients, and has seen too few networks. */
+  quietSince: number;
+  /** Those that it has seen since. */
+  readonly networks: Set<string>;
+  /** The likely cause, should it stay quiet. */
+  suspicion: string;
+}
+
+export class AgentWatch {
+  readonly #core: CoreView;
+  readonly #locateUser: UserLocator;
+  readonly #now: () => number;
+  /** By key of the request for load. */
+  readonly #agents = new Map<string, Agent>();
+
+  constructor(core: CoreView, locateUser: UserLocator, now: () => number) {
+    this.#core = core;
+    this.#locateUser = locateUser;
+    this.#now = now;
+  }
+
+  /** Returns the POP of an agent that is set up to measure latencies, and otherwise null. */
+  noteReading({ key, figures }: LoadReading): string | null {
+    if (figures === null) return null;
+
+    const measuredAt = figures.latencies?.at ?? figures.latencyProblem?.at;
+    if (measuredAt === undefined) {
+      // Pushed loads also come by way of other servers, which leave out the latencies.
+      const isPushed = this.#core.loadTable.plan.targets.get(key)?.load?.format === "push";
+      if (!isPushed) this.#agents.delete(key);
+      return null;
+    }
+
+    const pops = this.#listPops(key);
+    if (pops.length === 0) return null;
+
+    const now = this.#now();
+    const agent = getOrCompute(this.#agents, key, () => createAgent(now));
+    const isNew = measuredAt !== agent.measuredAt;
+    agent.heardAt = now;
+    agent.measuredAt = measuredAt;
+
+    const reason = findFault(figures, pops);
+    if (reason !== null) noteFault(agent, reason, isNew, now);
+    else if (isNew) this.#judgeNetworks(agent, figures, pops[0]!);
+    return pops[0]!;
+  }
+
+  look({ rates }: Uses): void {
+    const now = this.#now();
+    for (const [key, agent] of this.#agents) {
+      if (agent.heardAt < now - FORGET_MS) this.#agents.delete(key);
+
+      const rate = this.#listEndpoints(key).reduce((sum, id) => sum + (rates.get(id) ?? 0), 0);
+      if (rate < EXPECTED.perSecond) agent.quietSince = now;
+    }
+  }
+
+  *listSymptoms({ rates }: Uses): Generator<Symptom> {
+    for (const [key, agent] of this.#agents) {
+      const subject = this.#listEndpoints(key).find((id) => rates.has(id));
+      const detail = describeTrouble(agent, this.#now());
+      if (subject !== undefined && detail !== null)
+        yield { kind: "endpoint-latencies", subject, details: [detail] };
+    }
+  }
+
+  #judgeNetworks(agent: Agent, { latencies, latencyProblem }: LoadFigures, pop: string): void {
+    const now = this.#now();
+    const checked = latencies?.networks.slice(0, CHECKED_MAX) ?? [];
+    const usable = checked.filter(([network, ms]) => this.#isUsable(network, pop, ms));
+    const isMostlyUnusable = usable.length < checked.length / 2;
+    if (isMostlyUnusable && checked.length >= EXPECTED.networks) {
+      noteFault(agent, IMPOSSIBLE, true, now);
+      return;
+    }
+
+    agent.fault = null;
+    for (const [network] of usable) agent.networks.add(network);
+    if (agent.networks.size >= EXPECTED.networks) {
+      agent.networks.clear();
+      agent.quietSince = now;
+    }
+
+    if (checked.length === 0)
+      agent.suspicion = cleanReason(latencyProblem?.reason ?? "its list of connections is empty");
+    else if (isMostlyUnusable) agent.suspicion = IMPOSSIBLE;
+    else agent.suspicion = "it sees hardly any networks: a proxy in front may end the connections";
+  }
+
+  /** As the estimator decides it. */
+  #isUsable(network: string, pop: string, ms: number): boolean {
+    const prefix = parsePrefix(network);
+    if (typeof prefix === "string") return false;
+
+    const { regions } = this.#locateUser(addressText(prefix.octets));
+    const isOwnNetwork = regions.some(({ region }) => region.startsWith("net/"));
+    if (ms < AGENT_MS_MIN && !isOwnNetwork) return false;
+    return !regions.some((place) => isImpossible(this.#core, place, [{ pop, ms }], true));
+  }
+
+  #listEndpoints(key: string): readonly string[] {
+    return this.#core.loadTable.users.get(key) ?? [];
+  }
+
+  #listPops(key: string): readonly string[] {
+    const { at, endpoints } = this.#core.endpoints;
+    const pops = this.#listEndpoints(key).flatMap(
+      (id) => endpoints[at.get(id) ?? -1]?.pop.id ?? [],
+    );
+    return [...new Set(pops)];
+  }
+}
+
+function createAgent(now: number): Agent {
+  return {
+    heardAt: now,
+    measuredAt: Number.NaN,
+    fault: null,
+    quietSince: now,
+    networks: new Set(),
+    suspicion: "",
+  };
+}
+
+/** What is wrong whether or not the machine has clients. */
+function findFault(figures: LoadFigures, pops: readonly string[]): string | null {
+  const { latencies, latencyProblem } = figures;
+  if (latencyProblem?.mayBeIdle === false) return cleanReason(latencyProblem.reason);
+  if (latencies === undefined) return null;
+
+  if (pops.length > 1)
+    return `one agent answers for endpoints at ${pops[0]} and ${pops[1]}, so its latencies belong to no POP: give each POP its own`;
+
+  const aheadMs = latencies.at - Date.now();
+  if (Math.abs(aheadMs) <= REPORT_AGE_MAX_MS) return null;
+  const minutes = Math.round(Math.abs(aheadMs) / 60_000);
+  return `its measurements are ignored, because they are dated ${minutes} minutes ${aheadMs > 0 ? "ahead" : "ago"}: check the clocks of both machines`;
+}
+
+function noteFault(agent: Agent, reason: string, isNew: boolean, now: number): void {
+  agent.fault ??= { reason, count: 0, since: now };
+  agent.fault.reason = reason;
+  if (isNew) agent.fault.count += 1;
+  agent.quietSince = now;
+}
+
+function describeTrouble({ fault, quietSince, suspicion }: Agent, now: number): string | null {
+  if (fault !== null)
+    return fault.count >= FAULT.count || now >= fault.since + FAULT.ms ? fault.reason : null;
+  return now >= quietSince + EXPECTED.ms ? `clients are sent there, but ${suspicion}` : null;
+}
+
+/** It may quote the output of any program. */
+function cleanReason(reason: string): string {
+  return reason.slice(0, REASON_MAX).replace(/\p{C}/gu, " ");
+}

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds out why the requests of browsers yield nothing.
+ *
+ * Their contents are untrusted. The texts are therefore fixed, and quote nothing but names, which are cut
+ * and reduced to harmless characters.
+ */
+
+import { listText } from "../../base/list-text.ts";
+import { type Symptom, warned } from "../../documents/symptom.ts";
+import { parseAddress, parseLogged } from "../../geo/prefix.ts";
+import type { BrowserRequest } from "../../http/browser-request.ts";
+import type { DesiredState } from "../../resource/types.ts";
+import { type Flaw, RecentRequests, type Threshold } from "./recent.ts";
+
+/** One of several web servers or pages may be wrong, and a page measures only a few of its POPs. */
+const SOME: Threshold = { countMin: 5, ratioMin: 0.1 };
+/** For what also happens in a sound setup, such as to the users of a VPN. */
+const MOST: Threshold = { countMin: 5, ratioMin: 0.5 };
+/** For what is normal in a single report. */
+const ALL: Threshold = { countMin: 20, ratioMin: 0.95 };
+
+const NAME_MAX = 40;
+const DETAILS_MAX = 5;
+const POPS_NAMED_MAX = 12;
+const UNKNOWN_KEY = "unknown ";
+const NO_FAILURES_KEY = "no failures";
+
+const SUBJECTS = {
+  script: "requests for the script",
+  targets: "requests for targets",
+  report: "reports",
+} as const;
+
+const NEEDS_TOKEN = "send a token of the role `report`, from `azimuth token add`";
+
+/** By the reason for which the API has refused a request. */
+const REMEDIES: Readonly<Record<string, string>> = {
+  plain: "this port speaks only HTTPS: write https:// in proxy_pass",
+  origin: "the web server must remove the header Origin, and must not pass on the page's Host",
+  body: "the body is too large",
+  rate: "they exceed node.apiAccess.requestsPerSecond: lower data-share",
+  token: `the token is wrong, revoked or expired: ${NEEDS_TOKEN}`,
+  credentials: `they have no token: ${NEEDS_TOKEN}`,
+  role: `their role is too low: ${NEEDS_TOKEN}`,
+  rights: `the token is limited to zones: ${NEEDS_TOKEN}`,
+};
+
+export interface ReportFacts {
+  /** Checksum of the client's network. */
+  readonly network: number;
+  /** What it has measured or could not reach, each once. */
+  readonly names: readonly string[];
+  readonly unknown: readonly string[];
+  readonly isImpossible: boolean;
+  readonly lacksFailures: boolean;
+}
+
+export class BrowserWatch {
+  readonly #now: () => number;
+  readonly #requests = {
+    script: new RecentRequests(),
+    targets: new RecentRequests(),
+    report: new RecentRequests(),
+  };
+  readonly #contents = new RecentRequests();
+  readonly #blocks = new RecentRequests();
+  #lastFlaw: string | null = null;
+  #hasServedScript = false;
+
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  noteRequest(request: BrowserRequest, hasNoTargets: boolean): void {
+    const flaw = findRequestFlaw(request) ?? (hasNoTargets ? NO_TARGETS_FLAW : null);
+    this.#requests[request.part].add(this.#now(), flaw === null ? [] : [flaw]);
+
+    if (flaw !== null) this.#lastFlaw = flaw.text;
+    else if (request.part === "script") this.#hasServedScript = true;
+  }
+
+  noteReport(facts: ReportFacts): void {
+    const flaws = listReportFlaws(facts);
+    this.#contents.add(this.#now(), flaws);
+    this.#blocks.add(this.#now(), []);
+    this.#lastFlaw = flaws.find(({ countMin }) => countMin < ALL.countMin)?.text ?? null;
+  }
+
+  noteBlocked(pops: readonly string[]): void {
+    const flaws = [...new Set(pops.map(quoteName))].map((name) =>
+      createFlaw(
+        SOME,
+        `pages may not request the URL of ${name}: allow it in connect-src of their Content Security Policy, and use https://`,
+      ),
+    );
+    this.#blocks.add(this.#now(), flaws);
+    this.#lastFlaw = flaws[0]?.text ?? this.#lastFlaw;
+  }
+
+  /** A hint at why no report arrives, from requests that are too few for a trouble. */
+  describeLastSign(): string | null {
+    if (this.#lastFlaw !== null || !this.#hasServedScript) return this.#lastFlaw;
+    return "browsers have fetched the script: check the URLs in data-pops or data-url, data-share, the path of the reports, and connect-src of the page";
+  }
+
+  listSymptoms({ pops, maps }: Pick<DesiredState, "pops" | "maps">): readonly Symptom[] {
+    const lists = [...Object.values(this.#requests), this.#contents, this.#blocks];
+    const wantsFailures = maps.some(({ reachability }) => reachability);
+    const flaws = lists
+      .flatMap((list) => list.listLastingFlaws(this.#now()))
+      .filter(({ key }) => wantsFailures || key !== NO_FAILURES_KEY)
+      .slice(0, DETAILS_MAX);
+
+    const popIds = pops.map(({ id }) => id);
+    const details = flaws.map(({ key, text }) =>
+      key.startsWith(UNKNOWN_KEY)
+        ? `${text}; the POPs are ${listText(popIds, POPS_NAMED_MAX)}`
+        : text,
+    );
+    return warned("browser-reports", details);
+  }
+}
+
+function createFlaw(threshold: Threshold, text: string, key = text): Flaw {
+  return { ...threshold, key, text };
+}
+
+function quoteName(name: string): string {
+  const harmless = name.slice(0, NAME_MAX).replace(/[^\w./-]/g, "?");
+  return `"${harmless}${name.length > NAME_MAX ? "…" : ""}"`;
+}
+
+function findRequestFlaw(request: BrowserRequest): Flaw | null {
+  const { part, status, peer } = request;
+  if (status < 400) return isClientProxy(request) ? PROXY_FLAW : null;
+
+  const cause = explainRefusal(request);
+  if (cause === null) return null;
+
+  const [threshold, remedy] = cause;
+  const sender = peer === "" ? "" : ` from ${peer}`;
+  const text = `${SUBJECTS[part]}${sender} get status ${status}: ${remedy}`;
+  return createFlaw(threshold, text, remedy);
+}
+
+/** Null if the contents of the report are the cause. `listReportFlaws` knows more about them. */
+function explainRefusal(request: BrowserRequest): readonly [Threshold, string] | null {
+  const { part, status, refusal, client, policy } = request;
+  if (refusal !== undefined) return [refusal === "body" ? MOST : SOME, REMEDIES[refusal]!];
+  if (part === "report" && (status === 404 || status === 422)) return null;
+
+  if (status >= 500) return [SOME, "the server is too busy or has failed: read its log"];
+  if (part !== "script" && parseAddress(client ?? "") === null)
+    return [SOME, "`client` is missing or no address: add client=$remote_addr in proxy_pass"];
+  if (part !== "targets") return [MOST, "the body or the query is not valid"];
+
+  if (status === 404) return [SOME, `there is no policy ${quoteName(policy ?? "")}`];
+  return [SOME, "the query must have `policy` and `client`, and nothing else"];
+}
+
+const NO_TARGETS_FLAW = createFlaw(
+  MOST,
+  "browsers get no POPs to measure: `client` must be an address that the map knows, and the policy must choose POPs by distance or latency",
+);
+
+const PROXY_FLAW = createFlaw(
+  MOST,
+  "`client` is the address of a proxy or CDN, because X-Forwarded-For names another one: set up real_ip in nginx",
+);
+
+function isClientProxy({ client, forwardedFor }: BrowserRequest): boolean {
+  const named = parseLogged(client ?? "");
+  if (named === null || forwardedFor === undefined) return false;
+
+  const { octets } = named;
+  const hops = forwardedFor.split(",").flatMap((hop) => parseLogged(hop.trim()) ?? []);
+  return hops.length > 0 && !hops.some((hop) => Buffer.compare(hop.octets, octets) === 0);
+}
+
+function listReportFlaws(facts: ReportFacts): readonly Flaw[] {
+  const { network, names, unknown, isImpossible, lacksFailures } = facts;
+  const flaws = [...new Set(unknown.map(quoteName))].map((name) =>
+    createFlaw(SOME, `reports name ${name}, which does not exist`, UNKNOWN_KEY + name),
+  );
+
+  if (isImpossible) {
+    const text =
+      "reports are ignored, because their times are below the travel time of light: check that each URL leads to its own POP, the location of the POPs, and that `client` is the browser's address";
+    flaws.push(createFlaw(MOST, text));
+  }
+  if (names.length === 1 && unknown.length === 0) {
+    const text = `reports measure only ${quoteName(names[0]!)}, so nothing can be compared: check the URLs of the other POPs`;
+    flaws.push(createFlaw(ALL, text));
+  }
+  if (lacksFailures) {
+    const text =
+      "`reachability` is on, but no report lists failures: add data-failures to the script";
+    flaws.push(createFlaw(ALL, text, NO_FAILURES_KEY));
+  }
+
+  const text =
+    "all reports come from one network: `client` must be the browser's address, not that of a proxy";
+  return [...flaws, createFlaw(ALL, text, `network ${network}`)];
+}

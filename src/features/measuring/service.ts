@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reports sources of latencies that are switched on and yield nothing. Nobody else would notice: browsers
+ * ignore the reply to a report, and a policy without measurements steers by the map.
+ *
+ * Each server judges the requests and agents that it sees itself, so a follower reports its own.
+ */
+
+import type { Symptom } from "../../documents/symptom.ts";
+import { healthRole } from "../../failover/cluster-health.ts";
+import type { BrowserRequest } from "../../http/browser-request.ts";
+import type { ReportOutcome } from "../../planning/latencies.ts";
+import type { Traffic } from "../../planning/traffic.ts";
+import { indexDestinations } from "../../planning/unreached.ts";
+import { defineService, type Host, type Service } from "../../service-host/service.ts";
+import { service as impactService } from "../impact/service.ts";
+import { type BrowserReport, service as latencyService } from "../latency/service.ts";
+import { createUserLocator } from "../latency/users.ts";
+import { AgentWatch } from "./agents.ts";
+import { ArrivalWatch } from "./arrivals.ts";
+import { BrowserWatch } from "./browsers.ts";
+import { findUses, NO_USES } from "./uses.ts";
+
+/** Rates of queries cover half a minute, so they are read that often. Milliseconds. */
+const LOOK_MS = 30_000;
+/** From a change of the configuration to the next look. Many changes in a row share one. */
+const SETTLE_MS = 2000;
+
+export interface Receipt {
+  readonly outcome: ReportOutcome;
+  /** Names in the report that are neither POPs nor CDNs. */
+  readonly unknown: readonly string[];
+}
+
+export interface MeasuringService extends Service {
+  /** Passes on the report of the browser with this address. */
+  takeReport(client: string, report: BrowserReport): Receipt;
+  /** A page's policy has kept the browser from measuring these POPs. */
+  takeBlocked(pops: readonly string[]): void;
+  noteRequest(request: BrowserRequest): void;
+  symptoms(): readonly Symptom[];
+}
+
+export interface MeasuringOptions {
+  readonly loop: Pick<Host["loop"], "core" | "publisher">;
+  /** Milliseconds of the monotonic clock. */
+  readonly now: () => number;
+  readonly traffic: () => Traffic;
+  readonly measured: (client: string, report: BrowserReport) => ReportOutcome;
+  /** The POPs that a browser is told to measure; null if there is no such policy. */
+  readonly targets: (client: string, policy: string) => readonly string[] | null;
+  /** False for a follower: it does not see the reports that other servers get. */
+  readonly seesAllReports: boolean;
+}
+
+export const service = defineService("measuring", ({ loop, now, services, data }) =>
+  createMeasuringService({
+    loop,
+    now,
+    traffic: services.get(impactService).traffic,
+    measured: services.get(latencyService).measured,
+    targets: services.get(latencyService).targets,
+    seesAllReports: healthRole(data.node) !== "follows",
+  }),
+);
+
+export function createMeasuringService(options: MeasuringOptions): MeasuringService {
+  const { loop, now, traffic, measured, targets, seesAllReports } = options;
+  const { core } = loop;
+  const locateUser = createUserLocator(loop.publisher);
+  const browsers = new BrowserWatch(now);
+  const agents = new AgentWatch(core, locateUser, now);
+  const arrivals = new ArrivalWatch(core, now);
+  let uses = NO_USES;
+  let nextLookAt = 0;
+
+  const isPop = (name: string): boolean => core.desired.pops.some(({ id }) => id === name);
+  const isKnown = (name: string): boolean =>
+    isPop(name) || indexDestinations(core.endpoints).has(name);
+
+  return {
+    takeReport(client, report) {
+      const outcome = measured(client, report);
+      const reached = report.latencies.map(({ pop }) => pop);
+      const names = [...new Set([...reached, ...(report.failed ?? [])])];
+      const unknown = names.filter((name) => !isKnown(name));
+      // Such a page only looks for the browser's resolver.
+      if (reached.length === 0) return { outcome, unknown };
+
+      if (outcome === "taken") arrivals.hearBrowser(reached.filter(isPop));
+      browsers.noteReport({
+        network: locateUser(client).network,
+        names,
+        unknown,
+        isImpossible: outcome === "impossible",
+        lacksFailures: report.failed === undefined,
+      });
+      return { outcome, unknown };
+    },
+    takeBlocked: (pops) => browsers.noteBlocked(pops),
+    noteRequest(request) {
+      const { part, status, client = "", policy = "" } = request;
+      const hasNoTargets =
+        part === "targets" && status === 200 && targets(client, policy)?.length === 0;
+      browsers.noteRequest(request, hasNoTargets);
+    },
+
+    onProbes(report) {
+      // Without maps, no network can be located.
+      if (report.kind !== "loads" || loop.publisher.image.maps.length === 0) return;
+      for (const reading of report.readings) {
+        const pop = agents.noteReading(reading);
+        if (pop !== null) arrivals.hearAgent(pop);
+      }
+    },
+    onCommand(command) {
+      if (command.kind !== "load-news") return;
+      for (const { isOfAgent, latencies } of command.reports ?? []) {
+        const pops = latencies.map(({ pop }) => pop).filter(isPop);
+        if (!isOfAgent) arrivals.hearBrowser(pops);
+        else for (const pop of pops) arrivals.hearAgent(pop);
+      }
+    },
+    configured() {
+      nextLookAt = Math.min(nextLookAt, now() + SETTLE_MS);
+    },
+    tick() {
+      if (now() < nextLookAt) return;
+      nextLookAt = now() + LOOK_MS;
+
+      uses = findUses(core, traffic);
+      agents.look(uses);
+      arrivals.look(uses);
+    },
+    symptoms: () => [
+      ...browsers.listSymptoms(core.desired),
+      ...agents.listSymptoms(uses),
+      ...(seesAllReports ? arrivals.listSymptoms(uses, browsers.describeLastSign()) : []),
+    ],
+  };
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds the policies that steer by latencies, their endpoints, and how many clients these get. */
+
+import { isHidden } from "../../base/alias-id.ts";
+import type { PolicyRecord } from "../../planning/state.ts";
+import type { Traffic } from "../../planning/traffic.ts";
+import type { CoreView } from "../../reconcile/state.ts";
+import { policyOfBranch } from "../../resource/shares.ts";
+import type { Policy } from "../../resource/types.ts";
+import type { Group } from "../../steer/groups.ts";
+
+/** A policy with `learn`. */
+export interface Learner {
+  readonly id: string;
+  readonly map: string;
+  readonly pops: ReadonlySet<string>;
+  /** Those that are up and not drained: `pool/endpoint`, with its POP. */
+  readonly endpoints: ReadonlyMap<string, string>;
+}
+
+export interface Uses {
+  readonly learners: readonly Learner[];
+  /**
+   * By `pool/endpoint`: answers per second of this server, at least. It has only endpoints whose latencies
+   * are used, and which are up and not drained.
+   */
+  readonly rates: ReadonlyMap<string, number>;
+}
+
+export const NO_USES: Uses = { learners: [], rates: new Map() };
+
+/** An agent measures by default. That it yields nothing matters only to these policies. */
+function usesLatency({ learn, scorer = "distance" }: Policy): boolean {
+  return learn !== undefined || (scorer !== "distance" && scorer !== "static");
+}
+
+export function findUses(core: CoreView, readTraffic: () => Traffic): Uses {
+  const learners: Learner[] = [];
+  const rates = new Map<string, number>();
+  for (const [id, { structure }] of core.policies) {
+    const { policy, groups } = structure;
+    if (isHidden(id) || !usesLatency(policy)) continue;
+
+    const endpoints = new Map(groups.flatMap((group) => listServing(core, group)));
+    for (const endpoint of endpoints.keys()) rates.set(endpoint, 0);
+
+    // If nothing serves, nothing can be measured, and that is a trouble of its own.
+    if (policy.learn === undefined || policyOfBranch(id) !== id || endpoints.size === 0) continue;
+    const members = groups.flatMap((group) => group.endpoints);
+    const pops = new Set(members.map((i) => core.planned.endpoints.endpoints[i]!.pop.id));
+    learners.push({ id, map: policy.map, pops, endpoints });
+  }
+
+  if (rates.size > 0) addRates(rates, core, readTraffic());
+  return { learners, rates };
+}
+
+/** The members of a host endpoint have the agent of the written one. */
+function listServing({ planned }: CoreView, group: Group): (readonly [id: string, pop: string])[] {
+  const { endpoints } = planned.endpoints;
+  return group.endpoints
+    .filter((i) => planned.verdicts[i]?.status === "up")
+    .map((i) => [endpoints[endpoints[i]!.parent ?? i]!.id, endpoints[i]!.pop.id]);
+}
+
+/** An agent sees the clients of all policies, also of those that use no latencies. */
+function addRates(rates: Map<string, number>, core: CoreView, traffic: Traffic): void {
+  for (const [id, record] of core.policies) {
+    const byRegion = traffic.byRegion(id);
+    if (byRegion === null) continue;
+
+    for (const [group, rate] of sumGroupRates(record, byRegion)) {
+      const serving = listServing(core, record.structure.groups[group]!);
+      for (const [endpoint] of serving)
+        if (rates.has(endpoint)) rates.set(endpoint, rates.get(endpoint)! + rate / serving.length);
+    }
+  }
+}
+
+/** Only the preferred group of each region counts: a POP that gets a small overflow may well look idle. */
+function sumGroupRates({ rows }: PolicyRecord, byRegion: Float64Array): Map<number, number> {
+  const sums = new Map<number, number>();
+  for (const [region, rate] of byRegion.entries()) {
+    const { entries, branches } = rows[region]!;
+    const group = entries[0]?.group;
+    if (rate > 0 && group !== undefined && branches === undefined)
+      sums.set(group, (sums.get(group) ?? 0) + rate);
+  }
+  return sums;
+}
