@@ -38,9 +38,10 @@ export function findUses(core: CoreView, readTraffic: () => Traffic): Uses {
   const learners: Learner[] = [];
   const rates = new Map<string, number>();
   for (const [id, { structure }] of core.policies) {
-    const { policy, groups } = structure;
+    const { policy } = structure;
     if (isHidden(id) || !usesLatency(policy)) continue;
 
+    const groups = listOwnGroups(structure);
     const endpoints = new Map(groups.flatMap((group) => listServing(core, group)));
     for (const endpoint of endpoints.keys()) rates.set(endpoint, 0);
 
@@ -53,6 +54,13 @@ export function findUses(core: CoreView, readTraffic: () => Traffic): Uses {
 
   if (rates.size > 0) addRates(rates, core, readTraffic());
   return { learners, rates };
+}
+
+/** `structure.groups` has those of all policies. */
+function listOwnGroups({ lines, groups }: PolicyRecord["structure"]): readonly Group[] {
+  const sections = new Set(lines.flatMap(({ own }) => own));
+  const indices = new Set(sections.values().flatMap((section) => section.groups));
+  return Array.from(indices, (index) => groups[index]!);
 }
 
 /** The members of a host endpoint have the agent of the written one. */

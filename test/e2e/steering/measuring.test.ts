@@ -20,7 +20,7 @@ const BOTH = [
 
 function start(t: TestContext, given = {}) {
   const { policy = { learn: "on" }, map = {}, pool = { load: "agent" }, iad = {} } = given;
-  const { seesAllReports = true, format = "agent" } = given;
+  const { seesAllReports = true, format = "agent", other = {} } = given;
   t.mock.timers.enable({ apis: ["Date"], now: 1_800_000_000_000 });
   const { write } = createFolder(t);
   write("a.zone", "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ 300 NS ns1\nns1 300 A 192.0.2.53\n");
@@ -35,12 +35,19 @@ function start(t: TestContext, given = {}) {
   const networks = { de: { prefixes: ["85.214.0.0/16"], location: "EU/DE" } };
   const config = {
     node: { state: "state", limits: { tableMiB: 16 } },
-    pops: { fra: { latitude: 50, longitude: 8 }, iad: { latitude: 39, longitude: -77 } },
+    pops: {
+      fra: { latitude: 50, longitude: 8 },
+      iad: { latitude: 39, longitude: -77 },
+      sin: { latitude: 1, longitude: 103 },
+    },
     maps: { world: { default: "EU", networks, ...map } },
     loads: { agent: { format, load: "connections", intervalMs: STEP_MS } },
-    pools: { web: { endpoints, ...pool } },
-    policies: { www: { pool: "web", ...policy } },
-    zones: { "a.test": { file: "a.zone", steer: { www: "www" } } },
+    pools: {
+      web: { endpoints, ...pool },
+      asia: { endpoints: { sin: { pop: "sin", v4: "192.0.2.3" } } },
+    },
+    policies: { www: { pool: "web", ...policy }, other: { pool: "asia", ...other } },
+    zones: { "a.test": { file: "a.zone", steer: { www: "www", other: "other" } } },
   };
   const loop = compileAll(write("azimuth.yaml", JSON.stringify(config))).compiled;
   const { core } = loop;
@@ -150,10 +157,16 @@ test("a broken agent is no trouble if its endpoint is draining", (t) => {
   assert.equal(troubles(), "");
 });
 
-test("a broken agent is no trouble if no policy uses latencies", (t) => {
-  const { live, troubles } = start(t, { policy: {} });
+test("a broken agent is no trouble if its policy uses no latencies", (t) => {
+  const { live, troubles } = start(t, { policy: {}, other: { preset: "fastest" } });
   live(30, { fra: empty, iad: complain("no ss", false) });
   assert.equal(troubles(), "");
+});
+
+test("the agents of one policy do not count for another", (t) => {
+  const { live, troubles } = start(t, { other: { learn: "on" } });
+  live(9, { fra: sound, iad: sound });
+  assert.match(troubles(), /^learning-unmeasured other: no browser [^\n]*$/);
 });
 
 test("one agent for two POPs is a trouble", (t) => {
