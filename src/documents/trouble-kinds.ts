@@ -602,8 +602,8 @@ const notice = {
     advice: "Make a token with `azimuth token add NAME --role admin`.",
   },
   upgraded: {
-    title: "Some endpoints or names are treated differently since the upgrade",
-    effect: "Their clients may get other answers than before.",
+    title: "This server behaves differently since the upgrade",
+    effect: "Clients may get other answers than before, and scripts other results.",
     advice:
       "Check them; `GET /api/v1/upgrade` has the whole list. This notice ends a week after the upgrade.",
   },
