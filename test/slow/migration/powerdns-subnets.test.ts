@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Dynamic records with subnets share maps, and answer as if each had its own: here, and on release 0.5.0. */
+
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -28,10 +29,10 @@ import {
   remove,
   replace,
 } from "../../support/migration/powerdns-client.ts";
-import { earlierProgram, lacksCommit } from "../../support/packages/earlier-version.ts";
+import { earlierProgram, lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
 import { runVerb } from "../../support/verbs.ts";
 
-const RELEASE_0_5 = "ff0fcb575";
+const RELEASE_0_5 = RELEASES["0.5.0"];
 const [OWN, EUROPE, REST] = ["192.0.2.1", "192.0.2.2", "192.0.2.3"];
 const ZONE = "PATCH /zones/example.org.";
 

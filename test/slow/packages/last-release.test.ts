@@ -34,40 +34,11 @@ import { startAliasResolver } from "../../support/zones/alias-resolver.ts";
 
 const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
 
-const UNASKED = {
-  why: "a script that was started from a terminal stopped at a question",
-  wrong: { code: 1, questions: 1 },
-  right: { code: 0, questions: 0 },
-};
-
-const WIDE_SCOPES = {
-  why: "the policy of `steer add` lost all cache hits with a second machine; it has `picker: random` now",
-  difference: /^[^\n]*\.etag was [^\n]*$/,
-};
-
 /** Both whole results, or a pattern for their only difference. */
 type Correction = { why: string } & ({ wrong: unknown; right: unknown } | { difference: RegExp });
 
 /** By script and line. Only a result that was wrong may be listed: any other difference breaks somebody. */
-const CORRECTED: Readonly<Record<string, Correction>> = {
-  "a single server: terminal record remove a.test old A": UNASKED,
-  "a single server: terminal zone remove b.test": UNASKED,
-  "a single server: steer add video.a.test 192.0.2.21@fra 192.0.2.22@iad --yes": WIDE_SCOPES,
-  "a single server: resource changes": WIDE_SCOPES,
-  "a single server: undo --yes": {
-    why: "the list of changes named nobody as the author of a local command",
-    difference: /^[^\n]*\.by was "", and is "local user [^\n]*$/,
-  },
-  "a single server: zone remove sub.signed.test": {
-    why: "the reply said nothing about the DS of the removed zone",
-    difference: /^[^\n]*\.warnings was [^\n]*the DS that Azimuth added[^\n]*$/,
-  },
-  "a single server: count sub.signed.test DS": {
-    why: "the DS outlived its zone, so validators rejected that zone at its next provider",
-    wrong: 1,
-    right: 0,
-  },
-};
+const CORRECTED: Readonly<Record<string, Correction>> = {};
 
 /** Fields that differ between two runs of the same program. Only their types are compared. */
 const VOLATILE = [

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The Debian package under a real systemd: what restarts, kills, upgrades and stops do to queries and to XDP. */
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { bootGuest, type Guest, skipGuests } from "../../machine/nspawn.ts";
@@ -24,10 +25,10 @@ import { untilPasses } from "../../support/daemon.ts";
 import { xdpReason } from "../../support/kernel/xdp.ts";
 import { isLong, rounds } from "../../support/long.ts";
 import { nativeForTests } from "../../support/native.ts";
-import { lacksCommit } from "../../support/packages/earlier-version.ts";
+import { lacksCommit, RELEASES } from "../../support/packages/earlier-version.ts";
 
 /** Release 0.5.0, the last one that knows neither the store nor the links of another server. */
-const EARLIER = "ff0fcb575";
+const EARLIER = RELEASES["0.5.0"];
 const { addon, reason } = nativeForTests();
 const skip = skipGuests || (addon === null && reason) || lacksCommit(EARLIER);
 

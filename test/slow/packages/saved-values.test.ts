@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The last good configuration and the saved steering across versions of Node.js, and across releases. */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
@@ -9,12 +10,13 @@ import { ask } from "../../support/daemon-client.ts";
 import {
   earlierProgram,
   lacksCommit,
+  RELEASES,
   startEarlier,
 } from "../../support/packages/earlier-version.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";
 
-const RELEASE_0_5 = "ff0fcb575";
+const RELEASE_0_5 = RELEASES["0.5.0"];
 const FILES = ["state/configuration.last", "state/steering.last"];
 
 function configure(site: Site, port: number, v4: string): void {

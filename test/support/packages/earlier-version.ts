@@ -27,6 +27,7 @@ export const RELEASES = {
   "0.2.0": "9f1ebea6",
   "0.3.0": "70c82c15",
   "0.4.0": "c3b396a1",
+  "0.5.0": "ff0fcb575",
 } as const;
 
 /** Why it cannot be had; false if it can. */
