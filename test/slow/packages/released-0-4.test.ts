@@ -1,55 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The state folders that release 0.4.0 left behind: everything in them is served on. */
+
 import assert from "node:assert/strict";
-import { cpSync, globSync, readFileSync, renameSync } from "node:fs";
+import { globSync } from "node:fs";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
-import { gunzipSync } from "node:zlib";
-import { parseDocument } from "yaml";
+import { test } from "node:test";
 import { Rcode } from "../../../src/dns/iana.ts";
-import {
-  createSite,
-  type Site,
-  startTestDaemon,
-  type TestDaemon,
-  until,
-} from "../../support/daemon.ts";
+import { type Site, startTestDaemon, type TestDaemon, until } from "../../support/daemon.ts";
 import { ask, askUdp, frame, openStream, rdataOf } from "../../support/daemon-client.ts";
 import { askSigned, keysOf, keyTag, validate } from "../../support/dnssec/validate.ts";
 import { deriveKey, deriveSecret, writeTestKey } from "../../support/packages/sample-keys.ts";
-import { freePort, reservePort } from "../../support/ports.ts";
+import { copyFiles, copySample } from "../../support/packages/samples.ts";
+import { reservePort } from "../../support/ports.ts";
 import { bearer } from "../../support/tokens.ts";
 import { runVerb } from "../../support/verbs.ts";
 
 const SAMPLE = join(import.meta.dirname, "../../released/c3b396a1");
 /** The address of the voter is in its store. */
 const VOTER_PORT = 29056;
-const absentResolver = `127.0.0.1:${await freePort()}`;
-
-/** With free ports. The comment at the top of an export stays. */
-function copyFiles(site: Site, part: string): void {
-  cpSync(join(SAMPLE, part), site.folder, { recursive: true });
-  const document = parseDocument(readFileSync(site.configFile, "utf8"));
-  const node = {
-    listen: ["127.0.0.1:0"],
-    api: "127.0.0.1:0",
-    resolvers: [absentResolver],
-    watch: false,
-    log: { level: process.env["E2E_LOG"] ?? "silent" },
-  };
-  for (const [key, value] of Object.entries(node)) document.setIn(["node", key], value);
-  site.write("azimuth.yaml", String(document));
-}
-
-function copySample(t: TestContext, part: string): Site {
-  const site = createSite(t, {});
-  copyFiles(site, part);
-  renameSync(site.path("stored"), site.path("state"));
-  for (const name of globSync("state/*.gz", { cwd: site.folder })) {
-    site.write(name.replace(/\.gz$/, ""), gunzipSync(readFileSync(site.path(name))));
-  }
-  return site;
-}
 
 async function startSample(site: Site): Promise<TestDaemon> {
   const server = await startTestDaemon(site);
@@ -155,13 +123,13 @@ async function assertSigning(site: Site, ...servers: readonly TestDaemon[]): Pro
 }
 
 test("a single server of release 0.4.0 opens whole, and its export takes nothing back", async (t) => {
-  const site = copySample(t, "single");
+  const site = copySample(t, join(SAMPLE, "single"));
   writeTestKey(site);
   const server = await startSample(site);
   await assertAnswers(server, "single");
   await assertTokens(server);
 
-  copyFiles(site, "export");
+  copyFiles(site, join(SAMPLE, "export"));
   await run(site, "reload");
   await assertAnswers(server, "single");
 
@@ -171,13 +139,13 @@ test("a single server of release 0.4.0 opens whole, and its export takes nothing
 
 test("a follower of release 0.4.0 opens whole, alone and with its voter", async (t) => {
   await until("the port of the voter is free", () => reservePort(VOTER_PORT));
-  const edge = copySample(t, "follower");
+  const edge = copySample(t, join(SAMPLE, "follower"));
   edge.write("state/identity/server.key", deriveKey("edge1").pem);
   const follower = await startSample(edge);
   await assertAnswers(follower, "cluster");
   await assertTokens(follower);
 
-  const site = copySample(t, "cluster");
+  const site = copySample(t, join(SAMPLE, "cluster"));
   writeTestKey(site);
   site.write("state/identity/ca.key", deriveKey("ca").pem);
   site.write("state/identity/server.key", deriveKey("ns1").pem);
