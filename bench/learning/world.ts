@@ -25,6 +25,7 @@ export interface Scenario {
   readonly changeHour?: number;
 }
 
+const POPS = { min: 5, max: 30 } as const;
 const NETWORKS_PER_CITY = 200;
 const RESOLVERS_PER_CITY = 5;
 /** The map has these in the region of another city. */
@@ -40,6 +41,27 @@ export interface Hour {
   readonly mapLossMs: number;
   /** Regions that have returned to a POP that they had left. */
   readonly returns: number;
+}
+
+/** Any city can have a POP, also a badly connected one. Small sets are more frequent, as they are among operators. */
+export function drawPops({ places, msOf }: RoundTrips, seed: number): readonly Place[] {
+  const random = createRandom(mixHash(seed) >>> 0);
+  const count = Math.round(POPS.min * (POPS.max / POPS.min) ** random());
+
+  // A city without a round trip to one of the POPs has no clients, so POPs need nearly all of theirs.
+  const isWellMeasured = (pop: Place): boolean =>
+    places.filter((city) => msOf(city, pop) !== undefined).length >= 0.98 * places.length;
+  return places
+    .filter(isWellMeasured)
+    .map((place) => ({ place, order: random() }))
+    .sort((a, b) => a.order - b.order)
+    .slice(0, count)
+    .map(({ place }) => place);
+}
+
+function createRandom(seed: number): () => number {
+  const prng = createPrng(seed);
+  return () => (nextRandom(prng) >>> 0) / 2 ** 32;
 }
 
 function startPlanner(pops: readonly Place[], folder: string) {
@@ -114,8 +136,7 @@ export function simulate(
   seed: number,
   folder: string,
 ): Hour[] {
-  const prng = createPrng(seed);
-  const random = (): number => (nextRandom(prng) >>> 0) / 2 ** 32;
+  const random = createRandom(seed);
   const loop = startPlanner(pops, folder);
   const { core } = loop;
   const { structure, plans } = core.policies.get("web")!;
