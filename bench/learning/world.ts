@@ -150,7 +150,11 @@ export function simulate(
     networks.reduce((sum, { traffic }) => sum + traffic, 0);
 
   let now = 0;
-  const estimator = createEstimator(loop, { latencies: [], compared: [] }, () => now);
+  const estimator = createEstimator(
+    loop,
+    { latencies: [], compared: [], forgotten: [] },
+    () => now,
+  );
   const visit = (
     { user, city, ownMs, region }: (typeof networks)[number],
     served: number,

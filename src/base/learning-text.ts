@@ -25,16 +25,20 @@ interface RegionState {
   readonly bestPop: string;
   readonly movedRatio: number;
   readonly triedPop: string | null;
+  /** A server of 0.5.0 gives neither. */
+  readonly triedNetworks?: number | null;
+  readonly neededNetworks?: number | null;
   readonly isSlow: boolean;
 }
 
-/** Such as `moved; tries ams`. "" for a region that stays where the map has it. */
+/** Such as `moved; tries ams (3 of 8 networks)`. "" for a region that stays where the map has it. */
 export function describeRegion(region: RegionState, isInForce: boolean): string {
-  const { mapPop, bestPop, movedRatio, triedPop, isSlow } = region;
+  const { mapPop, bestPop, movedRatio, triedPop, triedNetworks, neededNetworks, isSlow } = region;
+  const progress = neededNetworks ? ` (${triedNetworks} of ${neededNetworks} networks)` : "";
   const moved = movedRatio === 1 ? "moved" : `${Math.round(100 * movedRatio)} % moved`;
   const notes = [
     bestPop !== mapPop && (isInForce ? moved : "would move"),
-    triedPop !== null && `tries ${triedPop}`,
+    triedPop !== null && `tries ${triedPop}${progress}`,
     isSlow && "slow from every POP",
   ];
   return notes.filter(Boolean).join("; ");

@@ -15,8 +15,20 @@ const regionShape = z.looseObject({
     .describe("Round trip saved compared with `mapPop`. Null until two POPs were compared."),
   movedRatio: z.number().describe("Part of its clients that get `bestPop` instead of `mapPop`."),
   triedPop: z.string().nullable().describe("The POP that some of its networks try now."),
+  triedNetworks: z
+    .number()
+    .int()
+    .nullable()
+    .describe("Networks that were measured at `triedPop` and the usual POP. Null without a trial."),
+  neededNetworks: z
+    .number()
+    .int()
+    .nullable()
+    .describe("Networks that the trial needs: 8, and up to 48 while the result is not clear."),
   trialCostMs: z.number().describe("Estimated mean over all its clients."),
-  isSlow: z.boolean().describe(`Every POP is ${SLOW_MS} ms away or more.`),
+  isSlow: z
+    .boolean()
+    .describe(`Every POP is ${SLOW_MS} ms away or more, by measurement or by its distance alone.`),
 });
 
 export const learningShape = z.looseObject({
@@ -32,5 +44,35 @@ export const learningShape = z.looseObject({
   regions: z.array(regionShape).describe("The measured regions, the busiest first."),
 });
 
+export const relearnShape = z.strictObject({
+  policy: z.string().min(1).optional().describe("Only the map and the POPs of this policy."),
+  region: z
+    .string()
+    .min(1)
+    .optional()
+    .describe("Only this region, such as `EU/DE`, and those within it."),
+  pop: z.string().min(1).optional().describe("Only this POP."),
+});
+
+export const forgottenShape = z.looseObject({
+  count: z.number().int().describe("Results that steering has used, and that are now forgotten."),
+  results: z
+    .array(
+      z.looseObject({
+        map: z.string(),
+        region: z.string(),
+        pop: z.string(),
+        source: z.string().describe("`agents` or `browsers`."),
+        ms: z.number(),
+      }),
+    )
+    .describe("The first thousand of them."),
+  pending: z
+    .array(z.looseObject({ name: z.string(), reason: z.string() }))
+    .describe("Servers and followers that have not confirmed it. They forget when they catch up."),
+});
+
+export type RelearnRequest = z.infer<typeof relearnShape>;
+export type Forgotten = z.infer<typeof forgottenShape>;
 export type Learning = z.infer<typeof learningShape>;
 export type LearnedRegion = z.infer<typeof regionShape>;

@@ -2,7 +2,10 @@
 /** The figures of all regions, by browsers and by agents, and where clients should try other POPs. */
 import { getOrCompute } from "../base/remembered.ts";
 import type { clientSources } from "../geo/latency.ts";
-import { createFigure, RegionFigures } from "./region-figures.ts";
+import { PAIRS_MAX } from "./difference.ts";
+import { createFigure, findGuessedMs, type Win } from "./figure.ts";
+import { isSelected, type Selection } from "./forgetting.ts";
+import { RegionFigures } from "./region-figures.ts";
 import { DAY_MS, HOUR_MS, type Sample } from "./samples.ts";
 
 export interface MeasuredRegion {
@@ -15,6 +18,7 @@ export interface ComparedLatency extends MeasuredRegion {
   readonly pop: string;
   readonly ms: number;
   readonly at: number;
+  readonly win?: Win;
 }
 
 /** Plain data: the servers of a cluster share it. */
@@ -23,7 +27,12 @@ export interface WantedTrials {
   readonly pops: readonly string[];
   /** By `map region`, for those with enough traffic: the POPs that need no trial. */
   readonly settled: Readonly<Record<string, readonly string[]>>;
+  /** By `map region`: former winners, which are tried before all others. A leader of 0.5.0 does not give it. */
+  readonly urgent?: Readonly<Record<string, readonly string[]>>;
 }
+
+/** By `map region pop`: the networks that a trial has compared so far, if there are any. */
+export type TrialProgress = Readonly<Record<string, number>>;
 
 export interface Levels {
   /** The latency of all networks of a region; null while they are too few. */
@@ -40,6 +49,11 @@ const NETWORKS = { all: 131_072, regionMin: 48, regionMax: 2048 } as const;
 const BUSY_PER_HOUR = { start: 25, stop: 12 } as const;
 /** Agents report each minute. A machine that was replaced must not count as a witness for long. */
 const AGENT_SILENCE_MAX_MS = HOUR_MS / 4;
+
+/** A trial goes on if its first networks leave the result open. */
+export function countNeededNetworks(compared: number): number {
+  return compared < NETWORKS_MIN.agents ? NETWORKS_MIN.agents : Math.max(compared, PAIRS_MAX);
+}
 
 interface Entry {
   readonly place: MeasuredRegion;
@@ -59,8 +73,8 @@ export class Comparisons {
   /** `kept`: what was known before a restart. */
   constructor(kept: readonly ComparedLatency[], now: number) {
     this.#settledAt = now;
-    for (const { pop, ms, at, ...place } of kept)
-      this.#hear(place, at)?.known.figures.set(pop, createFigure(ms, at));
+    for (const { pop, ms, at, win, ...place } of kept)
+      this.#hear(place, at)?.known.figures.set(pop, createFigure(ms, at, win));
   }
 
   hearAgent(pop: string, at: number): void {
@@ -91,9 +105,9 @@ export class Comparisons {
       const { place, known } = entry;
       if (known.heardAt <= now - DAY_MS) this.#regions.delete(key);
 
-      const hasWitnesses = (pop: string) =>
-        place.source === "agents" && (this.#agents.get(pop)?.size ?? 0) > 1;
-      const evidence = { networksMin: NETWORKS_MIN[place.source], hasWitnesses };
+      const needsTrials = place.source === "agents";
+      const hasWitnesses = (pop: string) => needsTrials && (this.#agents.get(pop)?.size ?? 0) > 1;
+      const evidence = { networksMin: NETWORKS_MIN[place.source], needsTrials, hasWitnesses };
       if (entry.hasNews) known.compare((pop) => levels.find(place, pop), evidence, now);
       entry.hasNews = false;
       known.follow(levels.findSmoothing(place.map) ** minutes);
@@ -105,27 +119,49 @@ export class Comparisons {
 
   list(): readonly ComparedLatency[] {
     return [...this.#regions.values()].flatMap(({ place, known: { figures } }) => {
+      const listed = Array.from(figures, ([pop, figure]) => {
+        const { ms, comparedAt: at, win } = figure;
+        return { ...place, pop, ms: ms - findGuessedMs(figure), at, ...(win && { win }) };
+      });
+
       // The level lags behind a sudden change. The differences count, so all are raised alike.
-      const raiseMs = Math.max(0, ...figures.values().map(({ ms }) => 0.1 - ms));
-      return Array.from(figures, ([pop, { ms, comparedAt }]) => ({
-        ...place,
-        pop,
-        ms: Math.round(10 * (ms + raiseMs)) / 10,
-        at: comparedAt,
-      }));
+      const raiseMs = Math.max(0, ...listed.map(({ ms }) => 0.1 - ms));
+      for (const row of listed) row.ms = Math.round(10 * (row.ms + raiseMs)) / 10;
+      return listed;
     });
+  }
+
+  /** Forgets the selected results, and the samples that they were made of. */
+  forget(selection: Selection): void {
+    for (const { place, known } of this.#regions.values()) {
+      for (const pop of new Set([...known.figures.keys(), ...known.samples.pops.keys()]))
+        if (isSelected(selection, { ...place, pop })) known.forget(pop);
+    }
+  }
+
+  listProgress(): TrialProgress {
+    const progress: Record<string, number> = {};
+    for (const { place, known, isBusy } of this.#regions.values()) {
+      for (const [pop, networks] of isBusy ? known.progress : [])
+        if (networks > 0) progress[`${place.map} ${place.region} ${pop}`] = networks;
+    }
+    return progress;
   }
 
   listWantedTrials(isOpen: (place: MeasuredRegion) => boolean): WantedTrials {
     const pops = [...this.#measuringPops.keys()];
 
     const settled: Record<string, readonly string[]> = {};
+    const urgent: Record<string, readonly string[]> = {};
     for (const { place, known, isBusy } of this.#regions.values()) {
       if (place.source !== "agents" || !isBusy || !isOpen(place)) continue;
-      if (pops.includes(known.samples.usualPop))
-        settled[`${place.map} ${place.region}`] = known.settledPops;
+      if (!pops.includes(known.samples.usualPop)) continue;
+
+      const key = `${place.map} ${place.region}`;
+      settled[key] = known.settledPops;
+      if (known.urgentPops.length > 0) urgent[key] = known.urgentPops;
     }
-    return { pops: pops.sort(), settled };
+    return { pops: pops.sort(), settled, urgent };
   }
 
   /** Null if there is no room for one more region. */

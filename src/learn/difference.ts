@@ -3,7 +3,7 @@
  * How much slower one POP is than another, for networks that were measured at both. Their last mile is the same
  * at both POPs, so a few networks tell more than the means of thousands.
  */
-import { DAY_MS, type Sample } from "./samples.ts";
+import { DAY_MS, type Sample, type Samples } from "./samples.ts";
 
 export interface Difference {
   /** The median; 0 if it is not clear which POP is faster. */
@@ -13,18 +13,21 @@ export interface Difference {
   readonly highMs: number;
   /** Enough of the networks were measured at both POPs since then. */
   readonly at: number;
+  /** Half of the networks were measured at the usual POP since then. */
+  readonly usualAt: number;
 }
 
 export interface Evidence {
   readonly networksMin: number;
+  /** False for browsers, which measure other POPs without being sent there. */
+  readonly needsTrials: boolean;
   /** Whether a POP has several agents, so that none of them may decide alone. */
   readonly hasWitnesses: (pop: string) => boolean;
 }
 
-type Samples = ReadonlyMap<number, Sample>;
-
-interface Pair {
-  readonly samples: readonly Sample[];
+export interface Pair {
+  /** At the usual POP, and at the other. */
+  readonly samples: readonly [Sample, Sample];
   readonly ms: number;
   readonly at: number;
 }
@@ -34,17 +37,44 @@ export const PAIRS_MAX = 48;
 const MISPLACED = { ratio: 1.5, ms: 15 } as const;
 const WITNESSED_PAIRS_MIN = 3;
 
-/** `other` minus `usual`. Null without enough networks. */
+/** By POP: the networks that were also measured at the usual one, the newest first. */
+export function listPairs(
+  byPop: ReadonlyMap<string, Samples>,
+  usualPop: string,
+): ReadonlyMap<string, readonly Pair[]> {
+  const pairsByPop = new Map<string, Pair[]>();
+  if (byPop.size < 2) return pairsByPop;
+
+  const usual = byPop.get(usualPop)!;
+  const slowestMs = MISPLACED.ratio * findMedian([...usual.values()]) + MISPLACED.ms;
+  for (const [pop, other] of byPop) {
+    if (pop === usualPop) continue;
+
+    const pairs: Pair[] = [];
+    for (const [network, there] of other) {
+      const here = usual.get(network);
+      if (here === undefined || here.ms > slowestMs) continue;
+      pairs.push({
+        samples: [here, there],
+        ms: there.ms - here.ms,
+        at: Math.min(here.at, there.at),
+      });
+    }
+    pairsByPop.set(
+      pop,
+      pairs.reverse().sort((a, b) => b.at - a.at),
+    );
+  }
+  return pairsByPop;
+}
+
+/** The other POP minus the usual one. Null without enough networks. */
 export function measureDifference(
-  usual: Samples,
-  other: Samples,
+  all: readonly Pair[],
   evidence: Evidence,
   now: number,
 ): Difference | null {
   const { networksMin } = evidence;
-  if (Math.min(usual.size, other.size) < networksMin) return null;
-
-  const all = listPairs(usual, other).sort((a, b) => b.at - a.at);
   const pairs = all.filter(({ at }, i) => i < networksMin || (i < PAIRS_MAX && at > now - DAY_MS));
   if (pairs.length < networksMin) return null;
 
@@ -57,21 +87,16 @@ export function measureDifference(
   const lowMs = Math.min(sorted[outside]!, ...witnessed);
   const highMs = Math.max(sorted.at(-1 - outside)!, ...witnessed);
   const ms = lowMs > 0 || highMs < 0 ? findMedian(pairs) : 0;
-  return { ms, lowMs, highMs, at: pairs[networksMin - 1]!.at };
-}
-
-function listPairs(usual: Samples, other: Samples): Pair[] {
-  const slowestMs = MISPLACED.ratio * findMedian([...usual.values()]) + MISPLACED.ms;
-  return [...other].flatMap(([network, there]) => {
-    const here = usual.get(network);
-    if (here === undefined || here.ms > slowestMs) return [];
-    return { samples: [here, there], ms: there.ms - here.ms, at: Math.min(here.at, there.at) };
-  });
+  const usualTimes = new Float64Array(pairs.map(({ samples: [here] }) => here.at)).sort();
+  const usualAt = usualTimes[(pairs.length - 1) >> 1]!;
+  return { ms, lowMs, highMs, at: pairs[networksMin - 1]!.at, usualAt };
 }
 
 /** The medians that remain if any one agent is ignored. Null if one has measured nearly all pairs. */
 function listWithoutEachAgent(pairs: readonly Pair[], { hasWitnesses }: Evidence): number[] | null {
-  const doubted = pairs.flatMap(({ samples }) => samples.filter(({ pop }) => hasWitnesses(pop)));
+  const doubted = pairs[0]!.samples.flatMap(({ pop }, side) =>
+    hasWitnesses(pop) ? pairs.map(({ samples }) => samples[side]!) : [],
+  );
   const medians: number[] = [];
   for (const ignored of new Set(doubted.map(({ agent }) => agent))) {
     const rest = pairs.filter(({ samples }) => samples.every(({ agent }) => agent !== ignored));

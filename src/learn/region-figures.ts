@@ -5,32 +5,48 @@
  *
  * Invariants
  *   paired-only  A POP that shares too few networks with the usual one has no figure.
+ *   no-guess  A clear change of the usual POP changes no figure of another one (figure.ts).
  *   at-rest  A difference is kept while new measurements do not contradict it, so noise moves nobody.
  */
-import { type Difference, type Evidence, measureDifference, PAIRS_MAX } from "./difference.ts";
-import { DAY_MS, HOUR_MS, RegionSamples, type Sample } from "./samples.ts";
+import {
+  type Difference,
+  type Evidence,
+  listPairs,
+  measureDifference,
+  PAIRS_MAX,
+  type Pair,
+} from "./difference.ts";
+import {
+  CLEAR_GAIN_MS,
+  confirmFigure,
+  createFigure,
+  FIGURE_AGE_MAX_MS,
+  type Figure,
+  findGuessedMs,
+  findMeasuredMs,
+  isFormerWinner,
+  noteWin,
+} from "./figure.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS, RegionSamples, type Samples } from "./samples.ts";
 
-/** A region leaves the POP that the map gives it only for so much. */
-export const CLEAR_GAIN_MS = 3;
-
-export const FIGURE_AGE_MAX_MS = 7 * DAY_MS;
 const NOISE_MS = 1;
 const LEVEL_TOLERANCE_RATIO = 0.1;
+/** A level is made of about so many of the latest networks (src/planning/latencies.ts). */
+const LEVEL_NETWORKS = 64;
 /** A POP is tried again after a day if it was nearly as fast, or else after four. */
 const RETRY = { nearMs: 10, nearAfterMs: DAY_MS, farAfterMs: 4 * DAY_MS } as const;
-
-export interface Figure {
-  /** What steering uses. It follows `targetMs`, so that one bad minute changes little. */
-  ms: number;
-  targetMs: number;
-  comparedAt: number;
-}
+/** Most slowdowns are short. So a former winner is tried often for a day, and then like a near POP. */
+const WINNER_RETRY = { afterMs: 40 * MINUTE_MS, forMs: DAY_MS } as const;
 
 export class RegionFigures {
   readonly samples = new RegionSamples();
   readonly figures = new Map<string, Figure>();
   /** POPs that need no trial now. */
   settledPops: readonly string[] = [];
+  /** Former winners whose trial is due. */
+  urgentPops: readonly string[] = [];
+  /** By POP that is not settled: the networks that its trial has compared so far. */
+  progress: ReadonlyMap<string, number> = new Map();
   heardAt: number;
   #linkedAt: number;
 
@@ -49,27 +65,43 @@ export class RegionFigures {
     const usualPop = this.#chooseUsualPop([...byPop.keys()], findLevel, now);
     if (usualPop === undefined) return;
 
+    const pairs = listPairs(byPop, usualPop);
     const differences = new Map<string, Difference>();
-    for (const [pop, other] of byPop) {
-      const difference =
-        pop !== usualPop && measureDifference(byPop.get(usualPop)!, other, evidence, now);
-      if (difference) differences.set(pop, difference);
+    for (const [pop, ofPop] of pairs) {
+      const difference = measureDifference(ofPop, evidence, now);
+      if (difference !== null) differences.set(pop, difference);
     }
 
     const levelMs = findLevel(usualPop)!;
     const usual = figures.get(usualPop) ?? this.#link(levelMs, differences, now);
     if (usual === null) return;
+    const isNewUsual = samples.usualPop !== usualPop;
     samples.usualPop = usualPop;
     figures.set(usualPop, usual);
     usual.comparedAt = this.#linkedAt = now;
 
     this.#shiftAll(levelMs, usual);
-    for (const [pop, difference] of differences) this.#takeDifference(pop, difference, usual);
+    confirmFigure(usual, now);
+    for (const [pop, difference] of differences) {
+      const figure = this.#takeDifference(pop, difference, usual, now);
+      const isConfirmed =
+        difference.at > figure.confirmedAt ||
+        isAsNewAsLevel(difference.usualAt, byPop.get(usualPop)!) ||
+        (isNewUsual && isAsNewAsLevel(difference.at, byPop.get(pop)!));
+      if (isConfirmed) confirmFigure(figure, now);
+    }
 
-    const pops = [...new Set([...figures.keys(), ...byPop.keys()])].sort();
-    this.settledPops = pops.filter((pop) =>
-      this.#isSettled(pop, byPop.get(pop), differences.get(pop), now),
-    );
+    if (evidence.needsTrials) this.#planTrials(pairs, differences, now);
+  }
+
+  forget(pop: string): void {
+    const { samples, figures } = this;
+    figures.delete(pop);
+    samples.pops.delete(pop);
+    if (samples.usualPop === pop) samples.usualPop = "";
+    this.settledPops = this.settledPops.filter((other) => other !== pop);
+    this.urgentPops = this.urgentPops.filter((other) => other !== pop);
+    this.progress = new Map([...this.progress].filter(([other]) => other !== pop));
   }
 
   /** `keptRatio`: the part of the way to the targets that is left afterwards. */
@@ -83,7 +115,10 @@ export class RegionFigures {
   /** The fastest of those that are measured most. */
   #chooseUsualPop(pops: readonly string[], findLevel: (pop: string) => number | null, now: number) {
     const count = (pop: string): number => this.samples.countPerHour(pop, now);
-    const findMs = (pop: string): number => this.figures.get(pop)?.targetMs ?? Number.MAX_VALUE;
+    const findMs = (pop: string): number => {
+      const figure = this.figures.get(pop);
+      return figure === undefined ? Number.MAX_VALUE : findMeasuredMs(figure);
+    };
     const most = Math.max(...pops.map(count));
     return pops
       .filter((pop) => count(pop) >= most / 2 && findLevel(pop) !== null)
@@ -102,7 +137,7 @@ export class RegionFigures {
     return createFigure(levelMs, now);
   }
 
-  /** A busy evening slows a region at all POPs, also at those that nobody measures just then. */
+  /** Keeps the differences while the usual POP follows its level. */
   #shiftAll(levelMs: number, usual: Figure): void {
     const shiftMs = Math.round(levelMs - usual.targetMs);
     if (Math.abs(shiftMs) <= LEVEL_TOLERANCE_RATIO * levelMs) return;
@@ -113,40 +148,103 @@ export class RegionFigures {
     }
   }
 
-  #takeDifference(pop: string, { ms, lowMs, highMs, at }: Difference, usual: Figure): void {
+  #takeDifference(pop: string, difference: Difference, usual: Figure, now: number): Figure {
+    const { ms, lowMs, highMs, at } = difference;
     const figure = this.figures.get(pop) ?? createFigure(usual.targetMs + ms, at);
     this.figures.set(pop, figure);
     figure.comparedAt = at;
+    if (figure.isRetrying) figure.retriedAt = now;
+    figure.isRetrying = false;
 
     const knownMs = figure.targetMs - usual.targetMs;
     if (knownMs < lowMs - NOISE_MS || knownMs > highMs + NOISE_MS)
       figure.targetMs = usual.targetMs + ms;
+    return figure;
   }
 
-  #isSettled(
-    pop: string,
-    samples: ReadonlyMap<number, Sample> | undefined,
-    difference: Difference | undefined,
+  #planTrials(
+    pairs: ReadonlyMap<string, readonly Pair[]>,
+    differences: ReadonlyMap<string, Difference>,
     now: number,
-  ): boolean {
-    const { usualPop, pops } = this.samples;
-    if (pop === usualPop) return true;
+  ): void {
+    const { samples, figures } = this;
+    const fastestMs = Math.min(...figures.values().map(findMeasuredMs));
+    for (const figure of figures.values())
+      if (findMeasuredMs(figure) === fastestMs) noteWin(figure, now);
+
+    const settled = [samples.usualPop];
+    const urgent: string[] = [];
+    const progress = new Map<string, number>();
+    for (const pop of new Set([...figures.keys(), ...pairs.keys()])) {
+      if (pop === samples.usualPop) continue;
+
+      const figure = figures.get(pop);
+      if (figure !== undefined && isRetryDue(figure, fastestMs, now)) {
+        // The samples of its slow time would outvote the few of the trial.
+        if (!figure.isRetrying) samples.clear(pop);
+        progress.set(pop, figure.isRetrying ? (pairs.get(pop)?.length ?? 0) : 0);
+        figure.isRetrying = true;
+        urgent.push(pop);
+        continue;
+      }
+
+      const since = this.#findTrialStart(figure, fastestMs, now);
+      if (this.#isSettled(pop, differences.get(pop), since)) settled.push(pop);
+      else progress.set(pop, pairs.get(pop)?.filter(({ at }) => at >= since).length ?? 0);
+    }
+
+    this.settledPops = settled.sort();
+    this.urgentPops = urgent.sort();
+    this.progress = progress;
+  }
+
+  /** A POP needs a trial unless it was compared since this time. */
+  #findTrialStart(figure: Figure | undefined, fastestMs: number, now: number): number {
+    const { validFrom } = this.samples.pops.get(this.samples.usualPop)!;
+    if (figure === undefined) return Math.max(now - RETRY.nearAfterMs, validFrom);
+
+    const isNear = this.#findSlowerMs(figure) < RETRY.nearMs;
+    const isPromising = isNear || isFormerWinner(figure, fastestMs, now);
+    const since = Math.max(now - (isPromising ? RETRY.nearAfterMs : RETRY.farAfterMs), validFrom);
+
+    // The usual POP has lost its lead since the comparison.
+    const isOutdated = isNear && findGuessedMs(figure) > 0;
+    return isOutdated ? Math.max(since, figure.confirmedAt + 1) : since;
+  }
+
+  #isSettled(pop: string, difference: Difference | undefined, since: number): boolean {
+    // More networks would not help. These may still have to be measured at the usual POP.
+    if (countSince(this.samples.pops.get(pop)?.samples, since) >= PAIRS_MAX) return true;
 
     const figure = this.figures.get(pop);
-    const slowerMs = figure ? figure.targetMs - this.figures.get(usualPop)!.targetMs : 0;
-    const retryMs = slowerMs < RETRY.nearMs ? RETRY.nearAfterMs : RETRY.farAfterMs;
-    const since = Math.max(now - retryMs, pops.get(usualPop)!.validFrom);
-    // More networks would not help. These may still have to be measured at the usual POP.
-    if ([...(samples?.values() ?? [])].filter(({ at }) => at >= since).length >= PAIRS_MAX)
-      return true;
+    if (figure === undefined || figure.comparedAt < since) return false;
 
-    const mayBeFaster =
-      difference !== undefined && difference.lowMs < -CLEAR_GAIN_MS && slowerMs > -CLEAR_GAIN_MS;
-    return figure !== undefined && figure.comparedAt >= since && !mayBeFaster;
+    const mayBeFaster = difference !== undefined && difference.lowMs < -CLEAR_GAIN_MS;
+    return !mayBeFaster || this.#findSlowerMs(figure) <= -CLEAR_GAIN_MS;
+  }
+
+  #findSlowerMs(figure: Figure): number {
+    return findMeasuredMs(figure) - this.figures.get(this.samples.usualPop)!.targetMs;
   }
 }
 
-export function createFigure(exactMs: number, comparedAt: number): Figure {
-  const ms = Math.round(10 * exactMs) / 10;
-  return { ms, targetMs: ms, comparedAt };
+function isRetryDue(figure: Figure, fastestMs: number, now: number): boolean {
+  if (!isFormerWinner(figure, fastestMs, now)) return false;
+
+  const lostAt = figure.win!.at;
+  if (now > lostAt + WINNER_RETRY.forMs) return false;
+
+  const measuredAt = Math.max(lostAt, figure.comparedAt, figure.retriedAt);
+  return figure.isRetrying || now >= measuredAt + WINNER_RETRY.afterMs;
+}
+
+/** Whether pairs of this time include whatever has changed the level of the POP with these samples. */
+function isAsNewAsLevel(at: number, samples: Samples): boolean {
+  return countSince(samples, at + 1) <= LEVEL_NETWORKS;
+}
+
+function countSince(samples: Samples | undefined, since: number): number {
+  let count = 0;
+  for (const { at } of samples?.values() ?? []) if (at >= since) count += 1;
+  return count;
 }

@@ -200,6 +200,18 @@ export function settleLatencies(
   return isOther;
 }
 
+/** Drops the pairs that `isDropped` selects. */
+export function dropLatencies(
+  { pairs, changed }: LatencyTable,
+  isDropped: (pair: LatencyPair) => boolean,
+): void {
+  for (const [key, pair] of pairs) {
+    if (!isDropped(pair)) continue;
+    pairs.delete(key);
+    changed.delete(pair);
+  }
+}
+
 /** Every pair that was measured. */
 export function measuredPairs({ pairs }: LatencyTable, now: number): readonly LatencyDocument[] {
   return Array.from(pairs.values(), ({ map, region, pop, source, ms, times }) => {

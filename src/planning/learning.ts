@@ -4,6 +4,7 @@
 import { SLOW_MS } from "../base/learning-text.ts";
 import type { LearnedRegion, Learning } from "../documents/schema-learning.ts";
 import { TRIAL_BUCKETS } from "../layout/limits.ts";
+import { countNeededNetworks, type TrialProgress } from "../learn/comparisons.ts";
 import type { Balance } from "../steer/balance.ts";
 import { findBalancedId } from "../steer/merged-lines.ts";
 import { candidatesOf, isBalanced, isScored } from "../steer/preferences.ts";
@@ -20,9 +21,10 @@ const round = (value: number, digits = 2): number => Number(value.toFixed(digits
 export function createLearningReporter(
   core: SteeringCore,
   traffic: Pick<Traffic, "byRegion">,
+  progress: TrialProgress = {},
 ): (policy: string) => Learning {
   const { balance } = core.planned;
-  const describeRegion = balance && createRegionDescriber(core, balance);
+  const describeRegion = balance && createRegionDescriber(core, balance, progress);
 
   return (policy) => {
     const record = core.policies.get(policy)!;
@@ -59,18 +61,31 @@ function weighRegions({ structure }: PolicyRecord, rates: Float64Array | null): 
   return weights.map((weight) => weight / total);
 }
 
-function listPopsWithoutAgent({ measured }: SteeringCore, { structure }: PolicyRecord): string[] {
+function listPopsWithoutAgent({ measured }: SteeringCore, record: PolicyRecord): string[] {
   const reporting = measured.trials?.pops ?? [];
   if (reporting.length === 0) return [];
 
+  return listPolicyPops(record).filter((pop) => !reporting.includes(pop));
+}
+
+export function listPolicyPops({ structure }: PolicyRecord): readonly string[] {
   const sections = structure.lines.flatMap(({ own }) => own);
   const pops = sections.flatMap(({ groups }) =>
     groups.flatMap((group) => structure.groups[group]!.pop?.id ?? []),
   );
-  return [...new Set(pops)].filter((pop) => !reporting.includes(pop)).sort();
+  return [...new Set(pops)].sort();
 }
 
-function createRegionDescriber(core: SteeringCore, { rows, shares }: Balance) {
+/** The usual estimate adds the delay of measured POPs to all others. One slow POP would make all seem slow. */
+function isSlowSite(site: Candidate): boolean {
+  return latenciesOf([{ ...site, references: [] }])[0]! >= SLOW_MS;
+}
+
+function createRegionDescriber(
+  core: SteeringCore,
+  { rows, shares }: Balance,
+  progress: TrialProgress,
+) {
   const input = inputOf(core, core.planned, [...core.policies.values()]);
   const loads = siteLoads(input, rows);
   const places = new Map(input.policies.map(({ structure }, i) => [structure.policy.id, i]));
@@ -102,6 +117,9 @@ function createRegionDescriber(core: SteeringCore, { rows, shares }: Balance) {
     const isCompared = comparedCount > 1 && sites[0]!.rttMs !== null && sites[best]!.rttMs !== null;
     const atBest = shares[row]!.find(({ group }) => group === sites[best]!.site)?.part ?? 0;
     const detourMs = tried < 0 || served < 0 ? 0 : ms[tried]! - ms[served]!;
+    const triedPop = tried < 0 ? null : findPop(sites[tried]!);
+    const triedNetworks =
+      triedPop === null ? null : (progress[`${policy.map} ${name} ${triedPop}`] ?? 0);
     return {
       region: name,
       trafficRatio: round(trafficRatio, 5),
@@ -110,9 +128,11 @@ function createRegionDescriber(core: SteeringCore, { rows, shares }: Balance) {
       bestMs: round(ms[best]!),
       gainMs: isCompared ? round(ms[0]! - ms[best]!) : null,
       movedRatio: best === 0 ? 0 : round(atBest),
-      triedPop: tried < 0 ? null : findPop(sites[tried]!),
+      triedPop,
+      triedNetworks,
+      neededNetworks: triedNetworks === null ? null : countNeededNetworks(triedNetworks),
       trialCostMs: round((detourMs * trials.length) / TRIAL_BUCKETS),
-      isSlow: Math.min(...ms) >= SLOW_MS,
+      isSlow: sites.every(isSlowSite),
     };
   };
 }

@@ -10,7 +10,7 @@
  * seem faster than the known ones.
  */
 
-import { CLEAR_GAIN_MS } from "../learn/region-figures.ts";
+import { CLEAR_GAIN_MS } from "../learn/figure.ts";
 import type { ScorerName } from "../resource/types.ts";
 
 /** A site as a region sees it. */

@@ -6,7 +6,7 @@
  * round takes other buckets. All other clients keep their endpoints.
  */
 import { TRIAL_BUCKETS, TRIALS_MAX } from "../layout/limits.ts";
-import { CLEAR_GAIN_MS } from "../learn/region-figures.ts";
+import { CLEAR_GAIN_MS } from "../learn/figure.ts";
 import type { Trial } from "./overlay.ts";
 import { candidatesOf, nearSites } from "./preferences.ts";
 import type { BalanceInput, Row, Rows } from "./rows.ts";
@@ -34,7 +34,8 @@ export function chooseTrials(
   const { policy, regions } = row.structure;
   if (trials === undefined || row.by.learn === undefined || row.skip > 0) return NO_TRIALS;
 
-  const settled = trials.settled[`${policy.map} ${regions[row.region]!.name}`];
+  const key = `${policy.map} ${regions[row.region]!.name}`;
+  const settled = trials.settled[key];
   if (settled === undefined) return NO_TRIALS;
 
   const candidates = candidatesOf(input, rows, loads, row, nearSites(input, rows, row));
@@ -53,8 +54,11 @@ export function chooseTrials(
     const bestMs = leastMs(candidate.directKm ?? 0) + findCostMs(candidate);
     return bestMs + CLEAR_GAIN_MS < Math.max(...measured);
   };
+  const urgent = candidates.filter(({ site }) =>
+    trials.urgent?.[key]?.includes(rows.sites.sites[site]!.pop.id),
+  );
   // The nearest one gets the whole budget: it is the most likely to win, and may make the others hopeless.
-  const tried = candidates.slice(0, TRIED_POPS_MAX).find(isWorthTrying);
+  const tried = [...urgent, ...candidates.slice(0, TRIED_POPS_MAX)].find(isWorthTrying);
   if (tried === undefined) return NO_TRIALS;
 
   return Array.from({ length: TRIALS_MAX }, (_, i) => ({

@@ -39,6 +39,7 @@ const DEEDS: Readonly<Record<string, string>> = {
   promoteRollout: "Promote the rollout",
   abortRollout: "Abort the rollout",
   acceptSource: "Accept the list of the source {source}",
+  relearn: "Forget learned latencies",
   createZone: "Create the zone {zone}",
   deleteZone: "Delete the zone {zone}",
   reloadZone: "Reload the zone {zone}",

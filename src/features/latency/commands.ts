@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth learning`: what measured latencies gain, and what trying costs. */
+/** `azimuth learning`: what measured latencies gain, and what trying costs. `azimuth relearn` forgets them. */
 import { describeGain, describeRegion, formatMs } from "../../base/learning-text.ts";
-import type { LearnedRegion, Learning } from "../../documents/schema-learning.ts";
+import type { Forgotten, LearnedRegion, Learning } from "../../documents/schema-learning.ts";
 import { type Call, type Commands, withServer } from "../../terminal/command.ts";
 import { ask } from "../../terminal/request.ts";
 import { cell, paint, printable, tableText } from "../../terminal/table.ts";
@@ -16,7 +16,7 @@ export const commands: Commands = {
     {
       name: "learning",
       summary: "show the gain from steering by measured latency",
-      doc: "For policies with `learn`, prints the milliseconds that clients gain compared with the map, and those lost by trying other POPs. It lists the regions that have a faster POP, that are trying one, or that are slow from every POP. With `learn: preview` it shows what `learn: on` would move.",
+      doc: "For policies with `learn`, prints the milliseconds that clients gain compared with the map, and those lost by trying other POPs. It lists the regions that have a faster POP, that are trying one and how far they are, or that are slow from every POP. With `learn: preview` it shows what `learn: on` would move.",
       arguments: [
         { name: "policy", required: false, doc: "Default: the 20 busiest policies that learn." },
       ],
@@ -35,8 +35,67 @@ export const commands: Commands = {
           }),
         ),
     },
+    {
+      name: "relearn",
+      summary: "forget learned latencies, so that they are measured anew",
+      doc: "Forgets what agents and browsers have measured, on all servers of a cluster, and lists it. Give a policy, a region or a POP, or several to narrow the choice. Until new measurements compare the POPs again, their distance decides. Policies with the same map share these results. The file in a map's `latency` stays in force.",
+      arguments: [
+        { name: "policy", required: false, doc: "Only the map and the POPs of this policy." },
+      ],
+      options: [
+        { flags: "--region <region>", doc: "Only this region, and those within it." },
+        { flags: "--pop <pop>", doc: "Only this POP." },
+        ...ofServer,
+      ],
+      negative: "there is no such policy, region or POP, or the server refuses",
+      examples: [
+        { line: "azimuth relearn --pop ams", doc: "after the routes of a POP have changed" },
+        { line: "azimuth relearn www --region EU/DE", doc: "all POPs of a policy, for one region" },
+      ],
+      run: (call: Call<{ readonly region?: string; readonly pop?: string }>) =>
+        withServer(call, (server) =>
+          ask(server, {
+            method: "POST",
+            path: "/api/v1/learning/relearn",
+            body: { policy: call.args[0], region: call.options.region, pop: call.options.pop },
+            read: () => (document) => document as Forgotten,
+            print: printForgotten,
+          }),
+        ),
+    },
   ],
 };
+
+function printForgotten({ count, results, pending }: Forgotten, colour: boolean): string {
+  const columns = [
+    { heading: "MAP" },
+    { heading: "REGION" },
+    { heading: "POP" },
+    { heading: "LATENCY", right: true },
+    { heading: "BY" },
+  ] as const;
+  const rows = results
+    .slice(0, ROWS_MAX)
+    .map(({ map, region, pop, ms, source }) =>
+      [map, region, pop, formatMs(ms), source].map((text) => cell(text)),
+    );
+
+  const lines: string[] = [];
+  if (count === 0) lines.push("No learned result matches. Unfinished comparisons start again.");
+  else {
+    lines.push(
+      `Forgot ${count} ${count === 1 ? "result" : "results"}, in all policies that use the same map.`,
+    );
+    lines.push("", tableText(columns, rows, colour).trimEnd());
+  }
+  if (count > rows.length) lines.push(`Not shown: ${count - rows.length}.`);
+
+  for (const { name, reason } of pending)
+    lines.push(
+      printable(`${name} has not confirmed it, and forgets when it catches up: ${reason}`),
+    );
+  return `${lines.join("\n")}\n`;
+}
 
 function printGains({ policies, omitted }: Gains, showsAll: boolean, colour: boolean): string {
   if (policies.length === 0)

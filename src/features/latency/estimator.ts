@@ -3,11 +3,14 @@
 
 import type { Loop } from "../../job-loop/loop.ts";
 import { Comparisons, type WantedTrials } from "../../learn/comparisons.ts";
+import { isSelected, type Selection } from "../../learn/forgetting.ts";
 import { findSource } from "../../planning/client-latency.ts";
 import {
   createLatencies,
+  dropLatencies,
   findLevel,
   isImpossible,
+  knownLatencies,
   latencyMatrices,
   measureLatency,
   type ReportOutcome,
@@ -31,6 +34,7 @@ export function createEstimator(
 ) {
   const table = createLatencies(saved.latencies);
   const comparisons = new Comparisons(saved.compared, now());
+  let forgotten = saved.forgotten;
 
   /** `agent`: its checksum; not given for a browser. */
   function take(user: User, list: LocatedReport["latencies"], agent?: number): ReportOutcome {
@@ -68,6 +72,22 @@ export function createEstimator(
     );
   }
 
+  /** Carries out the orders that are new to this server. True if there was any. */
+  function forget(orders: ReadonlyMap<string, Selection>): boolean {
+    const due = [...orders].filter(([id]) => !forgotten.includes(id));
+    for (const [, selection] of due) {
+      dropLatencies(table, (pair) => isSelected(selection, pair));
+      comparisons.forget(selection);
+    }
+
+    forgotten = [...orders.keys()];
+    return due.length > 0;
+  }
+
+  function save(): SavedLatencies {
+    return { latencies: knownLatencies(table), compared: comparisons.list(), forgotten };
+  }
+
   /** Undefined if no policy learns. */
   function listTrials(): WantedTrials | undefined {
     if (!core.desired.policies.some(({ learn }) => learn)) return undefined;
@@ -79,7 +99,7 @@ export function createEstimator(
   }
 
   const summarize = () => ({ ...latencyMatrices(comparisons.list()), trials: listTrials() });
-  return { table, comparisons, take, settle, summarize };
+  return { table, comparisons, take, settle, forget, save, summarize };
 }
 
 export type Estimator = ReturnType<typeof createEstimator>;

@@ -6,6 +6,7 @@
 
 import { isHidden } from "../../base/alias-id.ts";
 import { clientSources } from "../../geo/latency.ts";
+import type { ComparedLatency } from "../../learn/comparisons.ts";
 import type { MeasuredLatency } from "../../planning/latencies.ts";
 import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
 
@@ -16,25 +17,36 @@ const SIZE_MAX = 64 * 1024 * 1024;
 export interface SavedLatencies {
   readonly latencies: readonly MeasuredLatency[];
   /** What steering compares (src/learn). Releases before 0.5.0 compared `latencies`, and ignore this list. */
-  readonly compared: readonly MeasuredLatency[];
+  readonly compared: readonly ComparedLatency[];
+  /** Ids of the orders to forget that were carried out (forget-orders.ts). */
+  readonly forgotten: readonly string[];
 }
 
-const openList = (key: keyof SavedLatencies) =>
+const openList = (key: "latencies" | "compared") =>
   stateFile(LATENCIES_FILE_NAME, {
     sizeMax: SIZE_MAX,
     indent: 1,
     parse: (document) => parseRows(document, key in Object(document) ? key : "latencies", parseRow),
   });
 
+const forgottenList = stateFile(LATENCIES_FILE_NAME, {
+  sizeMax: SIZE_MAX,
+  parse: (document) =>
+    parseRows(document, "forgotten", ({ id }) => (typeof id === "string" ? id : null)),
+});
+
 /** `offsetMs` leads from their clock to UNIX time. Throws errors of the file system. */
 export function writeLatencies(stateFolder: string, saved: SavedLatencies, offsetMs: number): void {
-  const [latencies, compared] = [saved.latencies, saved.compared].map((list) =>
-    list.map(({ at, ...row }) => ({
-      ...row,
-      at: new Date(Math.round(at + offsetMs)).toISOString(),
-    })),
-  );
-  openList("latencies").write(stateFolder, { version: VERSION, latencies, compared });
+  const formatTime = (at: number): string => new Date(Math.round(at + offsetMs)).toISOString();
+  const formatRow = ({ at, win, ...row }: ComparedLatency) => ({
+    ...row,
+    at: formatTime(at),
+    ...(win && { win: { ms: win.ms, at: formatTime(win.at) } }),
+  });
+
+  const [latencies, compared] = [saved.latencies.map(formatRow), saved.compared.map(formatRow)];
+  const forgotten = saved.forgotten.map((id) => ({ id }));
+  openList("latencies").write(stateFolder, { version: VERSION, latencies, compared, forgotten });
 }
 
 /** If the system clock was set back, nothing was measured after `now`. */
@@ -43,22 +55,35 @@ export function readLatencies(
   offsetMs: number,
   now: number,
 ): ReadStatus & SavedLatencies {
-  const convert = (rows: readonly MeasuredLatency[] | null) =>
-    (rows ?? []).flatMap((row) =>
-      isHidden(row.map) ? [] : { ...row, at: Math.min(row.at - offsetMs, now) },
-    );
+  const convertTime = <T extends { readonly at: number }>(row: T): T => ({
+    ...row,
+    at: Math.min(row.at - offsetMs, now),
+  });
+  const convert = (rows: readonly ComparedLatency[] | null) =>
+    (rows ?? [])
+      .filter(({ map }) => !isHidden(map))
+      .map((row) => ({ ...convertTime(row), ...(row.win && { win: convertTime(row.win) }) }));
 
   const { value, ...status } = openList("latencies").read(stateFolder);
   const compared = value && openList("compared").read(stateFolder).value;
-  return { latencies: convert(value), compared: convert(compared), ...status };
+  const forgotten = (value && forgottenList.read(stateFolder).value) ?? [];
+  return { latencies: convert(value), compared: convert(compared), forgotten, ...status };
 }
 
 /** `at` is in UNIX time. */
-function parseRow(row: Readonly<Record<string, unknown>>): MeasuredLatency | null {
+function parseRow(row: Readonly<Record<string, unknown>>): ComparedLatency | null {
   const { map, region, pop, ms } = row;
   const source = clientSources.find((one) => one === row["source"]);
-  const at = typeof row["at"] === "string" ? Date.parse(row["at"]) : Number.NaN;
+  const at = parseTime(row["at"]);
   if (typeof map !== "string" || typeof region !== "string" || typeof pop !== "string") return null;
   if (source === undefined || typeof ms !== "number" || !(ms > 0) || Number.isNaN(at)) return null;
-  return { map, region, pop, source, ms, at };
+
+  const saved = Object(row["win"]);
+  const win = { ms: saved.ms, at: parseTime(saved.at) };
+  const hasWin = Number.isFinite(win.ms) && !Number.isNaN(win.at);
+  return { map, region, pop, source, ms, at, ...(hasWin && { win }) };
+}
+
+function parseTime(text: unknown): number {
+  return typeof text === "string" ? Date.parse(text) : Number.NaN;
 }

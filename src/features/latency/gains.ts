@@ -2,6 +2,7 @@
 /** The reports and metrics of the policies that learn. */
 import { isHidden } from "../../base/alias-id.ts";
 import type { Learning } from "../../documents/schema-learning.ts";
+import type { TrialProgress } from "../../learn/comparisons.ts";
 import { createLearningReporter } from "../../planning/learning.ts";
 import type { SteeringCore } from "../../planning/state.ts";
 import type { Traffic } from "../../planning/traffic.ts";
@@ -18,7 +19,12 @@ export interface Gains {
 }
 
 /** Of one policy and its branches, or else of the busiest policies that learn. Null if there is no such policy. */
-export function listGains(core: SteeringCore, readTraffic: () => Traffic, id = ""): Gains | null {
+export function listGains(
+  core: SteeringCore,
+  readTraffic: () => Traffic,
+  progress: TrialProgress,
+  id = "",
+): Gains | null {
   if (id !== "" && !core.policies.has(id)) return null;
 
   const wanted = [...core.policies].filter(([own, { structure }]) =>
@@ -28,9 +34,8 @@ export function listGains(core: SteeringCore, readTraffic: () => Traffic, id = "
 
   // Branches are counted with their policy, and have clients in the same regions.
   const traffic = readTraffic();
-  const report = createLearningReporter(core, {
-    byRegion: (policy) => traffic.byRegion(policyOfBranch(policy)),
-  });
+  const byRegion = (policy: string) => traffic.byRegion(policyOfBranch(policy));
+  const report = createLearningReporter(core, { byRegion }, progress);
   const busiest = wanted
     .filter(([, { rows }]) => rows.some(({ branches }) => branches === undefined))
     .map(([policy]) => ({ policy, rate: traffic.ofPolicy(policyOfBranch(policy)) ?? 0 }))

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for what the policies have learned. */
 import * as z from "zod";
-import { learningShape } from "../../documents/schema-learning.ts";
+import { forgottenShape, learningShape, relearnShape } from "../../documents/schema-learning.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
-import { one, type RouteRow, routeOf } from "../../http/route.ts";
+import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
@@ -34,6 +34,32 @@ export const learningRoutes: readonly RouteRow[] = [
     handle(latency, { policy }) {
       const gains = latency.gains(policy);
       return gains === null ? problemReply(404, NO_POLICY) : jsonReply(gains);
+    },
+  }),
+  route({
+    id: "relearn",
+    needsMember: true,
+    isPassedOn: true,
+    method: "POST",
+    role: "operate",
+    path: "/api/v1/learning/relearn",
+    doc: "Forgets what agents and browsers have measured of a policy, a region or a POP, on all servers of a cluster. It is then learned anew. Policies with the same map share these results.",
+    query: noQuery,
+    body: relearnShape.refine(
+      ({ policy, region, pop }) => (policy ?? region ?? pop) !== undefined,
+      "must have a policy, a region or a POP",
+    ),
+    replies: [
+      one({ name: "Forgotten", shape: forgottenShape }, "The results are forgotten."),
+      one("Problem", "There is no such policy, region or POP.", 404),
+      one("Problem", "The leader of the cluster runs a version that cannot forget.", 409),
+      one("Problem", "The server cannot store changes at the moment.", 503),
+    ],
+    async handle(latency, _query, _request, body) {
+      const reply = await latency.relearn(body);
+      return "forgotten" in reply
+        ? jsonReply(reply.forgotten)
+        : problemReply(reply.status, reply.detail);
     },
   }),
 ];

@@ -11,13 +11,16 @@ import { hashText } from "../../base/hash.ts";
 import { getCluster } from "../../cluster/access.ts";
 import { serverPlace } from "../../config/site.ts";
 import type { LatencyDocument } from "../../documents/documents.ts";
+import type { RelearnRequest } from "../../documents/schema-learning.ts";
 import { warned } from "../../documents/symptom.ts";
 import { healthRole } from "../../failover/cluster-health.ts";
 import { parsePrefix } from "../../geo/prefix.ts";
 import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
 import type { Loop } from "../../job-loop/loop.ts";
+import type { TrialProgress } from "../../learn/comparisons.ts";
+import type { Selection } from "../../learn/forgetting.ts";
 import { chooseBrowserTargets } from "../../planning/browser-targets.ts";
-import { knownLatencies, measuredPairs, type ReportOutcome } from "../../planning/latencies.ts";
+import { measuredPairs, type ReportOutcome } from "../../planning/latencies.ts";
 import { probeDocuments, probeLatencies } from "../../planning/probe-latencies.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { leaseHost } from "../../service-host/leases.ts";
@@ -30,9 +33,11 @@ import type { LocatedReport } from "../../threads/messages.ts";
 import { service as impactService } from "../impact/service.ts";
 import { createEstimator, type Estimator } from "./estimator.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
+import { createForgetOrders } from "./forget-orders.ts";
 import { listGainMetrics, listGains } from "./gains.ts";
 import { checkedReport, createOutbox } from "./passing.ts";
 import { createReachability } from "./reachability.ts";
+import { relearn } from "./relearn.ts";
 import { createResolverService } from "./resolvers.ts";
 import { createSharedLatencies, type SharedLatencies } from "./shared.ts";
 import { createUserLocator, type User, type UserLocator } from "./users.ts";
@@ -72,6 +77,9 @@ export interface LatencyService {
   /** Agents have sent their load, and what they know of clients. */
   reported(readings: readonly LoadReading[]): void;
   latencies(): readonly LatencyDocument[];
+  progress(): TrialProgress;
+  /** It gets all orders of the store, by id, and carries out the new ones. */
+  forget(orders: ReadonlyMap<string, Selection>): void;
   /** `location` is that of this server, null if it is not configured. */
   configured(location: string | null, state: Pick<DesiredState, "pops">): void;
   tick(): void;
@@ -85,6 +93,8 @@ export interface LatencyServiceOptions {
   /** Milliseconds of the monotonic clock. */
   readonly now: () => number;
   readonly userAt?: UserLocator;
+  /** The orders to forget at the start. The file may have been written before them. */
+  readonly orders?: ReadonlyMap<string, Selection>;
   /** Not given: this server goes by its own figures. */
   readonly cluster?: LatencyCluster | undefined;
 }
@@ -104,7 +114,13 @@ export const service = defineService("latency", (host) => {
   const outbox = createOutbox(host.post);
   const isLeader = (): boolean => role() === "leader";
   const cluster = shared ? { shared, isLeader, passOn: outbox.add } : undefined;
-  const latencies: LatencyService = createLatencyService({ ...host, userAt, cluster });
+  const orders = createForgetOrders(leaseHost(host), () => latencies.forget(orders.list()));
+  const latencies: LatencyService = createLatencyService({
+    ...host,
+    userAt,
+    cluster,
+    orders: orders.list(),
+  });
   const resolvers = createResolverService(host);
   const reachability = createReachability({ ...leaseHost(host), loop: host.loop });
   const take = ({ latencies: list, failed, ...located }: LocatedReport): ReportOutcome => {
@@ -117,14 +133,21 @@ export const service = defineService("latency", (host) => {
     return reachability.reported(user, reached, failed, isPassedOn) ? "taken" : outcome;
   };
   const gains = (policy?: string) =>
-    listGains(host.loop.core, host.services.get(impactService).traffic, policy);
+    listGains(
+      host.loop.core,
+      host.services.get(impactService).traffic,
+      latencies.progress(),
+      policy,
+    );
   const hooks: Service = {
     onStore(changes) {
       reachability.onStore(changes);
+      orders.onStore(changes);
       shared?.onStore(changes);
     },
     onCommand(command) {
       reachability.onCommand(command);
+      orders.onCommand(command);
       shared?.onCommand(command);
       if (command.kind !== "load-news" || shared === null) return;
       const reports = command.reports?.flatMap((one) => checkedReport(host.loop.core, one) ?? []);
@@ -147,6 +170,7 @@ export const service = defineService("latency", (host) => {
       resolvers.tick();
       latencies.tick();
       reachability.tick();
+      orders.tick();
       shared?.tick();
       outbox.tick();
     },
@@ -157,6 +181,8 @@ export const service = defineService("latency", (host) => {
     latencies: latencies.latencies,
     reachability: reachability.list,
     gains,
+    relearn: (request: RelearnRequest) =>
+      relearn({ core: host.loop.core, store: host.store, orders, shared }, request),
     /** Null if there is no such policy. */
     targets(client: string, policy: string): readonly string[] | null {
       const { core } = host.loop;
@@ -186,6 +212,7 @@ export function createLatencyService({
   log,
   now,
   userAt = createUserLocator(loop.publisher),
+  orders = new Map(),
   cluster,
 }: LatencyServiceOptions): LatencyService {
   const offsetMs = (): number => Date.now() - now();
@@ -194,7 +221,7 @@ export function createLatencyService({
   const estimator = createEstimator(loop, saved, now);
   const { table, comparisons } = estimator;
   let settledAt = now();
-  let unwritten = false;
+  let unwritten = estimator.forget(orders);
   const probes = createOwnProbes(loop, now());
 
   const publish = (): void => {
@@ -217,11 +244,7 @@ export function createLatencyService({
     delaysFirst: true,
     isNeeded: () => unwritten,
     write() {
-      writeLatencies(
-        stateFolder,
-        { latencies: knownLatencies(table), compared: comparisons.list() },
-        offsetMs(),
-      );
+      writeLatencies(stateFolder, estimator.save(), offsetMs());
       unwritten = false;
     },
   });
@@ -236,6 +259,7 @@ export function createLatencyService({
     const own = measuredPairs(table, now());
     return cluster?.shared.listed(own) ?? own;
   };
+  const readOwn = () => ({ ...estimator.summarize(), progress: comparisons.listProgress() });
   if (listed().length > 0) publish();
   const measuredBy = estimator.take;
   return {
@@ -252,10 +276,16 @@ export function createLatencyService({
     }),
     configured: probes.configured,
     latencies: () => [...listed(), ...probeDocuments(loop.core)],
+    progress: () => cluster?.shared.progress() ?? comparisons.listProgress(),
+    forget(all) {
+      if (!estimator.forget(all)) return;
+      unwritten = true;
+      publish();
+    },
     tick() {
       if (now() >= settledAt + SETTLE_MS) {
         settle();
-        if (cluster?.isLeader()) void cluster.shared.write(estimator.summarize());
+        if (cluster?.isLeader()) void cluster.shared.write(readOwn);
       }
       writes.tick();
     },

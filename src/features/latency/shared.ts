@@ -13,15 +13,21 @@
 import { sameValue } from "../../base/same-value.ts";
 import type { LatencyDocument } from "../../documents/documents.ts";
 import { clientSources } from "../../geo/latency.ts";
-import { type WantedTrials } from "../../learn/comparisons.ts";
+import type { TrialProgress, WantedTrials } from "../../learn/comparisons.ts";
+import { isSelected, type Selection } from "../../learn/forgetting.ts";
 import type { MeasuredLatencies } from "../../planning/state.ts";
-import { createLeases, type LeaseHost } from "../../service-host/leases.ts";
+import { createLeases, type LeaseHost, type Leases } from "../../service-host/leases.ts";
 import type { Service } from "../../service-host/service.ts";
+import type { Write } from "../../store/transaction.ts";
+import { ORDERS_SCOPE } from "./forget-orders.ts";
 
 const SCOPE = "latencies";
 export const LEASE_MS = 3_600_000;
 /** The key of the row with the wanted trials. Releases before 0.5.0 ignore it. */
 const TRIALS = "trials";
+/** The key of the row with their progress. It changes with most reports, so it is written less often. */
+const PROGRESS = "progress";
+const PROGRESS_INTERVAL_MS = 15_000;
 
 export type Matrices = Pick<MeasuredLatencies, Source> & {
   readonly trials?: WantedTrials | undefined;
@@ -35,8 +41,17 @@ export interface SharedLatencies extends Required<Pick<Service, "onStore" | "onC
   over(own: Matrices): Matrices;
   /** The same for people. */
   listed(own: readonly LatencyDocument[]): readonly LatencyDocument[];
-  /** A failure is made up for by the next call. */
-  write(own: Matrices): Promise<void>;
+  /** Undefined if the leader has not written any. */
+  progress(): TrialProgress | undefined;
+  /** A leader of 0.5.0 ignores orders to forget, and would write the results again. */
+  hasOldLeader(): boolean;
+  /** The writes that take these results out of the rows. */
+  removeSelected(selection: Selection): readonly Write[];
+  /**
+   * `readOwn` is called again when all earlier changes were read, so that no forgotten result is written again. A failure is
+   * made up for by the next call.
+   */
+  write(readOwn: () => Matrices & { readonly progress?: TrialProgress }): Promise<void>;
 }
 
 export function createSharedLatencies(host: LeaseHost, onChange: () => void): SharedLatencies {
@@ -76,26 +91,63 @@ export function createSharedLatencies(host: LeaseHost, onChange: () => void): Sh
       }
       return [...all.values()];
     },
-    async write(own) {
-      if (isWriting) return;
-      const now = host.now();
-      const rows = new Map<string, Row | WantedTrials>(rowsOf(own));
-      if (own.trials !== undefined) rows.set(TRIALS, own.trials);
-      const writes = [...rows].flatMap(([key, value]) => {
-        const stored = leases.get(key);
-        const stays =
-          stored && stored.endsAt > now + LEASE_MS / 2 && sameValue(stored.value, value);
-        return stays ? [] : leases.put(key, { value, forMs: LEASE_MS, endsAt: now + LEASE_MS });
-      });
-      if (writes.length === 0) return;
+    progress() {
+      const progress = leases.get(PROGRESS)?.value;
+      return isRow(progress) ? progress : undefined;
+    },
+    hasOldLeader() {
+      const trials = leases.get(TRIALS)?.value;
+      return isTrials(trials) && trials.urgent === undefined;
+    },
+    removeSelected: (selection) => removeSelected(leases, selection),
+    async write(readOwn) {
+      if (isWriting || listWrites(leases, readOwn(), host.now()).length === 0) return;
+
       isWriting = true;
       await host.store
-        .commit(() => ({ transaction: { reads: [], writes } }))
+        .commit(() => {
+          const writes = listWrites(leases, readOwn(), host.now());
+          const reads = [{ scope: ORDERS_SCOPE, prefix: "" }];
+          return writes.length === 0 ? { declined: null } : { transaction: { reads, writes } };
+        })
         .finally(() => {
           isWriting = false;
         });
     },
   };
+}
+
+/** S3. */
+function listWrites(
+  leases: Leases<Row | WantedTrials>,
+  own: Matrices & { readonly progress?: TrialProgress },
+  now: number,
+): Write[] {
+  const rows = new Map<string, Row | WantedTrials>(rowsOf(own));
+  if (own.trials !== undefined) rows.set(TRIALS, own.trials);
+
+  const progressAt = (leases.get(PROGRESS)?.endsAt ?? Number.NEGATIVE_INFINITY) - LEASE_MS;
+  const isProgressDue = own.trials !== undefined && now >= progressAt + PROGRESS_INTERVAL_MS;
+  if (isProgressDue && own.progress !== undefined) rows.set(PROGRESS, own.progress);
+
+  return [...rows].flatMap(([key, value]) => {
+    const stored = leases.get(key);
+    const stays = stored && stored.endsAt > now + LEASE_MS / 2 && sameValue(stored.value, value);
+    return stays ? [] : leases.put(key, { value, forMs: LEASE_MS, endsAt: now + LEASE_MS });
+  });
+}
+
+function removeSelected(leases: Leases<Row | WantedTrials>, selection: Selection): Write[] {
+  return [...leases.entries()].flatMap(([key, { value, forMs, endsAt }]) => {
+    const [, map, pop] = key.split(" ");
+    if (map === undefined || pop === undefined || !isRow(value)) return [];
+
+    const all = Object.entries(value);
+    const kept = all.filter(([region]) => !isSelected(selection, { map, region, pop }));
+    if (kept.length === all.length) return [];
+    if (kept.length === 0) return leases.remove(key);
+    return leases.put(key, { value: Object.fromEntries(kept), forMs, endsAt });
+  });
 }
 
 function isRow(value: unknown): value is Row {

@@ -97,9 +97,9 @@ test("a region finds the faster POP, keeps it over a restart, and leaves it when
   restart();
   assert.deepEqual(live(2, { fra: 90, lhr: 20 }), [NETWORKS, NETWORKS]);
   live(12, { fra: 90, lhr: 150 });
-  assert.deepEqual(clientsOf("fra"), NETWORKS);
+  assert.ok(clientsOf("fra").length > 235, "all but those that try London again");
 
-  assert.deepEqual(live(12, { fra: 250, lhr: 150 }).at(-1), NETWORKS);
+  assert.ok(live(12, { fra: 250, lhr: 150 }).at(-1).length > 235);
   wait(86_400_000);
   assert.deepEqual(clientsOf("fra"), NETWORKS, "without reports the map decides");
 });

@@ -18,6 +18,7 @@ import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, untilPasses, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { freePort } from "../../support/ports.ts";
+import { runVerb } from "../../support/verbs.ts";
 import { updatedZone } from "../../support/zones/dynamic-zone.ts";
 
 const [FRA, LHR] = ["192.0.2.1", "192.0.2.2"];
@@ -119,7 +120,7 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
 
   await t.test("by the latencies of agents", () => untilAnswer(ALL, "11.0.0.0/24", LHR));
 
-  await t.test("by those that browsers report to the follower", async () => {
+  const learnFromBrowsers = async () => {
     await untilAnswer(ALL, "11.1.0.0/24", FRA);
     const latencies = [
       { pop: "fra", ms: 120 },
@@ -128,6 +129,20 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
     for (const i of NETWORKS)
       await untilReply(/^200/, `latencies?client=11.1.${i}.1`, { latencies });
     await untilAnswer(ALL, "11.1.0.0/24", LHR);
+  };
+  await t.test("by those that browsers report to the follower", learnFromBrowsers);
+
+  await t.test("all forget a result, by an order to a follower or to a voter", async () => {
+    const region = "net/browsers";
+    assert.match(await post("learning/relearn", { region }), /^503.*only follows/s);
+    await untilReply(/^200/, "learning/relearn", { region }, SHARED);
+    await learnFromBrowsers();
+
+    const words = ["relearn", "--region", region, "--pop", "lhr", "-c", cluster.config("ns2")];
+    const { out, err } = await runVerb(site, ...words);
+    assert.match(out + err, /^Forgot 1 result.*net\/browsers +lhr +20 ms +browsers/s);
+    await untilAnswer(ALL, "11.1.0.0/24", FRA);
+    await untilAnswer(ALL, "11.0.0.0/24", LHR);
   });
 
   await t.test("the cluster checks the token of a verdict or a challenge", async () => {

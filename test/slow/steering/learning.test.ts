@@ -61,7 +61,7 @@ const sections = (learn) => ({
 test("a preview shows the gain, and one line takes it", { skip: noValidators }, async (t) => {
   const site = createSite(t, sections("preview"));
   site.write("zone", zoneText(1));
-  const { v4, api, metrics } = await startTestDaemon(site);
+  const { v4, api, metrics, stop } = await startTestDaemon(site);
   const report = async (pop, ...groups) => {
     const pairs = groups.flatMap(([networks, ms]) => networks.map((one) => [`${one}/24`, ms]));
     const latencies = { at: Date.now(), ms: Object.fromEntries(pairs) };
@@ -89,6 +89,7 @@ test("a preview shows the gain, and one line takes it", { skip: noValidators }, 
   const explained = await runVerb(site, "explain", "www.a.test", "--subnet", "85.214.0.0/24");
   assert.match(explained.out, /scope +\/24, narrowed while some networks of the region try/);
   assert.match(await learning(), /no agent reports latencies: ams\n/);
+  assert.match(await learning(), /tries lhr \(0 of 8 networks\)/);
 
   const anchor = { zone: "a.test", ds: dsOf("a.test", (await keysOf(v4, "a.test"))[0]) };
   const settings = { zones: { "a.test": [v4.port] }, anchor, sendsSubnets: true };
@@ -127,6 +128,22 @@ test("a preview shows the gain, and one line takes it", { skip: noValidators }, 
   // Amsterdam is nearer than London, but nobody has measured it.
   assert.equal((await runVerb(site, "force", "down", "fra")).code, 0);
   assert.deepEqual(await findClientsOf("lhr"), GERMANS);
+
+  assert.equal((await runVerb(site, "relearn", "--pop", "nowhere")).code, 1);
+  const { out } = await runVerb(site, "relearn", "www", "--region", "net/de");
+  assert.match(out, /^Forgot 2 results.*net\/de +lhr +20 ms +agents\n.*net\/de +fra +90 ms/s);
+  await until("nobody gets London", async () => (await findClientsOf("lhr")).length === 0);
+  await until("it is audited", async () =>
+    /relearn.*net\/de/.test((await api("/api/v1/audit")).text.replaceAll("\n", "")),
+  );
+
+  await stop();
+  await startTestDaemon(site);
+  const left = JSON.parse((await runVerb(site, "relearn", "www", "--json")).out).results;
+  assert.deepEqual(
+    left.map(({ region, pop }) => `${region} ${pop}`),
+    ["net/ke fra"],
+  );
 });
 
 test("one command sets up an agent, and can be repeated", async (t) => {

@@ -18,7 +18,8 @@ export function createLeaseWorld(setUnixMs: (unixMs: number) => void) {
     for (const onStore of world.readers) onStore(changes);
     return { kind: "done", version, counters: [], unserved: [] };
   };
-  const list = () => [...rows.values()].filter(({ value }) => value !== null);
+  const list = (scope?: string) =>
+    [...rows.values()].filter((row) => row.value !== null && row.scope === (scope ?? row.scope));
   const store = { commit, poll() {}, reader: { list } } as unknown as ControlStore;
   const log = createLog({ thread: "control", level: "silent" });
   let [now, skewMs] = [0, 0];

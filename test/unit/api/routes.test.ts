@@ -67,6 +67,7 @@ test("what a route sends has the shape that it promises", async () => {
     createRevision: { files: [{ path: "azimuth.yaml", digest }] },
     previewRevision: { files: [{ path: "azimuth.yaml", digest }] },
     rollBack: {},
+    relearn: { pop: "fra" },
     promoteRollout: { percent: 30 },
     reportLoad: { latencies: { at: 1, ms: { "192.0.2.0/24": 12.5 } } },
     reportLatencies: { latencies: [{ pop: "fra", ms: 12.5 }] },

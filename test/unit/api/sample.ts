@@ -227,7 +227,7 @@ export type SampleView = ControlView &
   Omit<Overview, "sample"> &
   Pick<
     ReturnType<typeof latencyService.create>,
-    "latencies" | "measured" | "reachability" | "gains" | "targets"
+    "latencies" | "measured" | "reachability" | "gains" | "relearn" | "targets"
   > & {
     readonly metrics: StatusService["metricsText"];
     readonly challenges: ChallengeService["list"];
@@ -499,6 +499,10 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       ask: "example.org.",
     }),
     gains: () => ({ policies: [], omitted: 0 }),
+    relearn: async () => {
+      const result = { map: "world", region: "EU/DE", pop: "fra", source: "agents", ms: 12 };
+      return { forgotten: { count: 1, results: [result], pending: [] } };
+    },
     targets: () => ["fra"],
     measured: (_, { latencies }) =>
       latencies.some(({ pop }) => pop === "fra") ? "taken" : "unknown",

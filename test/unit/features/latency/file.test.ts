@@ -13,6 +13,7 @@ test("latencies are read as written; invalid rows are left out and reported", (t
   assert.deepEqual(readLatencies(folder, 0, 9), {
     latencies: [],
     compared: [],
+    forgotten: [],
     problem: null,
     isDamaged: false,
   });
@@ -24,8 +25,14 @@ test("latencies are read as written; invalid rows are left out and reported", (t
     ms: 12.5,
     at: 100,
   } as const;
-  writeLatencies(folder, { latencies: [row], compared: [] }, 1_800_000_000_000);
-  assert.deepEqual(readLatencies(folder, 1_800_000_000_000, 200).latencies, [row]);
+  const compared = [row, { ...row, pop: "ams", win: { ms: 8, at: 70 } }];
+  const saved = { latencies: [row], compared, forgotten: ["an-order"] };
+  writeLatencies(folder, saved, 1_800_000_000_000);
+  assert.deepEqual(readLatencies(folder, 1_800_000_000_000, 200), {
+    ...saved,
+    problem: null,
+    isDamaged: false,
+  });
   // The clock was set back: nothing was measured in the future.
   assert.equal(readLatencies(folder, 1_800_000_000_000, 50).latencies[0]!.at, 50);
   const problemOf = (text: string) => {

@@ -14,13 +14,13 @@ test("all go by the figures of the leader, which writes only what has changed", 
   const other = createSharedLatencies(world.host, () => {});
   world.readers.push(leader.onStore, other.onStore);
   const own = { agents: matrix(5), browsers: matrix(7) };
-  await leader.write(agents(100));
+  await leader.write(() => agents(100));
   assert.deepEqual(other.over(own), { ...own, agents: matrix(100) }, "S1");
-  await leader.write(agents(100));
+  await leader.write(() => agents(100));
   assert.equal(world.transactions, 1, "S3");
-  await leader.write(agents(110));
+  await leader.write(() => agents(110));
   world.pass(LEASE_MS / 2);
-  await leader.write(agents(110));
+  await leader.write(() => agents(110));
   world.pass(LEASE_MS - 1);
   other.tick();
   const pair = { map: "world", region: "NA/US/CA/San Jose", pop: "sjc", source: "agents" };

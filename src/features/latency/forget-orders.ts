@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Orders to forget learned results. Each server has its own samples and its own file, and any voter can become the
+ * leader. So an order is a row of the store, which also reaches a server that is down or cut off just then. The file
+ * of a server names the orders that it has carried out.
+ */
+import { randomUUID } from "node:crypto";
+import { FIGURE_AGE_MAX_MS } from "../../learn/figure.ts";
+import type { Selection } from "../../learn/forgetting.ts";
+import { createLeases, type LeaseHost } from "../../service-host/leases.ts";
+import type { Write } from "../../store/transaction.ts";
+
+export const ORDERS_SCOPE = "forgotten-latencies";
+
+/** `onChange` is not called for the orders that exist at the start. */
+export function createForgetOrders(host: LeaseHost, onChange: () => void) {
+  const leases = createLeases(host, { scope: ORDERS_SCOPE, isValue: isSelection, onChange });
+  return {
+    onStore: leases.onStore,
+    onCommand: leases.onCommand,
+    tick: leases.tick,
+    /** By id. */
+    list: (): ReadonlyMap<string, Selection> =>
+      new Map(Array.from(leases.entries(), ([id, { value }]) => [id, value])),
+    /** The order lasts as long as any result from before it could. */
+    put: (value: Selection): Write =>
+      leases.put(randomUUID(), {
+        value,
+        forMs: FIGURE_AGE_MAX_MS,
+        endsAt: host.now() + FIGURE_AGE_MAX_MS,
+      }),
+  };
+}
+
+export type ForgetOrders = ReturnType<typeof createForgetOrders>;
+
+function isSelection(value: unknown): value is Selection {
+  if (typeof value !== "object" || value === null) return false;
+
+  const { maps = [], region = "", pops = [] } = value as Record<string, unknown>;
+  return Array.isArray(maps) && typeof region === "string" && Array.isArray(pops);
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The latency of one POP for one region.
+ *
+ * It is the level of the region's usual POP plus a difference, so it moves with that level. This keeps the noise of
+ * the level out of comparisons. But a clear change of the level may concern the usual POP alone. If ams goes from
+ * 12 to 150 ms, and fra had 50, nobody has measured 188 at fra. So fra keeps its 50 until it is compared again.
+ */
+import { DAY_MS } from "./samples.ts";
+
+/** A region leaves the POP that the map gives it only for so much. */
+export const CLEAR_GAIN_MS = 3;
+
+export const FIGURE_AGE_MAX_MS = 7 * DAY_MS;
+/** A smaller change of a figure may be the luck of the networks that were measured. */
+const CLEAR_CHANGE = { ms: 5, ratio: 0.1 } as const;
+
+export interface Figure {
+  /** It follows `targetMs`, so that one bad minute changes little. */
+  ms: number;
+  targetMs: number;
+  /** `targetMs` when measurements last confirmed it, and when that was. */
+  confirmedMs: number;
+  confirmedAt: number;
+  comparedAt: number;
+  win: Win | undefined;
+  /** As a former winner it is being measured anew, or was until `retriedAt`. */
+  isRetrying: boolean;
+  retriedAt: number;
+}
+
+/** The time in which a POP was the fastest of its region. */
+export interface Win {
+  /** Its lowest figure in that time. */
+  readonly ms: number;
+  /** The end of that time. */
+  readonly at: number;
+}
+
+export function createFigure(exactMs: number, comparedAt: number, win?: Win): Figure {
+  const ms = Math.round(10 * exactMs) / 10;
+  return {
+    ms,
+    targetMs: ms,
+    confirmedMs: ms,
+    confirmedAt: comparedAt,
+    comparedAt,
+    win,
+    isRetrying: false,
+    retriedAt: comparedAt,
+  };
+}
+
+export function confirmFigure(figure: Figure, now: number): void {
+  figure.confirmedMs = figure.targetMs;
+  figure.confirmedAt = now;
+}
+
+/** The part of a figure that only the level of another POP has added; 0 while that may be noise. */
+export function findGuessedMs({ targetMs, confirmedMs }: Figure): number {
+  return isClearChange(confirmedMs, targetMs) ? targetMs - confirmedMs : 0;
+}
+
+/** The target without its guessed part. */
+export function findMeasuredMs(figure: Figure): number {
+  return figure.targetMs - findGuessedMs(figure);
+}
+
+export function noteWin(figure: Figure, now: number): void {
+  const { win } = figure;
+  const earlierMs = win !== undefined && win.at > now - DAY_MS ? win.ms : Number.POSITIVE_INFINITY;
+  figure.win = { ms: Math.min(earlierMs, findMeasuredMs(figure)), at: now };
+}
+
+/** It has lost by becoming slower, and would win again if it recovered. */
+export function isFormerWinner(figure: Figure, fastestMs: number, now: number): boolean {
+  const { win } = figure;
+  if (win === undefined || win.at < now - FIGURE_AGE_MAX_MS) return false;
+
+  const ms = findMeasuredMs(figure);
+  return ms > fastestMs && isClearChange(win.ms, ms) && win.ms + CLEAR_GAIN_MS < fastestMs;
+}
+
+function isClearChange(fromMs: number, toMs: number): boolean {
+  const changeMs = Math.abs(toMs - fromMs);
+  return changeMs > CLEAR_CHANGE.ms && changeMs > CLEAR_CHANGE.ratio * Math.min(fromMs, toMs);
+}
