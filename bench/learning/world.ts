@@ -9,6 +9,7 @@ import { findBucket } from "../../src/answer/pick.ts";
 import { mixHash } from "../../src/base/hash.ts";
 import { createEstimator } from "../../src/features/latency/estimator.ts";
 import { TAGS } from "../../src/features/latency/users.ts";
+import { TRIAL_BUCKETS } from "../../src/layout/limits.ts";
 import { compileAll } from "../../src/offline/compiled.ts";
 import { chooseBrowserTargets } from "../../src/planning/browser-targets.ts";
 import { TRIAL_ROUND_MS } from "../../src/steer/trials.ts";
@@ -33,6 +34,8 @@ const MISPLACED_RATIO = 0.02;
 /** Means of exponential distributions. Each tenth pair of network and POP has a detour. */
 const MEAN_MS = { lastMile: 12, detour: 15, jitter: 2 };
 const SLOWER_MS = 50;
+/** Buckets are counted from 1. */
+const SLOTS_PER_REGION = TRIAL_BUCKETS + 1;
 const ROUNDS_PER_HOUR = 3_600_000 / TRIAL_ROUND_MS;
 
 /** Means by traffic, against the fastest POP of each city. Misplaced networks disturb, and are not counted. */
@@ -90,7 +93,7 @@ function drawNetworks(
   const cities = places.flatMap((city) => {
     const ms = pops.map((pop) => msOf(city, pop) ?? Number.NaN);
     const region = regions.indexOf(regions.includes(city.location) ? city.location : city.home);
-    return ms.some(Number.isNaN) ? [] : { ms, region, order: random() };
+    return ms.some(Number.isNaN) ? [] : { ms, bestMs: Math.min(...ms), region, order: random() };
   });
   cities.sort((a, b) => a.order - b.order);
 
@@ -105,12 +108,12 @@ function drawNetworks(
       const asker = isHidden ? 0x800000 + rank * RESOLVERS_PER_CITY + (i % RESOLVERS_PER_CITY) : id;
       const lastMile = drawMs(MEAN_MS.lastMile, random);
       const tag = (mixHash(id) >>> 0) % TAGS;
+      const bucket = findBucket({ family: 4, high: asker << 8, low: 0, scopeBase: 0 }, 24);
       return {
         city,
         isMisplaced: region !== city.region,
-        steeredAs: isHidden ? city.region : region,
         region,
-        bucket: findBucket({ family: 4, high: asker << 8, low: 0, scopeBase: 0 }, 24),
+        slot: (isHidden ? city.region : region) * SLOTS_PER_REGION + bucket,
         ownMs: pops.map(() => lastMile + (random() < 0.1 ? drawMs(MEAN_MS.detour, random) : 0)),
         // The busiest city has about 25 times the traffic of the last, and so has the busiest network.
         traffic: 1 / (rank + 10) / (i + 8),
@@ -128,6 +131,28 @@ function drawNetworks(
 }
 
 const drawMs = (mean: number, random: () => number): number => -mean * Math.log(1 - random());
+
+type Network = ReturnType<typeof drawNetworks>["networks"][number];
+type Entries = readonly { readonly group: number; readonly part: number }[];
+
+/** By the `slot` of a network: its region and bucket. */
+function listServedPops(
+  rows: readonly { readonly entries: Entries; readonly trials?: Entries }[],
+  popOfGroup: readonly number[],
+): Uint8Array {
+  const served = new Uint8Array(rows.length * SLOTS_PER_REGION);
+  rows.forEach(({ entries, trials = [] }, region) => {
+    const first = region * SLOTS_PER_REGION;
+    for (let bucket = 1; bucket <= TRIAL_BUCKETS; bucket += 1)
+      served[first + bucket] = popOfGroup[entries[bucket % entries.length]!.group]!;
+    for (const { group, part } of trials) served[first + part] = popOfGroup[group]!;
+  });
+  return served;
+}
+
+function weighLoss({ city, traffic, isMisplaced }: Network, pop: number): number {
+  return isMisplaced ? 0 : traffic * (city.ms[pop]! - city.bestMs);
+}
 
 export function simulate(
   trips: RoundTrips,
@@ -149,23 +174,26 @@ export function simulate(
     ROUNDS_PER_HOUR /
     networks.reduce((sum, { traffic }) => sum + traffic, 0);
 
+  const byMap = listServedPops(plans, popOfGroup);
+  const countedTraffic = networks.reduce(
+    (sum, { traffic, isMisplaced }) => sum + (isMisplaced ? 0 : traffic),
+    0,
+  );
+
   let now = 0;
   const estimator = createEstimator(
     loop,
     { latencies: [], compared: [], forgotten: [] },
     () => now,
   );
-  const visit = (
-    { user, city, ownMs, region }: (typeof networks)[number],
-    served: number,
-  ): void => {
+  const visit = ({ user, city, ownMs, region }: Network, served: number): void => {
     const measure = (i: number) => ({
       pop: `p${i}`,
       ms: city.ms[i]! + ownMs[i]! + drawMs(MEAN_MS.jitter, random),
     });
     if (scenario.source === "agents") return void estimator.take(user, [measure(served)], served);
 
-    const targets = chooseBrowserTargets(core, "web", region);
+    const targets = chooseBrowserTargets(core, "web", region, user.tag);
     estimator.take(
       user,
       targets.map((pop) => measure(Number(pop.slice(1)))),
@@ -184,26 +212,15 @@ export function simulate(
     for (const { ms, region } of hour === scenario.changeHour ? cities : [])
       if (region % 5 === 0) ms[ms.indexOf(Math.min(...ms))]! += SLOWER_MS;
 
-    const sums = { loss: 0, mapLoss: 0, traffic: 0, returns: 0 };
-    const bestMs = new Map(cities.map((city) => [city, Math.min(...city.ms)]));
+    for (const city of cities) city.bestMs = Math.min(...city.ms);
+    const sums = { loss: 0, returns: 0 };
     for (let round = hour * ROUNDS_PER_HOUR; round < (hour + 1) * ROUNDS_PER_HOUR; round += 1) {
-      const { rows } = core.policies.get("web")!;
+      const served = listServedPops(core.policies.get("web")!.rows, popOfGroup);
       for (const network of networks) {
-        const { city, steeredAs, bucket, traffic } = network;
-        const { entries, trials } = rows[steeredAs]!;
-        const entry =
-          trials?.find(({ part }) => part === bucket) ?? entries[bucket % entries.length]!;
-        const served = popOfGroup[entry.group]!;
-        for (let left = traffic * visitsPerTraffic - random(); left > 0; left -= 1)
-          visit(network, served);
-        if (network.isMisplaced) continue;
-
-        const byMap = plans[steeredAs]!.entries;
-        const best = bestMs.get(city)!;
-        sums.loss += traffic * (city.ms[served]! - best);
-        sums.mapLoss +=
-          traffic * (city.ms[popOfGroup[byMap[bucket % byMap.length]!.group]!]! - best);
-        sums.traffic += traffic;
+        const pop = served[network.slot]!;
+        for (let left = network.traffic * visitsPerTraffic - random(); left > 0; left -= 1)
+          visit(network, pop);
+        sums.loss += weighLoss(network, pop);
       }
 
       now += TRIAL_ROUND_MS;
@@ -218,8 +235,9 @@ export function simulate(
       sums.returns += countReturns();
     }
     return {
-      lossMs: sums.loss / sums.traffic,
-      mapLossMs: sums.mapLoss / sums.traffic,
+      lossMs: sums.loss / ROUNDS_PER_HOUR / countedTraffic,
+      mapLossMs:
+        networks.reduce((sum, one) => sum + weighLoss(one, byMap[one.slot]!), 0) / countedTraffic,
       returns: sums.returns,
     };
   });

@@ -46,7 +46,7 @@ const NETWORKS_MIN = { agents: 8, browsers: 20 } as const;
 const REGIONS_MAX = 8192;
 const NETWORKS = { all: 131_072, regionMin: 48, regionMax: 2048 } as const;
 /** With fewer samples a trial would take more than two days, and cost more than it can find. */
-const BUSY_PER_HOUR = { start: 25, stop: 12 } as const;
+const BUSY_PER_HOUR = { start: 12, stop: 6 } as const;
 /** Agents report each minute. A machine that was replaced must not count as a witness for long. */
 const AGENT_SILENCE_MAX_MS = HOUR_MS / 4;
 

@@ -35,6 +35,8 @@ export interface Pair {
 export const PAIRS_MAX = 48;
 /** A network that is so much slower than its region is probably somewhere else. */
 const MISPLACED = { ratio: 1.5, ms: 15 } as const;
+/** A faster POP would hardly ever begin so. Giving up moves nobody, so it needs fewer networks than a move. */
+const HOPELESS = { networks: 3, ms: 5 } as const;
 const WITNESSED_PAIRS_MIN = 3;
 
 /** By POP: the networks that were also measured at the usual one, the newest first. */
@@ -86,10 +88,19 @@ export function measureDifference(
 
   const lowMs = Math.min(sorted[outside]!, ...witnessed);
   const highMs = Math.max(sorted.at(-1 - outside)!, ...witnessed);
-  const ms = lowMs > 0 || highMs < 0 ? findMedian(pairs) : 0;
+  const ms = lowMs > 0 || highMs < 0 ? sorted[sorted.length >> 1]! : 0;
   const usualTimes = new Float64Array(pairs.map(({ samples: [here] }) => here.at)).sort();
   const usualAt = usualTimes[(pairs.length - 1) >> 1]!;
   return { ms, lowMs, highMs, at: pairs[networksMin - 1]!.at, usualAt };
+}
+
+/** Whether the first few networks already show that a trial is not worth finishing. */
+export function isHopeless(pairs: readonly Pair[], usualMs: number): boolean {
+  // The usual POP may have become slower since these networks were last seen there.
+  if (pairs.every(({ samples: [, there] }) => there.ms < usualMs)) return false;
+
+  const slower = pairs.filter(({ ms }) => ms > HOPELESS.ms).length;
+  return slower >= HOPELESS.networks && pairs.every(({ ms }) => ms > 0);
 }
 
 /** The medians that remain if any one agent is ignored. Null if one has measured nearly all pairs. */
@@ -106,8 +117,10 @@ function listWithoutEachAgent(pairs: readonly Pair[], { hasWitnesses }: Evidence
   return medians;
 }
 
-function sortTimes(list: readonly { readonly ms: number }[]): Float64Array {
-  return new Float64Array(list.map(({ ms }) => ms)).sort();
+export function sortTimes(list: readonly { readonly ms: number }[]): Float64Array {
+  const times = new Float64Array(list.length);
+  for (let i = 0; i < list.length; i += 1) times[i] = list[i]!.ms;
+  return times.sort();
 }
 
 function findMedian(list: readonly { readonly ms: number }[]): number {

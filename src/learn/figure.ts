@@ -22,6 +22,8 @@ export interface Figure {
   /** `targetMs` when measurements last confirmed it, and when that was. */
   confirmedMs: number;
   confirmedAt: number;
+  /** How far the level of the usual POP moves by chance. */
+  noiseMs: number;
   comparedAt: number;
   win: Win | undefined;
   /** As a former winner it is being measured anew, or was until `retriedAt`. */
@@ -44,6 +46,7 @@ export function createFigure(exactMs: number, comparedAt: number, win?: Win): Fi
     targetMs: ms,
     confirmedMs: ms,
     confirmedAt: comparedAt,
+    noiseMs: 0,
     comparedAt,
     win,
     isRetrying: false,
@@ -57,8 +60,8 @@ export function confirmFigure(figure: Figure, now: number): void {
 }
 
 /** The part of a figure that only the level of another POP has added; 0 while that may be noise. */
-export function findGuessedMs({ targetMs, confirmedMs }: Figure): number {
-  return isClearChange(confirmedMs, targetMs) ? targetMs - confirmedMs : 0;
+export function findGuessedMs({ targetMs, confirmedMs, noiseMs }: Figure): number {
+  return isClearChange(confirmedMs, targetMs, noiseMs) ? targetMs - confirmedMs : 0;
 }
 
 /** The target without its guessed part. */
@@ -78,10 +81,11 @@ export function isFormerWinner(figure: Figure, fastestMs: number, now: number): 
   if (win === undefined || win.at < now - FIGURE_AGE_MAX_MS) return false;
 
   const ms = findMeasuredMs(figure);
-  return ms > fastestMs && isClearChange(win.ms, ms) && win.ms + CLEAR_GAIN_MS < fastestMs;
+  if (ms <= fastestMs || win.ms + CLEAR_GAIN_MS >= fastestMs) return false;
+  return isClearChange(win.ms, ms, figure.noiseMs);
 }
 
-function isClearChange(fromMs: number, toMs: number): boolean {
-  const changeMs = Math.abs(toMs - fromMs);
-  return changeMs > CLEAR_CHANGE.ms && changeMs > CLEAR_CHANGE.ratio * Math.min(fromMs, toMs);
+function isClearChange(fromMs: number, toMs: number, noiseMs: number): boolean {
+  const leastMs = Math.max(CLEAR_CHANGE.ms, CLEAR_CHANGE.ratio * Math.min(fromMs, toMs), noiseMs);
+  return Math.abs(toMs - fromMs) > leastMs;
 }

@@ -11,10 +11,12 @@
 import {
   type Difference,
   type Evidence,
+  isHopeless,
   listPairs,
   measureDifference,
   PAIRS_MAX,
   type Pair,
+  sortTimes,
 } from "./difference.ts";
 import {
   CLEAR_GAIN_MS,
@@ -84,12 +86,16 @@ export class RegionFigures {
     confirmFigure(usual, now);
     for (const [pop, difference] of differences) {
       const figure = this.#takeDifference(pop, difference, usual, now);
+      // The figure is no guess if its networks have been back at the usual POP since the level has moved.
       const isConfirmed =
-        difference.at > figure.confirmedAt ||
+        difference.usualAt > figure.confirmedAt ||
         isAsNewAsLevel(difference.usualAt, byPop.get(usualPop)!) ||
         (isNewUsual && isAsNewAsLevel(difference.at, byPop.get(pop)!));
       if (isConfirmed) confirmFigure(figure, now);
     }
+
+    const noiseMs = estimateLevelNoise(byPop.get(usualPop)!);
+    for (const figure of figures.values()) figure.noiseMs = noiseMs;
 
     if (evidence.needsTrials) this.#planTrials(pairs, differences, now);
   }
@@ -189,8 +195,10 @@ export class RegionFigures {
       }
 
       const since = this.#findTrialStart(figure, fastestMs, now);
-      if (this.#isSettled(pop, differences.get(pop), since)) settled.push(pop);
-      else progress.set(pop, pairs.get(pop)?.filter(({ at }) => at >= since).length ?? 0);
+      const fresh = pairs.get(pop)?.filter(({ at }) => at >= since) ?? [];
+      const isGivenUp = figure === undefined && isHopeless(fresh, fastestMs);
+      if (isGivenUp || this.#isSettled(pop, differences.get(pop), since)) settled.push(pop);
+      else progress.set(pop, fresh.length);
     }
 
     this.settledPops = settled.sort();
@@ -201,7 +209,7 @@ export class RegionFigures {
   /** A POP needs a trial unless it was compared since this time. */
   #findTrialStart(figure: Figure | undefined, fastestMs: number, now: number): number {
     const { validFrom } = this.samples.pops.get(this.samples.usualPop)!;
-    if (figure === undefined) return Math.max(now - RETRY.nearAfterMs, validFrom);
+    if (figure === undefined) return validFrom;
 
     const isNear = this.#findSlowerMs(figure) < RETRY.nearMs;
     const isPromising = isNear || isFormerWinner(figure, fastestMs, now);
@@ -241,6 +249,16 @@ function isRetryDue(figure: Figure, fastestMs: number, now: number): boolean {
 /** Whether pairs of this time include whatever has changed the level of the POP with these samples. */
 function isAsNewAsLevel(at: number, samples: Samples): boolean {
   return countSince(samples, at + 1) <= LEVEL_NETWORKS;
+}
+
+/**
+ * The level is a median of changing networks. Two such medians hardly ever differ by chance by more than three
+ * quarters of the range that holds the middle half of the networks.
+ */
+function estimateLevelNoise(usual: Samples): number {
+  const latest = [...usual.values()].slice(-LEVEL_NETWORKS);
+  const sorted = sortTimes(latest);
+  return 0.75 * (sorted[(3 * sorted.length) >> 2]! - sorted[sorted.length >> 2]!);
 }
 
 function countSince(samples: Samples | undefined, since: number): number {

@@ -102,7 +102,7 @@ export function createLatencies(kept: readonly MeasuredLatency[] = []): LatencyT
 }
 
 function pairOf({ pairs }: LatencyTable, { map, region, pop, source }: LatencyPair): Pair {
-  const key = JSON.stringify([map, region, pop, source]);
+  const key = formatPairKey({ map, region, pop, source });
   const pair = pairs.get(key) ?? {
     map,
     region,
@@ -119,6 +119,11 @@ function pairOf({ pairs }: LatencyTable, { map, region, pop, source }: LatencyPa
   pairs.delete(key);
   pairs.set(key, pair);
   return pair;
+}
+
+/** Only the name of a region can have spaces. */
+function formatPairKey({ map, region, pop, source }: LatencyPair): string {
+  return `${source} ${map} ${pop} ${region}`;
 }
 
 const indexRegions = remembered(
@@ -228,11 +233,8 @@ export function knownLatencies({ pairs }: LatencyTable): readonly MeasuredLatenc
 }
 
 /** The figure of one pair; null while it has none. */
-export function findLevel(
-  { pairs }: LatencyTable,
-  { map, region, pop, source }: LatencyPair,
-): number | null {
-  return pairs.get(JSON.stringify([map, region, pop, source]))?.ms ?? null;
+export function findLevel({ pairs }: LatencyTable, pair: LatencyPair): number | null {
+  return pairs.get(formatPairKey(pair))?.ms ?? null;
 }
 
 /** Figures in the form that steering reads. */

@@ -17,8 +17,10 @@ import type { Share } from "./spill.ts";
 /** Longer than the usual TTL, and than a few reports of an agent. */
 export const TRIAL_ROUND_MS = 600_000;
 
-/** The fastest POP is nearly always among so many nearest ones. */
-export const TRIED_POPS_MAX = 4;
+/** The fastest POP is mostly among so many nearest ones. */
+const NEAR_POPS = 4;
+/** Farther ones win only where the routes to the near ones are bad, so they must promise more. */
+const FAR_GAIN_MS = 20;
 
 const NO_TRIALS: readonly Trial[] = [];
 
@@ -51,18 +53,23 @@ export function chooseTrials(
       return false;
     if ((candidate.utilisation ?? 0) >= index.pools.get(pool)!.targetRatio) return false;
 
-    const bestMs = leastMs(candidate.directKm ?? 0) + findCostMs(candidate);
-    return bestMs + CLEAR_GAIN_MS < Math.max(...measured);
+    const toBeatMs = Math.max(...measured) - findCostMs(candidate);
+    return mayBeFaster(candidates.indexOf(candidate), candidate.directKm ?? 0, toBeatMs);
   };
   const urgent = candidates.filter(({ site }) =>
     trials.urgent?.[key]?.includes(rows.sites.sites[site]!.pop.id),
   );
   // The nearest one gets the whole budget: it is the most likely to win, and may make the others hopeless.
-  const tried = [...urgent, ...candidates.slice(0, TRIED_POPS_MAX)].find(isWorthTrying);
+  const tried = [...urgent, ...candidates].find(isWorthTrying);
   if (tried === undefined) return NO_TRIALS;
 
   return Array.from({ length: TRIALS_MAX }, (_, i) => ({
     group: rows.groupAt[row.policy]![tried.site]!,
     bucket: 1 + ((trials.round * TRIALS_MAX + i) % TRIAL_BUCKETS),
   }));
+}
+
+/** Whether the speed of light lets a POP beat this time clearly. `rank` is 0 for the nearest POP. */
+export function mayBeFaster(rank: number, km: number, toBeatMs: number): boolean {
+  return leastMs(km) + (rank < NEAR_POPS ? CLEAR_GAIN_MS : FAR_GAIN_MS) < toBeatMs;
 }

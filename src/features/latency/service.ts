@@ -189,9 +189,10 @@ export const service = defineService("latency", (host) => {
       const structure = core.policies.get(policy)?.structure;
       if (structure === undefined) return null;
 
-      const place = userAt(client).regions.find(({ map }) => map === structure.policy.map);
+      const { regions, tag } = userAt(client);
+      const place = regions.find(({ map }) => map === structure.policy.map);
       const region = structure.regions.findIndex(({ name }) => name === place?.region);
-      return region < 0 ? [] : chooseBrowserTargets(core, policy, region);
+      return region < 0 ? [] : chooseBrowserTargets(core, policy, region, tag);
     },
     /** The report of the browser with this address. */
     measured(client: string, { latencies: list, name, failed }: BrowserReport): ReportOutcome {

@@ -164,7 +164,7 @@ test("browsers measure the POP that serves them, and the next ones", (t) => {
   const region = core.policies
     .get("www")
     .structure.regions.findIndex(({ name }) => name === "net/de");
-  assert.deepEqual(chooseBrowserTargets(core, "www", region), POPS);
+  assert.deepEqual(chooseBrowserTargets(core, "www", region, 0), POPS);
 });
 
 test("a client that tries a POP has its endpoints in the explanation", (t) => {
