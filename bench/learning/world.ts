@@ -12,7 +12,7 @@ import { TAGS } from "../../src/features/latency/users.ts";
 import { TRIAL_BUCKETS } from "../../src/layout/limits.ts";
 import { compileAll } from "../../src/offline/compiled.ts";
 import { chooseBrowserTargets } from "../../src/planning/browser-targets.ts";
-import { TRIAL_ROUND_MS } from "../../src/steer/trials.ts";
+import { findTrialBucket, TRIAL_ROUND_MS } from "../../src/steer/trials.ts";
 import { createPrng, nextRandom } from "../../test/support/prng.ts";
 import type { Place, RoundTrips } from "../round-trips.ts";
 
@@ -34,6 +34,8 @@ const MISPLACED_RATIO = 0.02;
 /** Means of exponential distributions. Each tenth pair of network and POP has a detour. */
 const MEAN_MS = { lastMile: 12, detour: 15, jitter: 2 };
 const SLOWER_MS = 50;
+/** A server decides every few seconds. That takes most of the time here, and changes little after the first hours. */
+const ROUNDS_PER_DECISION = 3;
 /** Buckets are counted from 1. */
 const SLOTS_PER_REGION = TRIAL_BUCKETS + 1;
 const ROUNDS_PER_HOUR = 3_600_000 / TRIAL_ROUND_MS;
@@ -133,19 +135,21 @@ function drawNetworks(
 const drawMs = (mean: number, random: () => number): number => -mean * Math.log(1 - random());
 
 type Network = ReturnType<typeof drawNetworks>["networks"][number];
-type Entries = readonly { readonly group: number; readonly part: number }[];
+type Entries = readonly { readonly group: number }[];
 
 /** By the `slot` of a network: its region and bucket. */
 function listServedPops(
   rows: readonly { readonly entries: Entries; readonly trials?: Entries }[],
   popOfGroup: readonly number[],
+  round: number,
 ): Uint8Array {
   const served = new Uint8Array(rows.length * SLOTS_PER_REGION);
   rows.forEach(({ entries, trials = [] }, region) => {
     const first = region * SLOTS_PER_REGION;
     for (let bucket = 1; bucket <= TRIAL_BUCKETS; bucket += 1)
       served[first + bucket] = popOfGroup[entries[bucket % entries.length]!.group]!;
-    for (const { group, part } of trials) served[first + part] = popOfGroup[group]!;
+    for (const [i, { group }] of trials.entries())
+      served[first + findTrialBucket(round, i)] = popOfGroup[group]!;
   });
   return served;
 }
@@ -174,7 +178,7 @@ export function simulate(
     ROUNDS_PER_HOUR /
     networks.reduce((sum, { traffic }) => sum + traffic, 0);
 
-  const byMap = listServedPops(plans, popOfGroup);
+  const byMap = listServedPops(plans, popOfGroup, 0);
   const countedTraffic = networks.reduce(
     (sum, { traffic, isMisplaced }) => sum + (isMisplaced ? 0 : traffic),
     0,
@@ -215,7 +219,7 @@ export function simulate(
     for (const city of cities) city.bestMs = Math.min(...city.ms);
     const sums = { loss: 0, returns: 0 };
     for (let round = hour * ROUNDS_PER_HOUR; round < (hour + 1) * ROUNDS_PER_HOUR; round += 1) {
-      const served = listServedPops(core.policies.get("web")!.rows, popOfGroup);
+      const served = listServedPops(core.policies.get("web")!.rows, popOfGroup, round);
       for (const network of networks) {
         const pop = served[network.slot]!;
         for (let left = network.traffic * visitsPerTraffic - random(); left > 0; left -= 1)
@@ -224,6 +228,8 @@ export function simulate(
       }
 
       now += TRIAL_ROUND_MS;
+      if ((round + 1) % ROUNDS_PER_DECISION !== 0) continue;
+
       estimator.settle();
       const { trials, ...figures } = estimator.summarize();
       loop.feed({

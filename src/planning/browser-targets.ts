@@ -2,8 +2,8 @@
 /** Chooses the POPs that a browser should measure. */
 
 import { ranksOf } from "../steer/lines.ts";
-import { measureWay } from "../steer/sites.ts";
 import { CANDIDATES_MAX } from "../steer/preferences.ts";
+import { measureWay } from "../steer/sites.ts";
 import { mayBeFaster } from "../steer/trials.ts";
 import { clientLatency } from "./client-latency.ts";
 import type { SteeringCore } from "./state.ts";
@@ -48,7 +48,8 @@ export function chooseBrowserTargets(
   const fixed = [served.pop, near[0], fastestOther].flatMap((pop) => pop?.id ?? []);
 
   const promising = near.filter(
-    ({ id, km }, rank) => servedMs !== null && !fixed.includes(id) && mayBeFaster(rank, km, servedMs),
+    ({ id, km }, rank) =>
+      servedMs !== null && !fixed.includes(id) && mayBeFaster(rank, km, servedMs),
   );
   const unknown = tag % ROTATING_EVERY === 0 ? [] : promising.filter(({ ms }) => ms === null);
   const turn = Math.floor(tag / ROTATING_EVERY) % Math.max(1, promising.length);

@@ -65,8 +65,13 @@ export function chooseTrials(
 
   return Array.from({ length: TRIALS_MAX }, (_, i) => ({
     group: rows.groupAt[row.policy]![tried.site]!,
-    bucket: 1 + ((trials.round * TRIALS_MAX + i) % TRIAL_BUCKETS),
+    bucket: findTrialBucket(trials.round, i),
   }));
+}
+
+/** The bucket of the trial with this index. */
+export function findTrialBucket(round: number, index: number): number {
+  return 1 + ((round * TRIALS_MAX + index) % TRIAL_BUCKETS);
 }
 
 /** Whether the speed of light lets a POP beat this time clearly. `rank` is 0 for the nearest POP. */

@@ -167,6 +167,11 @@ test("browsers measure the POP that serves them, and the next ones", (t) => {
   assert.deepEqual(chooseBrowserTargets(core, "www", region, 0), POPS);
 });
 
+test("a trial ends after a few networks if all of them are clearly slower", (t) => {
+  const tried = start(t, { learn: "on" }).live(8, { fra: 20, lhr: 90 }).flat();
+  assert.ok(tried.length >= 3 && tried.length < 8, `${tried}`);
+});
+
 test("a client that tries a POP has its endpoints in the explanation", (t) => {
   const { live, explainTo } = start(t, { learn: "on" });
   const [[client]] = live(1, { fra: 90, lhr: 20 });

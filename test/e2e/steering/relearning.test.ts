@@ -11,6 +11,7 @@ import { relearn } from "../../../src/features/latency/relearn.ts";
 import { createLatencyService } from "../../../src/features/latency/service.ts";
 import { createSharedLatencies } from "../../../src/features/latency/shared.ts";
 import { compileAll } from "../../../src/offline/compiled.ts";
+import { chooseBrowserTargets } from "../../../src/planning/browser-targets.ts";
 import { createLearningReporter } from "../../../src/planning/learning.ts";
 import { tableViews } from "../../../src/table/reader.ts";
 import { createLeaseWorld } from "../../support/cluster/lease-store.ts";
@@ -18,7 +19,16 @@ import { createFolder } from "../../support/control.ts";
 import { range } from "../../support/steering/many-policies.ts";
 import { askOctets, createWorldKernel } from "../../support/world.ts";
 
-const POPS = ["fra", "ams"];
+/** The nearest first. */
+const PLACES = {
+  fra: [50, 8],
+  ams: [52, 4],
+  mil: [45, 9],
+  par: [48, 0],
+  mad: [40, -4],
+  lis: [38, -9],
+};
+const POPS = Object.keys(PLACES);
 const NETWORKS = range(250);
 const ROUND_MS = 600_000;
 const QUERY = composeQuery({ name: "www.a.test.", type: "A" });
@@ -31,7 +41,9 @@ function writeConfig(write, policy) {
   const networks = { de: { prefixes: ["10.0.0.0/8"], location: "EU/DE" } };
   const config = {
     node: { state: "state", limits: { tableMiB: 16 } },
-    pops: { fra: { latitude: 50, longitude: 8 }, ams: { latitude: 52, longitude: 4 } },
+    pops: Object.fromEntries(
+      Object.entries(PLACES).map(([pop, [latitude, longitude]]) => [pop, { latitude, longitude }]),
+    ),
     maps: { world: { default: "EU", networks } },
     pools: { web: { endpoints }, small: { endpoints: { fra: endpoints.fra } } },
     policies: { www: { pool: "web", ...policy }, small: { pool: "small" } },
@@ -80,6 +92,11 @@ function createServer(store, configFile, stateFolder, isLeader) {
     findPop: (i, block = 0) =>
       POPS[askOctets(world, QUERY, { client: `10.${block}.${i}.1` })[ADDRESS_END]],
     countAt: (pop) => NETWORKS.filter((i) => server.findPop(i) === pop).length,
+    listTargets(tag) {
+      const { regions } = loop.core.policies.get("www").structure;
+      const region = regions.findIndex(({ name }) => name === "net/de");
+      return chooseBrowserTargets(loop.core, "www", region, tag);
+    },
     learned() {
       const traffic = { byRegion: () => null };
       const report = createLearningReporter(loop.core, traffic, running.service.progress());
@@ -241,6 +258,31 @@ test("a POP that has always been slower is left alone", async (t) => {
     await world.live(1, HEALTHY);
     assert.equal(world.servers[0].countAt("fra"), 0);
   }
+});
+
+const FAR_WINNER = { fra: 90, ams: 100, mil: 100, par: 100, mad: 100, lis: 40 };
+
+test("agents find a faster POP beyond the nearest four", async (t) => {
+  const world = start(t);
+  await world.live(16, FAR_WINNER);
+  assertMostAt(world.servers[0], "lis");
+});
+
+test("browsers measure the farther POPs after the nearest four, and then all in turn", async (t) => {
+  const world = start(t, { source: "browsers" });
+  const [server] = world.servers;
+  const measureTargets = () =>
+    world.live(1, Object.fromEntries(server.listTargets(1).map((pop) => [pop, FAR_WINNER[pop]])));
+  assert.deepEqual(server.listTargets(1), POPS.slice(0, 4));
+
+  await measureTargets();
+  assert.deepEqual(server.listTargets(1).slice(2), ["mad", "lis"]);
+  await measureTargets();
+  assertMostAt(server, "lis");
+
+  const lists = range(64).map(server.listTargets);
+  assert.ok(lists.every(([served, nearest]) => served === "lis" && nearest === "fra"));
+  assert.ok(["ams", "mil", "par"].every((pop) => lists.flat().includes(pop)));
 });
 
 test("all servers show how many networks a trial has compared", async (t) => {
