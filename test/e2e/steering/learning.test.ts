@@ -168,8 +168,16 @@ test("browsers measure the POP that serves them, and the next ones", (t) => {
 });
 
 test("a trial ends after a few networks if all of them are clearly slower", (t) => {
-  const tried = start(t, { learn: "on" }).live(8, { fra: 20, lhr: 90 }).flat();
-  assert.ok(tried.length >= 3 && tried.length < 8, `${tried}`);
+  const { report, wait, learned } = start(t, { learn: "on" });
+  report("fra", NETWORKS, 20);
+  for (const [networks, triedPop] of [
+    [[0, 1], "lhr"],
+    [[2], null],
+  ]) {
+    report("lhr", networks, 90);
+    wait();
+    assert.equal(learned().triedPop, triedPop);
+  }
 });
 
 test("a client that tries a POP has its endpoints in the explanation", (t) => {
