@@ -28,7 +28,7 @@ export function shortHelp(table: Table): string {
   const others = all.map(({ name }) => name).filter((name) => !EVERYDAY.includes(name));
   return `${HEAD}
 Everyday commands ("azimuth help <command>" has the details):
-${listOf(everyday, everyday)}
+${listOf(everyday, everyday).trimEnd()}
 Other commands ("azimuth help all" describes them):
 ${wrapped("  ", others.toSorted().join(" "))}`;
 }
