@@ -201,7 +201,7 @@ test("browsers that find all POPs slower move nobody", async (t) => {
   const world = start(t, { source: "browsers" });
   await world.learn();
   for (const ms of range(20).map((i) => 10 * i)) {
-    await world.live(1, { fra: 50 + ms, ams: 12 + ms });
+    await world.live(1, { ...Object.fromEntries(POPS.map((pop) => [pop, 50 + ms])), ams: 12 + ms });
     assert.equal(world.servers[0].countAt("ams"), NETWORKS.length);
   }
   const { gainMs, isSlow } = world.servers[0].learned();

@@ -120,7 +120,7 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
 
   await t.test("by the latencies of agents", () => untilAnswer(ALL, "11.0.0.0/24", LHR));
 
-  const learnFromBrowsers = async () => {
+  await t.test("by those that browsers report to the follower", async () => {
     await untilAnswer(ALL, "11.1.0.0/24", FRA);
     const latencies = [
       { pop: "fra", ms: 120 },
@@ -129,20 +129,6 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
     for (const i of NETWORKS)
       await untilReply(/^200/, `latencies?client=11.1.${i}.1`, { latencies });
     await untilAnswer(ALL, "11.1.0.0/24", LHR);
-  };
-  await t.test("by those that browsers report to the follower", learnFromBrowsers);
-
-  await t.test("all forget a result, by an order to a follower or to a voter", async () => {
-    const region = "net/browsers";
-    assert.match(await post("learning/relearn", { region }), /^503.*only follows/s);
-    await untilReply(/^200/, "learning/relearn", { region }, SHARED);
-    await learnFromBrowsers();
-
-    const words = ["relearn", "--region", region, "--pop", "lhr", "-c", cluster.config("ns2")];
-    const { out, err } = await runVerb(site, ...words);
-    assert.match(out + err, /^Forgot 1 result.*net\/browsers +lhr +20 ms +browsers/s);
-    await untilAnswer(ALL, "11.1.0.0/24", FRA);
-    await untilAnswer(ALL, "11.0.0.0/24", LHR);
   });
 
   await t.test("the cluster checks the token of a verdict or a challenge", async () => {
@@ -203,6 +189,19 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
     await until("it is refused", async () => (await narrow.update(record)) === Rcode.REFUSED);
     const direct = updatedZone({ ...client, ...dns("ns1") }, "example.net.", key);
     assert.equal(await direct.update(record), Rcode.NOERROR);
+  });
+
+  await t.test("all forget a result, by an order to a follower or to a voter", async () => {
+    const order = { region: "net/browsers", pop: "lhr" };
+    await untilAnswer(ALL, "11.1.0.0/24", LHR);
+    assert.match(await post("learning/relearn", order), /^503.*only follows/s);
+    await untilReply(/^200/, "learning/relearn", order, SHARED);
+    await untilAnswer(ALL, "11.1.0.0/24", FRA);
+
+    const words = ["relearn", "--region", order.region, "-c", cluster.config("ns2")];
+    const { out, err } = await runVerb(site, ...words);
+    assert.match(out + err, /^Forgot 1 result.*net\/browsers +fra +120 ms +browsers/s);
+    await untilAnswer(ALL, "11.0.0.0/24", LHR);
   });
 
   await t.test("all report the same signals", () =>
