@@ -19,13 +19,8 @@ import {
 } from "../../planning/latencies.ts";
 import type { LocatedReport } from "../../threads/messages.ts";
 import type { SavedLatencies } from "./file.ts";
+import { AGENT_MS_MIN } from "./passing.ts";
 import type { User } from "./users.ts";
-
-/**
- * An agent that reports less has measured a proxy in front of its machine, or uses another unit. Only the
- * operator's own networks can be so near.
- */
-const AGENT_MS_MIN = 0.3;
 
 export function createEstimator(
   { core }: Pick<Loop, "core">,

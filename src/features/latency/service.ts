@@ -35,7 +35,7 @@ import { createEstimator, type Estimator } from "./estimator.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
 import { createForgetOrders } from "./forget-orders.ts";
 import { listGainMetrics, listGains } from "./gains.ts";
-import { checkedReport, createOutbox } from "./passing.ts";
+import { checkedReport, createOutbox, REPORT_AGE_MAX_MS } from "./passing.ts";
 import { createReachability } from "./reachability.ts";
 import { relearn } from "./relearn.ts";
 import { createResolverService } from "./resolvers.ts";
@@ -50,8 +50,6 @@ const WRITE_MS = 60_000;
 const PROBES_MS = 60_000;
 /** Of one list. An agent sends no more, and a longer one over the API would hold up this thread. */
 const NETWORKS_MAX = 256;
-/** An agent measures once a minute, and its clock may be wrong by some minutes. */
-const REPORT_AGE_MAX_MS = 600_000;
 
 /** The measurement of one POP by a browser. */
 export interface Measurement {

@@ -260,6 +260,12 @@ export const RELEASE_CHANGES: readonly ReleaseChange[] = [
       "dynamic records of octoDNS share their maps, where only the last change of subnets can be undone. Once it is rewritten, a record with a private subnet takes every private client subnet as it is",
     concernsPolicy: ({ map }, _, { state }) => listDynamicMaps(state).has(map),
   },
+  {
+    since: "0.6.0",
+    change:
+      "with `learn`, some clients also try POPs beyond the nearest four, and in smaller regions",
+    concernsPolicy: ({ learn }) => learn !== undefined,
+  },
 ];
 
 const listDynamicMaps = remembered(({ maps }: DesiredState) => {

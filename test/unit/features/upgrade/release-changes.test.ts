@@ -148,6 +148,7 @@ const CASES: readonly (readonly [string, Parts, ...Parts[]])[] = [
   ],
   ["minUpRatio", { pool: { minUpRatio: 0.5 } }, { pool: { minUpRatio: 0 } }],
   ["octoDNS", { policy: { map: "octodns-1" } }, { policy: { map: "octodns-2" } }],
+  ["beyond the nearest four", { policy: { learn: "on" } }],
 ];
 
 for (const [words, concerned, ...edits] of CASES) {
