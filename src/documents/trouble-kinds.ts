@@ -180,6 +180,13 @@ const warning = {
     effect: "Clients get them, because nothing else works. Switching them off causes an outage.",
     advice: "Bring other endpoints back, or end the drain or the wait.",
   },
+  "policy-family-down": {
+    of: "policy",
+    title: "Policy {id} has lost an address family",
+    many: "{n} policies have lost an address family",
+    effect: "Clients that have only this family cannot connect.",
+    advice: "Check the routes and listeners of that family, also those of the probing server.",
+  },
   "policy-passes-pool": {
     of: "policy",
     title: "Policy {id} passes over a pool with working endpoints",

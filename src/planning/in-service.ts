@@ -37,6 +37,36 @@ export function describeDrainedEntries(plan: RegionPlan, drained: readonly Regio
   return `only drained endpoints are left${own === all ? "" : family}`;
 }
 
+/** The groups that are down in an address family of which the plan has no working address, while the other lives. */
+export function listLostEntries(
+  { state, entries, considered, gates, failed = 0, left }: RegionPlan,
+  { strengths }: Planned,
+): Pick<RegionEntry, "group" | "families">[] {
+  // Clients of a second name still have the first one.
+  if (state === planStates.ALL_DOWN || left !== undefined) return [];
+
+  const working = entries.reduce((flags, { families }) => flags | families, 0) & ~failed;
+  // A name in the answer stands for addresses of both families.
+  if ((working & endpointFlags.OTHER) !== 0) return [];
+
+  const missing = (endpointFlags.V4 | endpointFlags.V6) & ~working;
+  return [...new Set([...considered, ...gates])].flatMap((group) => {
+    const families = strengths[group]!.serves[ways.down]! & missing;
+    return families === 0 ? [] : { group, families };
+  });
+}
+
+/** The groups that have all POPs of their pool. A pool at a single POP has only the group of that POP. */
+export const listWholeGroups = remembered((groups: Planned["groups"]): readonly number[] => {
+  const spread = new Set(groups.flatMap(({ pop, pool }) => (pop === null ? pool : [])));
+  return groups.flatMap(({ pop, pool }, group) => (pop === null || !spread.has(pool) ? group : []));
+});
+
+/** A cheap test that spares most outages the search for `listLostEntries`. */
+export function hasLostPoolFamily({ groups, strengths }: Planned): boolean {
+  return listWholeGroups(groups).some((group) => strengths[group]!.serves[ways.down] !== 0);
+}
+
 /** The pools, as groups of all their POPs, whose working endpoints lose clients by `minUpRatio`. */
 export function listPassedPools(plan: RegionPlan, { groups, strengths }: Planned): number[] {
   const isPassed = (whole: number): boolean => {
@@ -113,6 +143,22 @@ export function listAnsweredEndpoints(
     families: all & wanted,
   }));
   return listEndpointsOf(entries, core.planned);
+}
+
+/** The endpoints that are down in an address family in which no other one takes their clients. */
+export function listUnreplacedEndpoints(core: Readonly<SteeringCore>): IndexedEndpoint[] {
+  const { planned } = core;
+  if (!hasLostPoolFamily(planned)) return [];
+
+  const lists = new Set(listAskedPolicies(core).map(({ plans }) => plans));
+  const plans = new Set(lists.values().flatMap((list) => list.values()));
+  const familiesByGroup = new Map<number, number>();
+  for (const { group, families } of plans
+    .values()
+    .flatMap((plan) => listLostEntries(plan, planned)))
+    familiesByGroup.set(group, families | (familiesByGroup.get(group) ?? 0));
+  const entries = Array.from(familiesByGroup, ([group, families]) => ({ group, families }));
+  return listEndpointsOf(entries, planned);
 }
 
 /** The endpoints that answer for these entries, each once. */

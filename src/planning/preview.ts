@@ -28,6 +28,7 @@ import { type Strength, strengthOf } from "../steer/strength.ts";
 import { type Delays, delayVerdicts } from "./delays.ts";
 import { rowsInForce } from "./destinations.ts";
 import { type ForcedTable, forcedTable, overlayForced } from "./forced.ts";
+import { warnOfDeadDestinations, warnOfThinPools } from "./move-warnings.ts";
 import { markNewcomers } from "./newcomers.ts";
 import { planAll } from "./plan.ts";
 import { classifyChange } from "./plan-records.ts";
@@ -56,6 +57,8 @@ export interface Preview {
     /** Nobody loses anything, but `popsOutMax` forbids it. */
     readonly isRule?: true;
   }[];
+  /** Not given: none. */
+  readonly warnings?: readonly string[];
 }
 
 /**
@@ -101,8 +104,14 @@ export function previewForced(
     return { policy, losses, moves: scoredMoves.get(rules) ?? moves };
   });
   const outByPools = new Map<string, (readonly string[])[]>();
+  const moves = changes.flatMap(({ policy, moves }) => moves.map((move) => ({ policy, ...move })));
+  const warnings = [
+    ...warnOfThinPools(core.planned, before!, after!, moves),
+    ...warnOfDeadDestinations(endpoints, versions[1]!, moves),
+  ];
   return {
-    moves: changes.flatMap(({ policy, moves }) => moves.map((move) => ({ policy, ...move }))),
+    moves,
+    ...(warnings.length > 0 && { warnings }),
     lastLiving: [
       ...changes.flatMap(({ losses, policy }) => losses.map((why) => ({ policy, why }))),
       ...desired.policies.flatMap((policy) => {

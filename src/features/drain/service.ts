@@ -280,11 +280,14 @@ function planOrder(
   if (preview.lastLiving.length > 0 && !change.force && !change.dryRun)
     return nobodyLeft(name, preview);
   const others = othersFor(core, states, decided, change.dryRun);
-  const warnings = warningsOn(core, states, decided, others, change);
+  const warnings = [
+    ...warningsOn(core, states, decided, others, change),
+    ...(preview.warnings ?? []),
+  ];
   const forced = findStatus(core, states, decided);
   const byProbes = forced === null && others.length === 0;
   const result = { ...describeSubject(decided), done: !change.dryRun, forced, byProbes };
-  const reply = () => ({ result: { ...result, saved: isSaved(), warnings, ...preview } });
+  const reply = () => ({ result: { ...result, saved: isSaved(), ...preview, warnings } });
   return { subject: name, subjects, states, reply };
 }
 
@@ -360,7 +363,7 @@ function resume(
       : `${endpointsText(waiting.length)} of ${name} ${verb} clients again`;
   const byProbes = forced === null && others.length === 0;
   const result = { ...describeSubject(decided), done: !dryRun, forced, byProbes, saved: true };
-  return { result: { ...result, warnings: [...others, reported], ...preview } };
+  return { result: { ...result, ...preview, warnings: [...others, reported] } };
 }
 
 function endpointsText(count: number): string {

@@ -5,7 +5,7 @@ import { isHidden } from "../../base/alias-id.ts";
 import type { Symptom } from "../../documents/symptom.ts";
 import { planStates } from "../../layout/plan.ts";
 import { rowsInForce } from "../../planning/destinations.ts";
-import { listDrainedEntries, listPassedPools } from "../../planning/in-service.ts";
+import { listDrainedEntries, listLostEntries, listPassedPools } from "../../planning/in-service.ts";
 import { type PlannedWith, type PolicyRecord, served } from "../../planning/state.ts";
 import { roundRate, type Traffic } from "../../planning/traffic.ts";
 import type { CoreView } from "../../reconcile/state.ts";
@@ -78,6 +78,7 @@ const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
   "pop-down": findClientsOfFailed,
   "pop-degraded": findClientsOfFailed,
   "policy-drained": createPlanFinder(listDrainedEntries),
+  "policy-family-down": createPlanFinder(listLostEntries),
   "policy-passes-pool": createPlanFinder(listPassedPools),
   "pop-full": (record, pops, { partsOf }) =>
     [...pops].flatMap((pop) => [...movedFrom(record, pop, partsOf)]),

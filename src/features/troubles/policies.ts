@@ -4,13 +4,16 @@ import { isHidden } from "../../base/alias-id.ts";
 import { listText } from "../../base/list-text.ts";
 import { getOrCompute } from "../../base/remembered.ts";
 import type { Symptom } from "../../documents/symptom.ts";
+import { endpointFlags } from "../../layout/table.ts";
 import { ALL_DOWN, PENDING } from "../../planning/destinations.ts";
 import {
   describeDrainedEntries,
   describePassedPool,
+  hasLostPoolFamily,
   listAskedPolicies,
   listDrainedEntries,
   listEndpointsOf,
+  listLostEntries,
   listPassedPools,
 } from "../../planning/in-service.ts";
 import type { PlannedWith, PolicyRecord } from "../../planning/state.ts";
@@ -25,15 +28,19 @@ import { findRegions, surveyOf } from "./plans.ts";
 interface Detours {
   readonly drained: readonly number[];
   readonly passing: readonly number[];
+  /** One address family is down. */
+  readonly lacking: readonly number[];
 }
 
-const NO_DETOURS: Detours = { drained: [], passing: [] };
+const NO_DETOURS: Detours = { drained: [], passing: [], lacking: [] };
 
 export function* policySymptoms(core: CoreView): Generator<Symptom | null> {
   // The plans may change during a pause, so all is read from those of one moment.
   const { planned } = core;
   const records = [...core.policies];
-  const mayDetour = planned.strengths.some(({ thin, serves }) => thin || serves[ways.draining]);
+  const mayDetour =
+    hasLostPoolFamily(planned) ||
+    planned.strengths.some(({ thin, serves }) => thin || serves[ways.draining]);
   const asked = new Set(mayDetour ? listAskedPolicies(core) : []);
   const detoursByPlans = new Map<readonly RegionPlan[], Detours>();
 
@@ -46,6 +53,7 @@ export function* policySymptoms(core: CoreView): Generator<Symptom | null> {
       ? getOrCompute(detoursByPlans, plans, () => findDetours(plans, planned))
       : NO_DETOURS;
     yield* describeDrained(record, detours.drained, planned);
+    yield* describeLostFamily(record, detours.lacking, planned);
     yield* describeLostPools(record, detours.passing, planned);
   }
 }
@@ -54,6 +62,7 @@ function findDetours(plans: readonly RegionPlan[], planned: PlannedWith): Detour
   return {
     drained: findRegions(plans, (plan) => listDrainedEntries(plan, planned).length > 0),
     passing: findRegions(plans, (plan) => listPassedPools(plan, planned).length > 0),
+    lacking: findRegions(plans, (plan) => listLostEntries(plan, planned).length > 0),
   };
 }
 
@@ -76,6 +85,25 @@ function describeDrained(
   const cause = describeRegions(record, regions) + describeDrainedEntries(plans[0]!, entries[0]!);
   const details = [`${cause}: ${listText(ids, NAMED_MAX)}`];
   return [{ kind: "policy-drained", subject: record.structure.policy.id, details }];
+}
+
+function describeLostFamily(
+  record: PolicyRecord,
+  regions: readonly number[],
+  planned: PlannedWith,
+): Symptom[] {
+  if (regions.length === 0) return [];
+
+  const plans = [...new Set(regions.map((region) => record.plans[region]!))];
+  const lost = plans.flatMap((plan) => listLostEntries(plan, planned));
+  const isV4 = lost.some(({ families }) => (families & endpointFlags.V4) !== 0);
+  const family = isV4 ? "IPv4" : "IPv6";
+  const result = plans.some(({ failed }) => failed) ? "dead ones are answered" : "none is answered";
+  const details = [
+    `${describeRegions(record, regions)}all ${family} addresses are down; ${result}`,
+  ];
+  const subject = record.structure.policy.id;
+  return [{ kind: "policy-family-down", subject, details, isCritical: isV4 }];
 }
 
 /** The worst of: no pool is left, only the last one is, and one is passed over. */

@@ -5,7 +5,7 @@ import { getOrCompute } from "../../base/remembered.ts";
 import type { Symptom } from "../../documents/symptom.ts";
 import { endpointFlags } from "../../layout/table.ts";
 import { popsNearTarget } from "../../planning/endpoint-summary.ts";
-import { listAnsweredEndpoints } from "../../planning/in-service.ts";
+import { listAnsweredEndpoints, listUnreplacedEndpoints } from "../../planning/in-service.ts";
 import { type PolicyRecord, served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { shownEndpoints, writtenId } from "../../steer/endpoints.ts";
@@ -25,6 +25,8 @@ interface PopHealth {
   living: number;
   /** Some client gets one of those that are down. */
   isDownAnswered: boolean;
+  /** Some client gets nothing in place of one of those. */
+  isUnreplaced: boolean;
   readonly down: { readonly id: string; readonly reason: string }[];
 }
 
@@ -33,9 +35,16 @@ function* healthSymptoms(core: CoreView): Generator<Symptom> {
   const pops = new Map<string, PopHealth>();
   let [all, unknown] = [0, 0];
   const isAnswered = createAnswerTest(core);
+  const unreplaced = new Set(listUnreplacedEndpoints(core).map(writtenId));
   for (const [i, { id, pop, parent }] of shownEndpoints(endpoints).entries()) {
     if (parent !== undefined) continue;
-    const own = pops.get(pop.id) ?? { total: 0, living: 0, isDownAnswered: false, down: [] };
+    const own = pops.get(pop.id) ?? {
+      total: 0,
+      living: 0,
+      isDownAnswered: false,
+      isUnreplaced: false,
+      down: [],
+    };
     pops.set(pop.id, own);
     own.total += 1;
     all += 1;
@@ -44,6 +53,7 @@ function* healthSymptoms(core: CoreView): Generator<Symptom> {
     if (isLiving) own.living += 1;
     if (forced !== null) continue;
     own.isDownAnswered ||= status === "down" && isAnswered(id);
+    own.isUnreplaced ||= status === "down" && unreplaced.has(id);
 
     const details = reason === "" ? [] : [reason];
     if (status === "down") own.down.push({ id, reason });
@@ -51,7 +61,7 @@ function* healthSymptoms(core: CoreView): Generator<Symptom> {
     else if (status === "degraded") {
       const failed =
         (v4 === "down" ? endpointFlags.V4 : 0) | (v6 === "down" ? endpointFlags.V6 : 0);
-      const effect = isAnswered(id, failed) ? DOWN_ANSWERED : undefined;
+      const effect = describeEffect(isAnswered(id, failed), unreplaced.has(id));
       yield { kind: "endpoint-degraded", subject: id, details, effect };
     } else if (status === "draining" && !isLiving) {
       // One that serves in spite of its wait is a symptom of its policy.
@@ -76,14 +86,23 @@ function createAnswerTest(core: CoreView): (id: string, families?: number) => bo
 const DOWN_ANSWERED =
   "Some clients still get addresses that are down: nothing better is left, or a failover delay runs.";
 
+const UNREPLACED =
+  "Some clients get no address of that family: no other endpoint has one that works.";
+
+/** Undefined: other endpoints take the clients, as the kind of trouble says. */
+function describeEffect(isAnswered: boolean, isUnreplaced: boolean): string | undefined {
+  if (isAnswered) return DOWN_ANSWERED;
+  return isUnreplaced ? UNREPLACED : undefined;
+}
+
 function popSymptom(subject: string, health: PopHealth, all: number): Symptom {
-  const { total, living, down, isDownAnswered } = health;
+  const { total, living, down, isDownAnswered, isUnreplaced } = health;
   const details = [...Map.groupBy(down, ({ reason }) => reason)].map(([reason, same]) => {
     const ids = same.length > 3 ? `${same.length} endpoints` : same.map(({ id }) => id).join(", ");
     return reason === "" ? ids : `${ids}: ${reason}`;
   });
   const figures = { count: down.length, total, all };
-  const about = { subject, details, figures, effect: isDownAnswered ? DOWN_ANSWERED : undefined };
+  const about = { subject, details, figures, effect: describeEffect(isDownAnswered, isUnreplaced) };
   if (living === 0) return { kind: "pop-down", ...about };
   return { kind: "pop-degraded", ...about, isCritical: down.length > 2 * living };
 }

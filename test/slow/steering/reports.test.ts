@@ -41,6 +41,15 @@ const writeSections = (port: number) => ({
       minUpRatio: 0.7,
       endpoints: { fra1: { pop: "fra", v4: FRA1 }, fra2: { pop: "fra", v4: FRA2 } },
     },
+    dual: {
+      probes: ["web"],
+      endpoints: { four: { pop: "sin", v4: FRA2 }, six: { pop: "sin", v6: "::1" } },
+    },
+    slow: {
+      probes: ["web"],
+      failoverDelaySecs: 600,
+      endpoints: { fra1: { pop: "fra", v4: FRA1 }, iad1: { pop: "iad", v4: IAD } },
+    },
     spare: { endpoints: { iad: { pop: "iad", v4: SPARE } } },
     other: { endpoints: { fra: { pop: "fra", v4: OTHER }, iad: { pop: "iad", v4: SPARE } } },
   },
@@ -49,16 +58,22 @@ const writeSections = (port: number) => ({
     own: { pools: ["own", "spare"], ...SETTINGS },
     split: { shares: { own: 50, spare: 50 }, ...SETTINGS },
     other: { pool: "other", ...SETTINGS },
+    dual: { pool: "dual", ...SETTINGS },
+    slow: { pool: "slow", ...SETTINGS },
     later: { pool: "other" },
   },
   zones: {
-    "a.test": { file: "zone", steer: { www: "www", own: "own", split: "split", other: "other" } },
+    "a.test": {
+      file: "zone",
+      steer: { www: "www", own: "own", split: "split", other: "other", dual: "dual", slow: "slow" },
+    },
   },
 });
 
 test("reports beside the answers", async (t) => {
   const fra1 = await startWeb(t, FRA1);
   const [fra2, iad] = [await startWeb(t, FRA2, fra1.port), await startWeb(t, IAD, fra1.port)];
+  const six = await startWeb(t, "::1", fra1.port);
   const site = createSite(t, writeSections(fra1.port));
   site.write("zone", zoneText(1, "shop CNAME video"));
   const server = await startTestDaemon(site);
@@ -137,15 +152,53 @@ test("reports beside the answers", async (t) => {
   );
 
   await t.test("a drain that takes a pool below minUpRatio is a trouble too", async () => {
-    await run("drain own/fra2");
+    for (const flag of [" --dry-run", ""])
+      assert.match(await run(`drain own/fra2${flag}`), /because pool own is below its minUpRatio/);
     await untilServed("own", GERMAN, SPARE);
     await untilTroubles((troubles) => {
       assert.deepEqual(troubles["policy-passes-pool:own"].clients.names, ["own.a.test."]);
     });
 
-    assert.match(await run("drain fra"), /1 of 4 endpoints of pop:fra is also under the drain of/);
+    assert.match(await run("drain fra"), /1 of 5 endpoints of pop:fra is also under the drain of/);
     await run("force auto --all");
   });
+
+  await t.test(
+    "a policy that has lost IPv6 is named, and nobody is said to take over",
+    async () => {
+      await six.become("ill");
+      await untilTroubles((troubles) => {
+        const { severity, details, clients } = troubles["policy-family-down:dual"];
+        assert.deepEqual(
+          [severity, details, clients.names],
+          ["warning", ["all IPv6 addresses are down; none is answered"], ["dual.a.test."]],
+        );
+        assert.match(troubles["pop-degraded:sin"].effect, /^Some clients get no address of that/);
+      });
+      assert.deepEqual(await ask(server.v4, "dual.a.test", "AAAA", GERMAN), []);
+
+      await six.become("well");
+      await untilAllUp();
+      await untilTroubles((troubles) =>
+        assert.equal(troubles["policy-family-down:dual"], undefined),
+      );
+    },
+  );
+
+  await t.test(
+    "a drain warns if its clients move to a dead POP in its failover delay",
+    async () => {
+      assert.doesNotMatch(await run("drain slow/fra1 --dry-run"), /that are down/);
+      await iad.become("ill");
+      await untilServed("www", AMERICAN, FRA1);
+      assert.match(await run("drain slow/fra1"), /move to addresses that are down, .*: slow\/iad1/);
+      await untilServed("slow", GERMAN, IAD);
+
+      await iad.become("well");
+      await run("undrain slow/fra1");
+      await untilAllUp();
+    },
+  );
 
   await t.test("dead endpoints that are still answered are reported so", async () => {
     for (const machine of [fra1, iad]) await machine.become("ill");
