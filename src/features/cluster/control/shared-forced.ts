@@ -76,11 +76,13 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
   };
   return {
     order(request) {
+      if (request.action === "resume" && ask !== null)
+        return orderResume({ ...options, ask, common }, request);
       if (request.dryRun && follows.length > 0 && request.subject !== SERVER.id) {
         const warning = `this would apply to ${options.name} alone, which only follows the cluster`;
         return withWarnings(forced.order(request), [warning]);
       }
-      if (ask === null || request.action === "resume") return forced.order(request);
+      if (ask === null) return forced.order(request);
       // Its anycast address is withdrawn here, and goes on elsewhere.
       if (request.subject === SERVER.id && isAboutServer(forced.plan(request)))
         return forced.order(request);
@@ -90,6 +92,26 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
     setClock: common.setClock,
     clockOffsetMs: common.offsetMs,
   };
+}
+
+/** Waits are not shared. The reply has no `shared: false`, which would report the command as failed. */
+async function orderResume(context: Context, request: ForcedRequest): Promise<ForcedReply> {
+  const reply = context.forced.order(request);
+  if ("refusal" in reply || (await isOnlyServer(context))) return reply;
+
+  const verb = request.dryRun ? "would apply" : "applies";
+  return withWarnings(reply, [
+    `this ${verb} to ${context.name} alone, because each server keeps its own waits. Run the command on the other servers too`,
+  ]);
+}
+
+async function isOnlyServer({ ask, follows = [] }: Context): Promise<boolean> {
+  if (follows.length > 0) return false;
+
+  const given = await ask({ kind: "fleet" });
+  if (given.kind !== "answer") return false;
+  const { members, subscribers = [], absentSubscribers = [] } = given.value as ClusterDocument;
+  return members.length + subscribers.length + absentSubscribers.length <= 1;
 }
 
 /** F1 for a dry run. It takes what this server knows, since a majority that is gone costs seconds. */

@@ -22,7 +22,8 @@ const wish = (action: ForcedRequest["action"], subject: string, fields = {}): Fo
 function createServers(t: TestContext, ...names: readonly string[]) {
   const isEdge = (name: string): boolean => name.startsWith("edge");
   const fleet = createClusterState();
-  const cluster = { trouble: "", lagging: new Set<string>() };
+  const [members, subscribers] = [names.filter((name) => !isEdge(name)), names.filter(isEdge)];
+  const cluster = { trouble: "", lagging: new Set<string>(), members, subscribers };
   let unixMs = Date.UTC(2026, 11, 20, 12);
   const agreed = () => ({ index: fleet.index, list: structuredClone(fleet.forced) });
   const answer = (name: string, question: ClusterQuestion): unknown => {
@@ -226,4 +227,20 @@ test("F4: a server that follows the cluster names those that decide for all", as
   assert.equal(edge1.list(), "fra draining");
   await edge1.order(wish("up", "fra"));
   assert.deepEqual([edge1.list(), ns1.list()], ["fra up here", "fra draining"]);
+});
+
+test("resume warns that other servers keep waiting, if there are any", async (t) => {
+  const resume = async (names: readonly string[], dryRun = false): Promise<string> => {
+    const { servers } = createServers(t, ...names);
+    const reply = await servers[0]!.order(wish("resume", "fra", { dryRun }));
+    // `shared: false` would make the command exit with 1.
+    assert.ok("result" in reply && reply.result.shared === undefined);
+    return reply.result.warnings.join();
+  };
+  assert.match(await resume(["ns1", "ns2"]), /applies to ns1 alone.*on the other servers too$/);
+  assert.match(await resume(["ns1", "edge1"]), /applies to ns1 alone/);
+  assert.match(await resume(["ns1", "edge1"], true), /would apply to ns1 alone/);
+  assert.match(await resume(["edge1", "ns1"]), /applies to edge1 alone, because each server/);
+  assert.match(await resume(["edge1", "ns1"], true), /would apply to edge1 alone, because each/);
+  assert.doesNotMatch(await resume(["ns1"]), /alone/);
 });
