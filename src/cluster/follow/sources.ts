@@ -17,6 +17,8 @@ const SILENT_MS = { min: 3000, max: 48_000 } as const;
 /** Before the next server is called after one has refused the connection. */
 const AGAIN_MS = { min: 100, max: 3200 } as const;
 const POLL_MS = 250;
+/** A longer gap between two polls means that this thread has stalled. It then gets as long to read what has arrived. */
+const STALL_MS = 1000;
 
 export interface Sources {
   /** The connection in use; null if there is none at the moment. */
@@ -97,8 +99,10 @@ export function openSources(options: SourcesOptions): Sources {
     newerThanNow: options.newerThanNow,
     onFound: (relay) => turnTo(relay, 0),
   });
+  const isCatchingUp = watchStalls();
   const pollTimer = setInterval(() => {
     relayCheck.poll(options.relays.length > 0 && at >= options.relays.length);
+    if (isCatchingUp(updatedAt)) return;
     if (link === null || performance.now() - updatedAt <= waits.silentMs) return;
     if (at === order.length - 1) waits.silentMs = Math.min(waits.silentMs * 2, SILENT_MS.max);
     leave("it sends no updates", 0);
@@ -117,6 +121,22 @@ export function openSources(options: SourcesOptions): Sources {
       relayCheck.close();
       disconnect();
     },
+  };
+}
+
+/**
+ * Returns a check for each poll: whether updates may still be unread after a stall of this thread. Timers run before
+ * sockets are read, so a follower that was paused would otherwise leave a healthy server. Only the first stall since
+ * the last update counts, so that an overloaded follower still leaves a silent one.
+ */
+function watchStalls(): (updatedAt: number) => boolean {
+  let polledAt = performance.now();
+  let resumedAt = Number.NEGATIVE_INFINITY;
+  return (updatedAt) => {
+    const now = performance.now();
+    if (now - polledAt > STALL_MS && resumedAt < updatedAt) resumedAt = now;
+    polledAt = now;
+    return now - resumedAt < STALL_MS;
   };
 }
 

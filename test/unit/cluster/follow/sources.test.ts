@@ -128,3 +128,35 @@ test("a follower returns to a relay when that has something new, and misses noth
   assert.deepEqual(used, ["ns1", "relay"]);
   await until("the cluster has one less", () => ns1.board.count() === 0);
 });
+
+test("a follower that has stalled reads its connection before it calls the server silent", {
+  skip: skipTls,
+}, async (t) => {
+  const { open, address, context } = await createPlace(t);
+  const ns1 = await open("ns1");
+  const troubles: string[] = [];
+  let got = 0;
+  const sources = openSources({
+    ...{ name: "edge1", context, index: () => 0, ownTrouble: () => "" },
+    newerThanNow: () => () => false,
+    relays: [],
+    follow: [address("ns1")],
+    onTrouble: (text) => troubles.push(text),
+    onFrame() {
+      got += 1;
+      sources.alive();
+    },
+  });
+  t.after(sources.close);
+  await until("it is connected", () => ns1.board.count() === 1 && sources.link() !== null);
+  const link = sources.link();
+
+  // From here the event loop runs its timers before it reads sockets.
+  await new Promise(setImmediate);
+  ns1.board.table(SIGNED);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3200);
+
+  await until("the table has arrived", () => got > 0);
+  assert.deepEqual(troubles, []);
+  assert.equal(sources.link(), link);
+});
