@@ -171,7 +171,13 @@ export interface ClusterAnswers {
     /** Of the other servers that can be reached and have states of their own. */
     readonly others: readonly { readonly name: string; readonly states: readonly LocalForced[] }[];
   };
-  readonly forced: ({ readonly kind: "done" } & AgreedForced) | { readonly kind: "conflict" };
+  readonly forced:
+    | (AgreedForced & {
+        readonly kind: "done";
+        /** Servers and followers that are known to be disconnected. */
+        readonly unreachable?: readonly string[];
+      })
+    | { readonly kind: "conflict" };
   readonly piece: FilePart;
   readonly keep: { readonly kind: "done" };
 }

@@ -5,7 +5,7 @@
  */
 import type { AbsentFollower } from "../../revision/followers.ts";
 import { byTime, REMEMBERED_MAX, REMEMBERED_MS } from "./absences.ts";
-import { absentFollower, type Exception } from "./follower-progress.ts";
+import { absentFollower, type Exception, UNREACHABLE } from "./follower-progress.ts";
 
 /** A follower that has changed its server is known there within so many searches, this far apart. Milliseconds. */
 const MOVE_MS = 1000;
@@ -85,7 +85,7 @@ export function createDepartures(
       }
       return [...gone.keys()]
         .filter((name) => !isRemoved(name))
-        .map((name) => absentFollower(name, "it cannot be reached"));
+        .map((name) => absentFollower(name, UNREACHABLE));
     },
   };
 }

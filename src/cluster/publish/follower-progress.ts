@@ -37,6 +37,9 @@ export interface Reporter {
 
 export const NO_FOLLOWERS: FollowersProgress = { awaited: null, exceptions: [] };
 
+/** The reason of a server or follower without a connection. Other servers compare this text. */
+export const UNREACHABLE = "it cannot be reached";
+
 const NAMES_MAX = 20;
 const LAGS_MAX = 50;
 const TEXT_MAX = 1000;

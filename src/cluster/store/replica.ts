@@ -3,6 +3,7 @@
 import type { StoreStanding } from "../../revision/served.ts";
 import { type Made, servedUpTo } from "../../store/progress.ts";
 import type { Result } from "../../store/transaction.ts";
+import { UNREACHABLE } from "../publish/follower-progress.ts";
 import type { Figures } from "../thread/figures.ts";
 import type { Served } from "../thread/status.ts";
 import type { StoreFile } from "./file.ts";
@@ -40,7 +41,7 @@ export function storeStanding(file: Pick<StoreFile, "head" | "isShared">): Store
 
 /** Why a server with this status is not waited for; "" if it is. */
 export function absenceOf(status: Served | undefined): string {
-  if (status === undefined) return "it cannot be reached";
+  if (status === undefined) return UNREACHABLE;
   if (status.store === undefined)
     return "it runs an earlier version, which does not receive changes made at run time";
   return status.diskTrouble ?? "";

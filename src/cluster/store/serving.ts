@@ -22,6 +22,7 @@ import {
 import {
   type FollowersProgress,
   NO_FOLLOWERS,
+  UNREACHABLE,
   unservedFollowers,
 } from "../publish/follower-progress.ts";
 import type { StoreFile } from "./file.ts";
@@ -49,6 +50,8 @@ export interface Serving {
   take(name: string, report: Report): void;
   /** Servers and followers that do not serve it, without this one. */
   served(change: Made): Promise<readonly Unserved[]>;
+  /** Servers and followers that are known to be disconnected. It asks and awaits none of them. */
+  unreachable(): readonly string[];
   /** The highest version that another server has reported. */
   latest(): number;
 }
@@ -142,6 +145,22 @@ function createJudges(reports: ReadonlyMap<string, Report>, readOwn: () => Repor
   };
 }
 
+function listUnreachable(
+  servers: ReadonlyMap<string, string>,
+  reports: ReadonlyMap<string, Report>,
+  own: Report,
+): string[] {
+  const gone = [...servers.keys()].filter((name) => servers.get(name) === UNREACHABLE);
+  // The last report of an unreachable server is outdated.
+  const current = [...servers.keys()].flatMap((name) =>
+    gone.includes(name) ? [] : (reports.get(name) ?? []),
+  );
+  const followers = [own, ...current]
+    .flatMap(({ followers = NO_FOLLOWERS }) => followers.exceptions)
+    .filter(({ reason }) => reason === UNREACHABLE);
+  return [...new Set([...gone, ...followers.map(({ name }) => name)])];
+}
+
 export function createServing({ file, others }: ServingOptions): Serving {
   const reports = new Map<string, Report>();
   const createJudge = createJudges(reports, () => own);
@@ -193,6 +212,7 @@ export function createServing({ file, others }: ServingOptions): Serving {
       if (!check(others())) await unless(promise, () => check(others()));
       return promise;
     },
+    unreachable: () => listUnreachable(others(), reports, own),
     latest: () => Math.max(0, ...[...reports.values()].map(({ progress }) => progress.version)),
   };
 }

@@ -297,7 +297,10 @@ async function answerOperator(
       )
     );
   }
-  if (isAboutForced(question)) return backend.forced.answer(question);
+  if (isAboutForced(question)) {
+    const answer = await backend.forced.answer(question);
+    return { ...answer, unreachable: backend.replica.serving.unreachable() };
+  }
 
   switch (question.kind) {
     case "fleet": {

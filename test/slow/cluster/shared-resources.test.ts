@@ -59,8 +59,14 @@ async function changeSteering({ run, agree, serve, cluster }: World): Promise<vo
   await run("ns2", "steer add video.example.org policy=all");
   const wanted = { www: "192.0.2.11", video: "192.0.2.11" };
   await serve(ALL, wanted);
+  assert.doesNotMatch(await run("ns1", "force up web/a"), /unreachable/);
   await cluster.end("edge");
   assert.match(await run("ns1", "endpoint set web/a v4=192.0.2.12"), /Not reached: edge/);
+  assert.match(
+    await run("ns1", "drain web/a --force"),
+    /^edge is unreachable; it gets the change/m,
+  );
+  assert.match(await run("ns2", "undrain web/a"), /^edge is unreachable/m);
   cluster.start("edge");
   await serve(ALL, { www: "192.0.2.12", video: "192.0.2.12" });
   await agree();

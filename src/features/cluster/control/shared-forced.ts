@@ -229,7 +229,8 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
       const outcome = given.value as ClusterAnswers["forced"];
       if (outcome.kind === "conflict") continue;
       common.confirmed(outcome, without(core.forced, subjects));
-      return withScope(plan.reply(), left.length === 0, left);
+      const warnings = [...left, ...describeUnreachable(outcome.unreachable)];
+      return withScope(plan.reply(), left.length === 0, warnings);
     } finally {
       common.author = "";
     }
@@ -237,6 +238,15 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
   return refuse(
     "nothing was changed, because it conflicted with other changes in the cluster: try again",
   );
+}
+
+function describeUnreachable(names: readonly string[] = []): readonly string[] {
+  if (names.length === 0) return [];
+  const state =
+    names.length === 1
+      ? "is unreachable; it gets the change when it returns"
+      : "are unreachable; they get the change when they return";
+  return [`${names.join(", ")} ${state}`];
 }
 
 type Others = ClusterAnswers["forced-list"]["others"];

@@ -4,7 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { absentLines, listAbsent } from "../../../../src/base/absent-text.ts";
-import { summarise } from "../../../../src/cluster/publish/follower-progress.ts";
+import {
+  absentFollower,
+  summarise,
+  UNREACHABLE,
+} from "../../../../src/cluster/publish/follower-progress.ts";
 import { createServing } from "../../../../src/cluster/store/serving.ts";
 import { EMPTY_HEAD } from "../../../../src/store/database.ts";
 
@@ -92,4 +96,15 @@ test("late-after-its-server: a follower has its time from when its server serves
     "Unreachable servers get the change when they return.",
     "edge is late, and has not confirmed the change yet.",
   ]);
+});
+
+test("disconnected servers and followers are listed, but not those that are only late", () => {
+  const { serving } = create();
+  const progress = { version: 1, lagging: [] };
+  const reportOf = (gone: string) =>
+    summarise([{ name: "slow", progress }], [absentFollower(gone, UNREACHABLE)], 5);
+  serving.followed(reportOf("edge1"));
+  serving.take("ns2", { progress, followers: reportOf("edge2") });
+  serving.take("ns3", { progress, followers: reportOf("outdated") });
+  assert.deepEqual(serving.unreachable(), ["ns3", "edge1", "edge2"]);
 });
