@@ -4,6 +4,7 @@
 import type { AliasEffects } from "../base/alias-id.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
 import type { Memory } from "../dataplane/memory.ts";
+import { namesIn } from "../resource/steered-names.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { lostTargets } from "../review/addresses.ts";
 import { strandedAliases } from "../review/aliases.ts";
@@ -58,4 +59,24 @@ export function reviewCnames(
     for (const { apex } of zones) if (!own.has(apex)) yield apex;
   }
   return findDanglingCnames(memory.table, currentRoot(memory.control), listApexes(), ended);
+}
+
+/** CNAME records of other zones that point to the steered names of a removed zone. `counts` leaves out zones. */
+export function reviewCnamesOfRemoval(
+  memory: Memory,
+  { zones }: Pick<DesiredState, "zones">,
+  removed: Zone,
+  counts: (apex: string) => boolean = () => true,
+): string[] {
+  const targets = new Set(Array.from(namesIn(removed.steered), ({ owner }) => owner));
+  if (targets.size === 0) return [];
+
+  const apexes = Iterator.from(zones)
+    .map(({ apex }) => apex)
+    .filter((apex) => apex !== removed.apex && counts(apex));
+  // The zone may be served elsewhere, so clients need not lose their addresses.
+  const describeHarm = (target: string): string =>
+    `the CNAME target ${target} is in a zone that is no longer served`;
+  const root = currentRoot(memory.control);
+  return findDanglingCnames(memory.table, root, apexes, targets, describeHarm);
 }

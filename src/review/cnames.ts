@@ -16,12 +16,14 @@ const NAMED_MAX = 5;
 /** Zones, shards and CNAME records that one search reads. The control thread does nothing else meanwhile. */
 const STEPS_MAX = 20_000;
 
-/** `apexes`: the zones to search, the likeliest first. */
+/** `apexes`: the zones to search, the likeliest first. `describeHarm` gives the text for a target. */
 export function findDanglingCnames(
   views: TableViews,
   root: number,
   apexes: Iterable<string>,
   ended: ReadonlySet<string>,
+  describeHarm = (target: string): string =>
+    `all clients get no address, because the CNAME target ${target} has none left`,
 ): string[] {
   const ownersByTarget = new Map<string, string[]>();
   for (const cname of listCnames(views, root, apexes).take(STEPS_MAX)) {
@@ -29,10 +31,10 @@ export function findDanglingCnames(
       getOrCompute(ownersByTarget, cname.target, () => []).push(cname.owner);
   }
 
-  return Array.from(ownersByTarget, ([target, owners]) => {
-    const harm = `all clients get no address, because the CNAME target ${target} has none left`;
-    return `${listText(owners.sort(), NAMED_MAX)}: ${harm}`;
-  }).sort();
+  return Array.from(
+    ownersByTarget,
+    ([target, owners]) => `${listText(owners.sort(), NAMED_MAX)}: ${describeHarm(target)}`,
+  ).sort();
 }
 
 /** Gives null for each zone and shard, so that those without a CNAME count as steps too. */

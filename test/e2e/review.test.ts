@@ -298,6 +298,7 @@ test("the review of one server", async (t) => {
       ["steer add www.api.example policy=both", "n", 0, 0, 1],
       ["steer remove www.api.example", "", 1, 1, 1],
       ["zone add www.api.example --nameservers ns.invalid", "n", 1, 1, 1],
+      ["zone remove api.example --yes", "y", 1, 0, 1],
       ["steer remove www.api.example", "yes", 0, 1, 0],
     ] as const) {
       const questions = [];

@@ -136,6 +136,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
         flags: "--prune",
         doc: "Also delete the policies, pools, probes and POPs that only this zone uses.",
       },
+      { flags: "-y, --yes", doc: "Do not ask for confirmation." },
       dryRun,
       force,
       ...ofServer,

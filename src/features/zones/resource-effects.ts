@@ -10,7 +10,7 @@ import { Type } from "../../dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { createReadTest, type Holder, refuseWrite } from "../../http/rights.ts";
 import { nameAuthor } from "../../http/route.ts";
-import { reviewAliasesOfZones } from "../../live-review/aliases.ts";
+import { reviewAliasesOfZones, reviewCnamesOfRemoval } from "../../live-review/aliases.ts";
 import type { Hidden } from "../../live-review/rollout.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
@@ -112,6 +112,7 @@ export function reviewZoneChange(
   else {
     const isShown = holder && createReadTest(holder);
     warnings.push(...reviewAliasesOfZones(host, configuration.desired(), changes, isShown));
+    if (before) warnings.push(...reviewCnamesOfRemoval(memory, loop.core.desired, before, isShown));
   }
 
   const needsForce = harms.length > 0 && refusesHarm && !dryRun;

@@ -24,6 +24,7 @@ type Options = Partial<Record<Lists | "key" | "dnssec" | "settings" | "file", st
   force?: true;
   dropSignatures?: true;
   prune?: true;
+  yes?: true;
 };
 
 export async function runZoneAdd(call: Call<Options, ZoneActions>): Promise<Outcome> {
@@ -120,10 +121,11 @@ function change(
     const warnings = document.warnings?.slice(request.method === "DELETE" ? 1 : 0);
     return `${importedText(document.imported)}${warningsText(warnings)}${textOf(document, isDry)}\n${last}`;
   };
+  const question = { ...request, read, print };
   return withServer(call, (server) =>
-    askForChange(server, { ...request, read, print }, call.options, (flags) =>
-      changePath(request.path, flags),
-    ),
+    call.options.yes
+      ? ask(server, { ...question, path: changePath(request.path, call.options) })
+      : askForChange(server, question, call.options, (flags) => changePath(request.path, flags)),
   );
 }
 

@@ -252,6 +252,9 @@ test("reports beside the answers", async (t) => {
   await t.test("a zone is removed with what only it has used, and comes back whole", async () => {
     await run("steer add img.b.test 192.0.2.9@Lima --yes");
     await run("steer add cdn.b.test policy=www");
+    await run("zone add c.test --nameservers ns1.a.test");
+    await run("record set c.test c1 CNAME img.b.test.");
+    await run("record set b.test own CNAME img.b.test.");
     const listResources = async () =>
       (await server.api("/api/v1/resources")).body.map(({ kind, id }) => `${kind} ${id}`);
     const before = await listResources();
@@ -261,7 +264,10 @@ test("reports beside the answers", async (t) => {
     assert.match(await run("zone remove b.test --prune --dry-run"), /POP lima would be deleted/);
     assert.deepEqual(await listResources(), before);
 
-    assert.match(await run("zone remove b.test --prune"), /The policy img\.b\.test is deleted/);
+    const removed = await run("zone remove b.test --prune --yes");
+    assert.match(removed, /The policy img\.b\.test is deleted/);
+    assert.match(removed, /c1\.c\.test\.: the CNAME target img\.b\.test\. is in a zone that is no/);
+    assert.doesNotMatch(removed, /own\.b\.test/);
     const left = before.filter((title) => !/b\.test|lima/.test(title));
     assert.deepEqual(await listResources(), left);
 
