@@ -118,14 +118,15 @@ export class Comparisons {
   }
 
   list(): readonly ComparedLatency[] {
-    return [...this.#regions.values()].flatMap(({ place, known: { figures } }) => {
+    return [...this.#regions.values()].flatMap(({ place, known: { figures, successor } }) => {
       const listed = Array.from(figures, ([pop, figure]) => {
         const { ms, comparedAt: at, win } = figure;
         return { ...place, pop, ms: ms - findGuessedMs(figure), at, ...(win && { win }) };
       });
 
       // The level lags behind a sudden change. The differences count, so all are raised alike.
-      const raiseMs = Math.max(0, ...listed.map(({ ms }) => 0.1 - ms));
+      const findLeastMs = (pop: string): number => (pop === successor?.pop ? successor.ms : 0.1);
+      const raiseMs = Math.max(0, ...listed.map(({ pop, ms }) => findLeastMs(pop) - ms));
       for (const row of listed) row.ms = Math.round(10 * (row.ms + raiseMs)) / 10;
       return listed;
     });

@@ -69,23 +69,22 @@ export function findMeasuredMs(figure: Figure): number {
   return figure.targetMs - findGuessedMs(figure);
 }
 
-export function noteWin(figure: Figure, now: number): void {
+export function noteWin(figure: Figure, ms: number, now: number): void {
   const { win } = figure;
   const earlierMs = win !== undefined && win.at > now - DAY_MS ? win.ms : Number.POSITIVE_INFINITY;
-  figure.win = { ms: Math.min(earlierMs, findMeasuredMs(figure)), at: now };
+  figure.win = { ms: Math.min(earlierMs, ms), at: now };
 }
 
 /** It has lost by becoming slower, and would win again if it recovered. */
-export function isFormerWinner(figure: Figure, fastestMs: number, now: number): boolean {
+export function isFormerWinner(figure: Figure, winner: Figure, now: number): boolean {
   const { win } = figure;
-  if (win === undefined || win.at < now - FIGURE_AGE_MAX_MS) return false;
+  if (figure === winner || win === undefined || win.at < now - FIGURE_AGE_MAX_MS) return false;
 
-  const ms = findMeasuredMs(figure);
-  if (ms <= fastestMs || win.ms + CLEAR_GAIN_MS >= fastestMs) return false;
-  return isClearChange(win.ms, ms, figure.noiseMs);
+  if (win.ms + CLEAR_GAIN_MS >= findMeasuredMs(winner)) return false;
+  return isClearChange(win.ms, findMeasuredMs(figure), figure.noiseMs);
 }
 
-function isClearChange(fromMs: number, toMs: number, noiseMs: number): boolean {
+export function isClearChange(fromMs: number, toMs: number, noiseMs: number): boolean {
   const leastMs = Math.max(CLEAR_CHANGE.ms, CLEAR_CHANGE.ratio * Math.min(fromMs, toMs), noiseMs);
   return Math.abs(toMs - fromMs) > leastMs;
 }

@@ -26,6 +26,7 @@ import {
   type Figure,
   findGuessedMs,
   findMeasuredMs,
+  isClearChange,
   isFormerWinner,
   noteWin,
 } from "./figure.ts";
@@ -49,6 +50,8 @@ export class RegionFigures {
   urgentPops: readonly string[] = [];
   /** By POP that is not settled: the networks that its trial has compared so far. */
   progress: ReadonlyMap<string, number> = new Map();
+  /** A POP that has taken over, with what it measures, while the lagging level of the usual one makes its figure too low. */
+  successor: { readonly pop: string; readonly ms: number } | undefined;
   heardAt: number;
   #linkedAt: number;
 
@@ -97,7 +100,10 @@ export class RegionFigures {
     const noiseMs = estimateLevelNoise(byPop.get(usualPop)!);
     for (const figure of figures.values()) figure.noiseMs = noiseMs;
 
-    if (evidence.needsTrials) this.#planTrials(pairs, differences, now);
+    const [winningPop, winner] = this.#findWinner(usualPop);
+    const ownMs = winner === usual ? null : measureAbove(winner, byPop.get(winningPop));
+    this.successor = ownMs === null ? undefined : { pop: winningPop, ms: ownMs };
+    if (evidence.needsTrials) this.#planTrials(pairs, differences, winner, now);
   }
 
   forget(pop: string): void {
@@ -129,6 +135,13 @@ export class RegionFigures {
     return pops
       .filter((pop) => count(pop) >= most / 2 && findLevel(pop) !== null)
       .sort((a, b) => findMs(a) - findMs(b) || findLevel(a)! - findLevel(b)!)[0];
+  }
+
+  /** The usual POP, unless another one is clearly faster. A POP that only equals it does not get the clients. */
+  #findWinner(usualPop: string): readonly [string, Figure] {
+    const findMs = ([pop, figure]: readonly [string, Figure]): number =>
+      findMeasuredMs(figure) - (pop === usualPop ? CLEAR_GAIN_MS : 0);
+    return this.figures.entries().reduce((a, b) => (findMs(b) < findMs(a) ? b : a));
   }
 
   /** The figure of a new usual POP. Null while it is better to wait for reports of the known ones. */
@@ -171,12 +184,12 @@ export class RegionFigures {
   #planTrials(
     pairs: ReadonlyMap<string, readonly Pair[]>,
     differences: ReadonlyMap<string, Difference>,
+    winner: Figure,
     now: number,
   ): void {
     const { samples, figures } = this;
     const fastestMs = Math.min(...figures.values().map(findMeasuredMs));
-    for (const figure of figures.values())
-      if (findMeasuredMs(figure) === fastestMs) noteWin(figure, now);
+    noteWin(winner, this.successor?.ms ?? findMeasuredMs(winner), now);
 
     const settled = [samples.usualPop];
     const urgent: string[] = [];
@@ -185,7 +198,7 @@ export class RegionFigures {
       if (pop === samples.usualPop) continue;
 
       const figure = figures.get(pop);
-      if (figure !== undefined && isRetryDue(figure, fastestMs, now)) {
+      if (figure !== undefined && isRetryDue(figure, winner, now)) {
         // The samples of its slow time would outvote the few of the trial.
         if (!figure.isRetrying) samples.clear(pop);
         progress.set(pop, figure.isRetrying ? (pairs.get(pop)?.length ?? 0) : 0);
@@ -194,7 +207,7 @@ export class RegionFigures {
         continue;
       }
 
-      const since = this.#findTrialStart(figure, fastestMs, now);
+      const since = this.#findTrialStart(figure, winner, now);
       const fresh = pairs.get(pop)?.filter(({ at }) => at >= since) ?? [];
       const isGivenUp = figure === undefined && isHopeless(fresh, fastestMs);
       if (isGivenUp || this.#isSettled(pop, differences.get(pop), since)) settled.push(pop);
@@ -207,12 +220,12 @@ export class RegionFigures {
   }
 
   /** A POP needs a trial unless it was compared since this time. */
-  #findTrialStart(figure: Figure | undefined, fastestMs: number, now: number): number {
+  #findTrialStart(figure: Figure | undefined, winner: Figure, now: number): number {
     const { validFrom } = this.samples.pops.get(this.samples.usualPop)!;
     if (figure === undefined) return validFrom;
 
     const isNear = this.#findSlowerMs(figure) < RETRY.nearMs;
-    const isPromising = isNear || isFormerWinner(figure, fastestMs, now);
+    const isPromising = isNear || isFormerWinner(figure, winner, now);
     const since = Math.max(now - (isPromising ? RETRY.nearAfterMs : RETRY.farAfterMs), validFrom);
 
     // The usual POP has lost its lead since the comparison.
@@ -236,14 +249,23 @@ export class RegionFigures {
   }
 }
 
-function isRetryDue(figure: Figure, fastestMs: number, now: number): boolean {
-  if (!isFormerWinner(figure, fastestMs, now)) return false;
+function isRetryDue(figure: Figure, winner: Figure, now: number): boolean {
+  if (!isFormerWinner(figure, winner, now)) return false;
 
   const lostAt = figure.win!.at;
   if (now > lostAt + WINNER_RETRY.forMs) return false;
 
   const measuredAt = Math.max(lostAt, figure.comparedAt, figure.retriedAt);
   return figure.isRetrying || now >= measuredAt + WINNER_RETRY.afterMs;
+}
+
+/** The median of the latest samples of a POP; null unless it is clearly above its figure. */
+function measureAbove(figure: Figure, samples: Samples | undefined): number | null {
+  if (samples === undefined || samples.size < LEVEL_NETWORKS) return null;
+
+  const figureMs = findMeasuredMs(figure);
+  const ownMs = sortTimes([...samples.values()].slice(-LEVEL_NETWORKS))[LEVEL_NETWORKS >> 1]!;
+  return ownMs > figureMs && isClearChange(figureMs, ownMs, figure.noiseMs) ? ownMs : null;
 }
 
 /** Whether pairs of this time include whatever has changed the level of the POP with these samples. */

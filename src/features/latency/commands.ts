@@ -52,16 +52,21 @@ export const commands: Commands = {
         { line: "azimuth relearn --pop ams", doc: "after the routes of a POP have changed" },
         { line: "azimuth relearn www --region EU/DE", doc: "all POPs of a policy, for one region" },
       ],
-      run: (call: Call<{ readonly region?: string; readonly pop?: string }>) =>
-        withServer(call, (server) =>
+      run: (call: Call<{ readonly region?: string; readonly pop?: string }>) => {
+        const body = { policy: call.args[0], region: call.options.region, pop: call.options.pop };
+        if (Object.values(body).every((value) => value === undefined))
+          return { misuse: "relearn needs a policy, --region or --pop" };
+
+        return withServer(call, (server) =>
           ask(server, {
             method: "POST",
             path: "/api/v1/learning/relearn",
-            body: { policy: call.args[0], region: call.options.region, pop: call.options.pop },
+            body,
             read: () => (document) => document as Forgotten,
             print: printForgotten,
           }),
-        ),
+        );
+      },
     },
   ],
 };

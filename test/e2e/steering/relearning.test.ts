@@ -134,10 +134,11 @@ function start(t, { source = "agents", policy = { learn: "on" }, voters = 0 } = 
     servers,
     store,
     leader: 0,
+    roundMs: ROUND_MS,
     async live(rounds, latencies, block = 0) {
       for (const _ of range(rounds)) {
         report(latencies, block);
-        store.pass(ROUND_MS);
+        store.pass(world.roundMs);
         for (const server of servers) server.service()?.tick();
         await new Promise(setImmediate);
         for (const server of servers) server.plan();
@@ -250,6 +251,29 @@ for (const [slowRounds, restarts] of [
     assertMostAt(server, "ams");
   });
 }
+
+test("a winner that has lost by a tie is tried within an hour too", async (t) => {
+  const world = start(t);
+  const [server] = world.servers;
+  await world.learn();
+  for (const ams of [14, 17, 20, 24, 28, 33, 38, 43, 49, 49]) await world.live(1, { fra: 50, ams });
+  assertMostAt(server, "fra");
+
+  await world.live(12, HEALTHY);
+  assertMostAt(server, "ams");
+});
+
+test("after a sudden slowdown, the POP that takes over is shown with its own latency", async (t) => {
+  const world = start(t);
+  const [server] = world.servers;
+  await world.learn();
+
+  world.roundMs = 60_000;
+  await world.live(6, { fra: 50, ams: 120 });
+  assertMostAt(server, "fra");
+  const { bestMs } = server.learned();
+  assert.ok(Math.abs(bestMs - 51) <= 6, `${bestMs} ms`);
+});
 
 test("a POP that has always been slower is left alone", async (t) => {
   const world = start(t);
