@@ -130,7 +130,6 @@ test("a preview shows the gain, and one line takes it", { skip: noValidators }, 
   assert.deepEqual(await findClientsOf("lhr"), GERMANS);
 
   assert.equal((await runVerb(site, "relearn", "--pop", "nowhere")).code, 1);
-  assert.match((await runVerb(site, "relearn")).err, /needs a policy, --region or --pop/);
   const { out } = await runVerb(site, "relearn", "www", "--region", "net/de");
   assert.match(out, /^Forgot 2 results.*net\/de +lhr +20 ms +agents\n.*net\/de +fra +90 ms/s);
   await until("nobody gets London", async () => (await findClientsOf("lhr")).length === 0);

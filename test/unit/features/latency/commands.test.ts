@@ -26,8 +26,8 @@ test("relearn sends its choice, and prints what was forgotten and who has not co
   assert.match(out, /^Forgot 1 result,.*world +EU\/DE +ams +12 ms +agents\nns3 has not confirmed/s);
 
   const unselected = await run("relearn");
-  assert.equal(unselected.code, 1);
-  assert.match(unselected.err, /must have a policy, a region or a POP/);
+  assert.equal(unselected.code, 2);
+  assert.match(unselected.err, /needs a policy, --region or --pop/);
   assert.deepEqual(requests, [{ policy: "www", region: "EU/DE", pop: "ams" }]);
 
   assert.match((await run("relearn --pop fra")).out, /^No learned result matches/);
