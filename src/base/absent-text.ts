@@ -19,6 +19,16 @@ export function listUnreachable({ absent = [], late = [] }: AbsentServers): stri
   return absent.filter((name) => !late.includes(name));
 }
 
+/** One sentence without its full stop, or none. */
+export function describeUnreachable(names: readonly string[] = []): string[] {
+  if (names.length === 0) return [];
+  const state =
+    names.length === 1
+      ? "is unreachable; it gets the change when it returns"
+      : "are unreachable; they get the change when they return";
+  return [`${names.join(", ")} ${state}`];
+}
+
 /** One sentence, or none. */
 export function describeLate({ late = [] }: AbsentServers): string[] {
   if (late.length === 0) return [];

@@ -133,15 +133,11 @@ export function listAnsweredEndpoints(
     if (structure.policy.allDown === "all") serving.add(allDown);
   }
 
-  const familiesByGroup = new Map<number, number>();
-  for (const found of serving) {
-    for (const [group, families] of found)
-      familiesByGroup.set(group, families | (familiesByGroup.get(group) ?? 0));
-  }
-  const entries = Array.from(familiesByGroup, ([group, all]) => ({
-    group,
-    families: all & wanted,
-  }));
+  const entries = serving
+    .values()
+    .flatMap((found) =>
+      found.entries().map(([group, families]) => ({ group, families: families & wanted })),
+    );
   return listEndpointsOf(entries, core.planned);
 }
 
@@ -152,21 +148,21 @@ export function listUnreplacedEndpoints(core: Readonly<SteeringCore>): IndexedEn
 
   const lists = new Set(listAskedPolicies(core).map(({ plans }) => plans));
   const plans = new Set(lists.values().flatMap((list) => list.values()));
-  const familiesByGroup = new Map<number, number>();
-  for (const { group, families } of plans
-    .values()
-    .flatMap((plan) => listLostEntries(plan, planned)))
-    familiesByGroup.set(group, families | (familiesByGroup.get(group) ?? 0));
-  const entries = Array.from(familiesByGroup, ([group, families]) => ({ group, families }));
+  const entries = plans.values().flatMap((plan) => listLostEntries(plan, planned));
   return listEndpointsOf(entries, planned);
 }
 
 /** The endpoints that answer for these entries, each once. */
 export function listEndpointsOf(
-  entries: readonly Pick<RegionEntry, "group" | "families">[],
+  entries: Iterable<Pick<RegionEntry, "group" | "families">>,
   { groups, strengths, endpoints: index }: PlannedWith,
 ): IndexedEndpoint[] {
-  const answering = entries.flatMap(({ group, families }) =>
+  // Thousands of plans may have the same group.
+  const familiesByGroup = new Map<number, number>();
+  for (const { group, families } of entries)
+    familiesByGroup.set(group, families | (familiesByGroup.get(group) ?? 0));
+
+  const answering = [...familiesByGroup].flatMap(([group, families]) =>
     groups[group]!.endpoints.filter((_, i) => strengths[group]!.shares[i]!.answers & families),
   );
   return Array.from(new Set(answering), (at) => index.endpoints[at]!);

@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats numbers, names of regions and states. */
-import { type AbsentServers, describeLate, listUnreachable } from "../../base/absent-text.ts";
+import {
+  type AbsentServers,
+  describeLate,
+  describeUnreachable,
+  listUnreachable,
+} from "../../base/absent-text.ts";
 import { stripProvider } from "../../base/provider-region.ts";
 import { isStagedId, plainId } from "../../base/staged-id.ts";
 import type { Destination, EndpointCounts, ExplainDocument } from "../../documents/documents.ts";
@@ -51,13 +56,8 @@ export function countText(count: number, one: string, many = `${one}s`): string 
 
 /** Sentences about the servers that do not serve a change yet, each after a space. */
 export function absentText(servers: AbsentServers): string {
-  const unreachable = listUnreachable(servers);
-  const names = unreachable.join(", ");
-  const sentence =
-    unreachable.length === 1
-      ? `${names} is unreachable; it gets the change when it returns.`
-      : `${names} are unreachable; they get the change when they return.`;
-  return ["", ...(names === "" ? [] : [sentence]), ...describeLate(servers)].join(" ");
+  const unreachable = describeUnreachable(listUnreachable(servers)).map((text) => `${text}.`);
+  return ["", ...unreachable, ...describeLate(servers)].join(" ");
 }
 
 export function microsText(micros: number): string {

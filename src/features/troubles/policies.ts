@@ -72,6 +72,11 @@ function describeRegions({ structure }: PolicyRecord, { length }: readonly numbe
   return length === all ? "" : `in ${length} of ${all} regions `;
 }
 
+/** Each once, because most regions share their plans. */
+function listPlans({ plans }: PolicyRecord, regions: readonly number[]): RegionPlan[] {
+  return [...new Set(regions.map((region) => plans[region]!))];
+}
+
 function describeDrained(
   record: PolicyRecord,
   regions: readonly number[],
@@ -79,7 +84,7 @@ function describeDrained(
 ): Symptom[] {
   if (regions.length === 0) return [];
 
-  const plans = [...new Set(regions.map((region) => record.plans[region]!))];
+  const plans = listPlans(record, regions);
   const entries = plans.map((plan) => listDrainedEntries(plan, planned));
   const ids = listEndpointsOf(entries.flat(), planned).map(({ id }) => id);
   const cause = describeRegions(record, regions) + describeDrainedEntries(plans[0]!, entries[0]!);
@@ -94,7 +99,7 @@ function describeLostFamily(
 ): Symptom[] {
   if (regions.length === 0) return [];
 
-  const plans = [...new Set(regions.map((region) => record.plans[region]!))];
+  const plans = listPlans(record, regions);
   const lost = plans.flatMap((plan) => listLostEntries(plan, planned));
   const isV4 = lost.some(({ families }) => (families & endpointFlags.V4) !== 0);
   const family = isV4 ? "IPv4" : "IPv6";
@@ -123,7 +128,7 @@ function describeLostPools(
     return [{ kind: "policy-down", subject, details: [describeRegions(record, allDown) + rule] }];
   }
 
-  const passingPlans = [...new Set(passing.map((region) => plans[region]!))];
+  const passingPlans = listPlans(record, passing);
   const passed = new Set(passingPlans.flatMap((plan) => listPassedPools(plan, planned)));
   const causes = Array.from(passed, (group) => describePassedPool(planned, group));
   if (lastResort.length === 0)

@@ -2,6 +2,7 @@
 /** Chooses the rows of release-changes.ts for an upgrade, and finds the endpoints and policies that a row concerns. */
 import { isHidden } from "../../base/alias-id.ts";
 import { probeChoiceOf } from "../../base/probe.ts";
+import { indexById } from "../../base/remembered.ts";
 import { reachOf } from "../../resource/chain.ts";
 import type { SavedUpgrade } from "./file.ts";
 import { isEarlierRelease } from "./previous-release.ts";
@@ -62,8 +63,4 @@ export function findAffected(row: ReleaseChange, setting: Setting): Affected {
     names: row.listNames?.(setting) ?? [],
     isServerAffected: row.concernsServer?.(setting) ?? false,
   };
-}
-
-function indexById<Row extends { readonly id: string }>(rows: readonly Row[]): Map<string, Row> {
-  return new Map(rows.map((row) => [row.id, row]));
 }

@@ -18,6 +18,7 @@
  *   F7  Times in the common list are by the clock of the cluster (src/cluster/thread/clock.ts).
  */
 
+import { describeUnreachable } from "../../../base/absent-text.ts";
 import { createTurns } from "../../../cluster/thread/notifier.ts";
 import type { ForcedReply } from "../../../documents/documents.ts";
 import type { ForcedState } from "../../../health/verdict.ts";
@@ -238,15 +239,6 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
   return refuse(
     "nothing was changed, because it conflicted with other changes in the cluster: try again",
   );
-}
-
-function describeUnreachable(names: readonly string[] = []): readonly string[] {
-  if (names.length === 0) return [];
-  const state =
-    names.length === 1
-      ? "is unreachable; it gets the change when it returns"
-      : "are unreachable; they get the change when they return";
-  return [`${names.join(", ")} ${state}`];
 }
 
 type Others = ClusterAnswers["forced-list"]["others"];
