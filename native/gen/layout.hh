@@ -227,7 +227,7 @@ static_assert(offsetof(DenialEntry, prefix) == 4);
 static_assert(offsetof(DenialEntry, key) == 8);
 static_assert(offsetof(DenialEntry, data) == 12);
 
-// Client address to region: a partition of both address spaces into aligned networks. Follows a Segment.
+// Client address to region: a partition of both address spaces into aligned networks. Follows a Segment, and is followed by the index of IPv6 slices unless v4Buckets begins there.
 struct Map {
   uint32_t v4_count;  // Networks of the IPv4 space.
   uint32_t v4_buckets;  // 65,537 u32: how many networks start below address b << 16.

@@ -5,6 +5,7 @@
 // The search has no branch but its end: a program that branched at each of 28 steps would have 2^28
 // ways through it, and the verifier walks them all.
 #pragma once
+#include "src/map_slices.hh"
 #include "xdp/bpf.hh"
 
 namespace azimuth::xdp {
@@ -32,17 +33,24 @@ AZIMUTH_STEP locate_v6(uint32_t map, uint32_t client_high, uint32_t client_low) 
   const auto& head = segment_at<Map>(map);
   const uint32_t highs = map + head.v6_high;
   const uint32_t lows = map + head.v6_low;
-  uint64_t low = table_word(map + head.v6_buckets, client_high >> 16) - 1u;
-  uint64_t high = table_word(map + head.v6_buckets, (client_high >> 16) + 1) - 1u;
+
+  // Two words count the networks before the client's bucket and up to its end, or the same for its slice.
+  uint32_t counts = map + head.v6_buckets + (client_high >> 16) * 4;
+  const uint32_t before = table_word(counts, 0);
+  const uint32_t slices = count_slices(table_word(counts, 1) - before);
+  if (slices != 0 && head.v4_buckets > slice_index_at) {
+    counts = map + slice_index_at + (count_slice_words(before) + find_slice(client_high, slices)) * 4;
+  }
+
+  uint64_t low = table_word(counts, 0) - 1u;
+  uint64_t high = table_word(counts, 1) - 1u;
+  fetch_word(map + head.v6_leaves, static_cast<uint32_t>(high));
   AZIMUTH_ROLLED
   for (uint32_t step = 0; step < map_search_steps_max; step += 1) {
     if (static_cast<int32_t>(low) >= static_cast<int32_t>(high)) break;
     const uint64_t middle = static_cast<uint32_t>((static_cast<int32_t>(low) +
                                                    static_cast<int32_t>(high) + 1) >> 1);
     const uint64_t first = table_word(highs, static_cast<uint32_t>(middle));
-    // A bucket has up to a hundred thousand networks. Both words that the next step may need arrive meanwhile.
-    fetch_word(highs, static_cast<uint32_t>(low + middle) >> 1);
-    fetch_word(highs, static_cast<uint32_t>(middle + high + 1) >> 1);
 
     // The second word decides only if the first is equal. Otherwise one is read that is in the cache.
     const uint64_t same = 0 - at_most(first ^ client_high, 0);

@@ -26,6 +26,7 @@ import {
   SEGMENT_SIZE,
 } from "../layout/gen/table.ts";
 import { MAP_SEARCH_STEPS_MAX } from "../layout/limits.ts";
+import { countSlices, countSliceWords, findSlice, SLICE_INDEX_AT } from "../table/map-slices.ts";
 import type { TableViews } from "../table/reader.ts";
 import type { Client } from "./scratch.ts";
 
@@ -110,9 +111,18 @@ function locateV6(table: TableViews, map: number, client: Client): number {
   const leaves = (map + table.u32[(m + MAP_V6_LEAVES) >> 2]!) >> 2;
   const keyHigh = client.high >>> 0;
   const keyLow = client.low >>> 0;
-  const bucket = keyHigh >>> 16;
-  let low = table.u32[buckets + bucket]! - 1;
-  let high = table.u32[buckets + bucket + 1]! - 1;
+
+  // Two words count the networks before the client's bucket and up to its end, or the same for its slice.
+  let counts = buckets + (keyHigh >>> 16);
+  const first = table.u32[counts]!;
+  const slices = countSlices(table.u32[counts + 1]! - first);
+  if (slices > 0 && table.u32[(m + MAP_V4_BUCKETS) >> 2]! > SLICE_INDEX_AT) {
+    counts =
+      ((map + SLICE_INDEX_AT) >> 2) + countSliceWords(first) + findSlice(client.high, slices);
+  }
+
+  let low = table.u32[counts]! - 1;
+  let high = table.u32[counts + 1]! - 1;
   for (let step = 0; step < MAP_SEARCH_STEPS_MAX && low < high; step += 1) {
     const middle = (low + high + 1) >> 1;
     const h = table.u32[highs + middle]!;

@@ -324,7 +324,7 @@ export const denialEntry = struct({
 
 export const map = struct({
   name: "Map",
-  doc: "Client address to region: a partition of both address spaces into aligned networks. Follows a Segment.",
+  doc: "Client address to region: a partition of both address spaces into aligned networks. Follows a Segment, and is followed by the index of IPv6 slices unless v4Buckets begins there.",
   fields: [
     u32("v4Count", "Networks of the IPv4 space."),
     ref("v4Buckets", "65,537 u32: how many networks start below address b << 16."),

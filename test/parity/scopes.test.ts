@@ -8,6 +8,7 @@ import { askXdp, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
+import { network } from "../support/steering/geo.ts";
 import { range } from "../support/steering/many-policies.ts";
 import { drawFacts, drawFencedSteering, SCOPED_ZONE } from "../support/steering/random-steering.ts";
 import { askOctets, createWorld, hex, setFacts } from "../support/world.ts";
@@ -50,4 +51,40 @@ test("drawn policies and failures give equal scopes", { skip: xdpReason(addon, r
     }
   }
   assert.ok(answered > 1000, `${answered} answers at XDP`);
+});
+
+test("crowded IPv6 networks give equal scopes", { skip: xdpReason(addon, reason) }, () => {
+  const random = createPrng(6);
+  const drawGroup = (): string => (nextRandom(random) & 0xf3ff).toString(16);
+  const starts = [...new Set(range(500).map(drawGroup))];
+  const networks = starts.map((start, i) => network(`n${i}`, [`2a02:${start}::/${32 + (i % 17)}`]));
+
+  let world: ReturnType<typeof createWorld>;
+  const xdp = openXdpWorld(addon, (memory) => {
+    world = createWorld({
+      zones: { "example.org.": SCOPED_ZONE },
+      pools: [{ id: "www", endpoints: [{ id: "a", v4: "192.0.2.1" }] }],
+      maps: [{ id: "crowded", networks }],
+      policies: [{ id: "www" }],
+      names: [{ zone: "example.org.", owner: "www.example.org.", types: ["A"], policy: "www" }],
+      memory,
+    });
+  });
+
+  try {
+    const scopes = new Set();
+    for (const start of [...starts, ...starts.map(drawGroup)]) {
+      const ecs = `2a02:${start}::/56`;
+      const query = composeQuery({ name: "www.example.org.", type: "A", ecs });
+      assert.ok(askXdp(xdp, RESOLVER, query, 0), ecs);
+
+      const expected = askOctets(world, query, { client: RESOLVER.join("."), random: mixHash(0) });
+      assert.equal(hex(xdp.lastAnswer), hex(expected), ecs);
+      // The scope stands before the seven octets of the subnet.
+      scopes.add(expected.at(-8));
+    }
+    assert.ok(scopes.size > 17, `${scopes.size} scopes`);
+  } finally {
+    xdp.close();
+  }
 });

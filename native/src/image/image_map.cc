@@ -3,6 +3,7 @@
 // Twin of src/table/open/open-map.ts: both address spaces are covered without gap or overlap, the buckets
 // lead to the networks, and every leaf names a region.
 #include "src/image/image_part.hh"
+#include "src/map_slices.hh"
 
 namespace azimuth {
 
@@ -76,6 +77,29 @@ bool advance(End& end, uint32_t length) noexcept {
   return true;
 }
 
+// A map has no index of slices, or a whole one. Its buckets are verified before.
+bool check_slice_index(const Part& part) noexcept {
+  if (field(part, offsetof(Map, v4_buckets)) <= slice_index_at) return true;
+  const uint32_t words = count_slice_words(field(part, offsetof(Map, v6_count)));
+  if (!holds(part, slice_index_at, words, 4)) return false;
+
+  const size_t buckets = field(part, offsetof(Map, v6_buckets));
+  const size_t highs = field(part, offsetof(Map, v6_high));
+  for (uint32_t bucket = 0; bucket < map_buckets; bucket += 1) {
+    const uint32_t first = word(part, buckets + bucket * 4);
+    const uint32_t end = word(part, buckets + bucket * 4 + 4);
+    const uint32_t slices = count_slices(end - first);
+    if (slices == 0) continue;
+
+    uint32_t i = first;
+    for (uint32_t slice = 0; slice <= slices; slice += 1) {
+      while (i < end && find_slice(word(part, highs + size_t{i} * 4), slices) < slice) i += 1;
+      if (word(part, slice_index_at + (size_t{count_slice_words(first)} + slice) * 4) != i) return false;
+    }
+  }
+  return true;
+}
+
 Opened check_v6(const Part& part, uint32_t region_count) noexcept {
   const Opened bad = found(TableFault::map, part, 0);
   const uint32_t count = field(part, offsetof(Map, v6_count));
@@ -98,7 +122,7 @@ Opened check_v6(const Part& part, uint32_t region_count) noexcept {
     if (high != end.high || low != end.low) return bad;
     if (!advance(end, length_of(leaf))) return bad;
   }
-  return end.high == whole_space ? nothing : bad;
+  return end.high == whole_space && check_slice_index(part) ? nothing : bad;
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 // Twin of src/answer/locate.ts: client address → leaf of a map. Its invariants C1 and C2 hold here
 // too. Words are unsigned here and signed there, which no result shows.
 #include "src/kernel/kernel.hh"
+#include "src/map_slices.hh"
 
 namespace azimuth {
 
@@ -15,16 +16,25 @@ void embed(Client& client, uint32_t address, uint32_t base) noexcept {
   client.scope_base = base;
 }
 
-// The networks that the addresses of a bucket can lie in. `first` begins before the bucket's own first network,
+// The networks that the addresses of a bucket or slice can lie in. `first` begins before its own first network,
 // and is −1 in front of the first network of all.
 struct Range {
   uint32_t first;
   uint32_t count;
 };
 
-Range read_bucket(const Table& table, Ref buckets, uint32_t address) noexcept {
-  const uint32_t before = table.word(buckets, address >> 16);
-  return {before - 1, table.word(buckets, (address >> 16) + 1) - before + 1};
+Range read_range(const Table& table, Ref index, uint32_t place) noexcept {
+  const uint32_t before = table.word(index, place);
+  return {before - 1, table.word(index, place + 1) - before + 1};
+}
+
+// The range of the address's slice, or of its bucket if that is not divided.
+Range read_v6_range(const Table& table, Ref map, uint32_t high) noexcept {
+  const auto& head = table.segment<Map>(map);
+  const Range bucket = read_range(table, map + head.v6_buckets, high >> 16);
+  const uint32_t slices = count_slices(bucket.count - 1);
+  if (slices == 0 || head.v4_buckets <= slice_index_at) return bucket;
+  return read_range(table, map + slice_index_at, count_slice_words(bucket.first + 1) + find_slice(high, slices));
 }
 
 // The last network for which `starts_at_or_before` holds; it holds for the first. It takes no branch that
@@ -34,7 +44,7 @@ template <typename Starts>
 uint32_t search(Range range, Starts starts_at_or_before) noexcept {
   while (range.count > 1) {
     const uint32_t half = range.count / 2;
-    range.first += half & (0u - starts_at_or_before(range.first + half, half));
+    range.first += half & (0u - starts_at_or_before(range.first + half));
     range.count -= half;
   }
   return range.first;
@@ -44,9 +54,9 @@ uint32_t locate_v4(const Table& table, Ref map, uint32_t address) noexcept {
   const auto& head = table.segment<Map>(map);
   const Ref keys = map + head.v4_keys;
   const uint32_t key = address & 0xffff;
-  const Range range = read_bucket(table, map + head.v4_buckets, address);
+  const Range range = read_range(table, map + head.v4_buckets, address >> 16);
   const uint32_t network =
-      search(range, [&](uint32_t i, uint32_t) noexcept { return table.at<uint16_t>(keys + i * 2) <= key; });
+      search(range, [&](uint32_t i) noexcept { return table.at<uint16_t>(keys + i * 2) <= key; });
   return table.word(map + head.v4_leaves, network);
 }
 
@@ -54,11 +64,7 @@ uint32_t locate_v6(const Table& table, Ref map, const Client& client) noexcept {
   const auto& head = table.segment<Map>(map);
   const Ref highs = map + head.v6_high;
   const Ref lows = map + head.v6_low;
-  const Range range = read_bucket(table, map + head.v6_buckets, client.high);
-  const uint32_t network = search(range, [&](uint32_t i, uint32_t half) noexcept {
-    // A bucket has up to a hundred thousand networks. Both words that the next step may need arrive meanwhile.
-    __builtin_prefetch(table.octets + (highs + (i - half / 2) * 4));
-    __builtin_prefetch(table.octets + (highs + (i + half / 2) * 4));
+  const uint32_t network = search(read_v6_range(table, map, client.high), [&](uint32_t i) noexcept {
     const uint32_t high = table.word(highs, i);
     if (high == client.high) [[unlikely]] return table.word(lows, i) <= client.low;
     return high < client.high;
@@ -117,7 +123,7 @@ void fetch_clients(const Table& table, Ref map, std::span<const Lane* const> lan
   }
 
   for (const uint32_t address : std::span(addresses.data(), count)) {
-    const Range range = read_bucket(table, map + head.v4_buckets, address);
+    const Range range = read_range(table, map + head.v4_buckets, address >> 16);
     // Networks are spread about evenly over their bucket.
     const uint32_t guess = range.first + (range.count * (address >> 8 & 0xff) >> 8);
     __builtin_prefetch(table.octets + (map + head.v4_keys + (range.first + range.count / 2) * 2));

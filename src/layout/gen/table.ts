@@ -190,7 +190,7 @@ export const DENIAL_ENTRY_KEY = 8;
 /** ref. RRset of the NSEC3; null for an NSEC, which stands at the owner's node. */
 export const DENIAL_ENTRY_DATA = 12;
 
-/** Client address to region: a partition of both address spaces into aligned networks. Follows a Segment. */
+/** Client address to region: a partition of both address spaces into aligned networks. Follows a Segment, and is followed by the index of IPv6 slices unless v4Buckets begins there. */
 export const MAP_SIZE = 48;
 /** u32. Networks of the IPv4 space. */
 export const MAP_V4_COUNT = 0;

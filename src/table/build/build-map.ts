@@ -4,7 +4,7 @@
  *
  * It is a partition with a direct index of the top 16 bits, and not a binary trie. Two loads find
  * the bucket, most buckets have few networks, and the search inside a bucket has a constant bound
- * (MAP_SEARCH_STEPS_MAX). A trie would take up to 24 dependent loads.
+ * (MAP_SEARCH_STEPS_MAX). A trie would take up to 24 dependent loads. IPv6 has a second index (map-slices.ts).
  *
  * Invariants
  *   M1  buckets[b] = networks whose first address lies below b << 16; buckets[65,536] = all.
@@ -17,6 +17,7 @@ import type { FoldedMap, Region } from "../../geo/types.ts";
 import { SEGMENT_KIND_MAP } from "../../layout/gen/enums.ts";
 import * as layout from "../../layout/gen/table.ts";
 import type { Digest } from "../digest.ts";
+import { buildSliceIndex } from "../map-slices.ts";
 import {
   align,
   type BuiltSegment,
@@ -49,10 +50,12 @@ export interface BuiltMap extends BuiltSegment {
 export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
   const v4Count = map.v4Starts.length;
   const v6Count = map.v6High.length;
-  const room = 2 * 4 * (MAP_BUCKETS + 1) + v4Count * 6 + v6Count * 12 + map.regions.length * 96;
+  const room = 2 * 4 * (MAP_BUCKETS + 1) + v4Count * 6 + v6Count * 13 + map.regions.length * 96;
   const w = createWriter(room + 4096);
   const start = beginSegment(w, SEGMENT_KIND_MAP, layout.MAP_SIZE);
   const head = start + layout.SEGMENT_SIZE;
+  const v6Buckets = bucketsOf(map.v6High);
+  putWords(w, buildSliceIndex(v6Buckets, map.v6High));
   put32(w, head + layout.MAP_V4_COUNT, v4Count);
   put32(w, head + layout.MAP_V4_BUCKETS, putWords(w, bucketsOf(map.v4Starts)));
   const keys = skip(w, v4Count * 2);
@@ -61,7 +64,7 @@ export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
   put32(w, head + layout.MAP_V4_KEYS, keys);
   put32(w, head + layout.MAP_V4_LEAVES, putWords(w, map.v4Leaves));
   put32(w, head + layout.MAP_V6_COUNT, v6Count);
-  put32(w, head + layout.MAP_V6_BUCKETS, putWords(w, bucketsOf(map.v6High)));
+  put32(w, head + layout.MAP_V6_BUCKETS, putWords(w, v6Buckets));
   put32(w, head + layout.MAP_V6_HIGH, putWords(w, map.v6High));
   put32(w, head + layout.MAP_V6_LOW, putWords(w, map.v6Low));
   put32(w, head + layout.MAP_V6_LEAVES, putWords(w, map.v6Leaves));

@@ -11,6 +11,7 @@ import { LEAF_LAYER_RESOLVERS } from "../../layout/gen/enums.ts";
 import * as layout from "../../layout/gen/table.ts";
 import { REGIONS_MAX } from "../../layout/limits.ts";
 import { DEGREES_UNKNOWN, MAP_BUCKETS } from "../build/build-map.ts";
+import { countSlices, countSliceWords, findSlice, SLICE_INDEX_AT } from "../map-slices.ts";
 import { field, found, half, holds, holdsText, type Part, word } from "./part.ts";
 
 export function checkMap(part: Part): Fault | null {
@@ -115,5 +116,29 @@ function checkV6(part: Part, regionCount: number): Fault | null {
       }
     }
   }
-  return endHigh === 2 ** 32 ? null : bad("the space is not covered");
+  if (endHigh !== 2 ** 32) return bad("the space is not covered");
+  return checkSliceIndex(part) ? null : bad("the slices do not count the networks");
+}
+
+/** A map has no index of slices, or a whole one (map-slices.ts). Its buckets are verified before. */
+function checkSliceIndex(part: Part): boolean {
+  if (field(part, layout.MAP_V4_BUCKETS) <= SLICE_INDEX_AT) return true;
+  const words = countSliceWords(field(part, layout.MAP_V6_COUNT));
+  if (!holds(part, SLICE_INDEX_AT, words, 4)) return false;
+
+  const buckets = field(part, layout.MAP_V6_BUCKETS);
+  const highs = field(part, layout.MAP_V6_HIGH);
+  for (let bucket = 0; bucket < MAP_BUCKETS; bucket += 1) {
+    const first = word(part, buckets + bucket * 4);
+    const end = word(part, buckets + bucket * 4 + 4);
+    const slices = countSlices(end - first);
+    if (slices < 1) continue;
+
+    let i = first;
+    for (let slice = 0; slice <= slices; slice += 1) {
+      while (i < end && findSlice(word(part, highs + i * 4), slices) < slice) i += 1;
+      if (word(part, SLICE_INDEX_AT + (countSliceWords(first) + slice) * 4) !== i) return false;
+    }
+  }
+  return true;
 }

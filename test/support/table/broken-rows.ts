@@ -377,6 +377,16 @@ export const brokenRows: readonly BrokenRow[] = [
   ),
   row(
     "open-map",
+    "v6-slice",
+    "TABLE_MAP",
+    (s) => {
+      const end = target32(s, s.map, at.MAP_V4_BUCKETS);
+      for (let word = s.map + SEG + at.MAP_SIZE; word < end; word += 4) add32(s, word, 1);
+    },
+    "steered",
+  ),
+  row(
+    "open-map",
     "v6-region",
     "TABLE_MAP",
     (s) => add32(s, target32(s, s.map, at.MAP_V6_LEAVES), 2),

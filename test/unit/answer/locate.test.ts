@@ -7,9 +7,11 @@ import type { Client } from "../../../src/answer/scratch.ts";
 import { addressFromText } from "../../../src/base/address.ts";
 import { foldMap } from "../../../src/geo/build.ts";
 import type { FoldedMap } from "../../../src/geo/types.ts";
+import { MAP_V4_BUCKETS, SEGMENT_SIZE } from "../../../src/layout/gen/table.ts";
 import { sha256 } from "../../../src/system/digest.ts";
 import { buildMap } from "../../../src/table/build/build-map.ts";
-import { tableViews } from "../../../src/table/reader.ts";
+import { countSliceWords, SLICE_INDEX_AT } from "../../../src/table/map-slices.ts";
+import { type TableViews, tableViews } from "../../../src/table/reader.ts";
 import { findEmbedded } from "../../support/kernel/embedded.ts";
 import { disjoint, mapRules, network, prefixArbitrary } from "../../support/steering/geo.ts";
 
@@ -76,6 +78,49 @@ test("C1: the leaf of an address is that of a walk through all networks", () => 
     ),
     { numRuns: 40 },
   );
+});
+
+/** Networks of many lengths, crowded in 2a02::/16 as those of a registry are. */
+function foldCrowded(): FoldedMap {
+  const starts = Array.from({ length: 400 }, (_, i) => ((i * i * 7 + i) % 0x10000).toString(16));
+  const lengths = [32, 36, 48, 64];
+  return fold([...new Set(starts)].map((start, i) => `2a02:${start}::/${lengths[i % 4]}`));
+}
+
+function assertLocatesCrowded(table: TableViews, map: FoldedMap): void {
+  const client = { ...fresh(), family: 6 };
+  let at = 0;
+  for (let high = 0x2a01ffff; high <= 0x2a030000; high += 1) {
+    for (const low of [0, 1, 0x10000, 0xffffffff]) {
+      while (
+        map.v6High[at + 1]! < high ||
+        (map.v6High[at + 1] === high && map.v6Low[at + 1]! <= low)
+      )
+        at += 1;
+      Object.assign(client, { high, low: low | 0 });
+      assert.equal(locate(table, MAP_AT, client), map.v6Leaves[at]);
+    }
+  }
+}
+
+test("every address of a crowded IPv6 bucket is found through its slice", () => {
+  const map = foldCrowded();
+  const table = placed(map);
+  assertLocatesCrowded(table, map);
+
+  // Where the index is emptied the search goes wrong, so it was in use.
+  const index = (MAP_AT + SLICE_INDEX_AT) >> 2;
+  table.u32.fill(1, index, index + countSliceWords(map.v6High.length));
+  assert.throws(() => assertLocatesCrowded(table, map));
+});
+
+test("a map as 0.5.0 saved it, without slices, is searched by its buckets", () => {
+  const map = foldCrowded();
+  const table = placed(map);
+  const index = (MAP_AT + SLICE_INDEX_AT) >> 2;
+  table.u32.fill(0, index, index + countSliceWords(map.v6High.length));
+  table.u32[(MAP_AT + SEGMENT_SIZE + MAP_V4_BUCKETS) >> 2] = SLICE_INDEX_AT;
+  assertLocatesCrowded(table, map);
 });
 
 /** Addresses that look like transition forms more often than chance would have it. */
