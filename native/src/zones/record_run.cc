@@ -6,7 +6,9 @@
 #include <charconv>
 #include <string_view>
 
+#include "gen/limits.hh"
 #include "src/codes.hh"
+#include "src/kernel/kernel.hh"
 
 namespace azimuth::run {
 
@@ -14,11 +16,8 @@ namespace {
 
 using Octets = std::span<const uint8_t>;
 
-// RFC 1035 §2.3.4, §4.1.3, §4.1.4.
-constexpr size_t longest_name = 255;
-constexpr size_t longest_label = 63;
+// RFC 1035 §4.1.3, §4.1.4.
 constexpr size_t record_head_size = 10;
-constexpr uint32_t internet_class = 1;
 constexpr uint8_t pointer_mark = 0xc0;
 // RFC 2181 §8.
 constexpr uint32_t highest_ttl = 0x7fff'ffff;
@@ -77,11 +76,9 @@ struct Output {
   }
 };
 
-uint32_t number_at(Octets octets, size_t at) noexcept { return uint32_t{octets[at]} << 8 | octets[at + 1]; }
-
 // Uncompressed, with its root label.
 struct Name {
-  std::array<uint8_t, longest_name> room;
+  std::array<uint8_t, name_size_max> room;
   size_t size = 0;
 
   Octets octets() const noexcept { return Octets(room).first(size); }
@@ -99,14 +96,14 @@ bool read_name(Octets message, size_t& at, Name& name) noexcept {
       if (!has_jumped) at = from + 2;
       has_jumped = true;
       // Each pointer leads further back, so the walk ends.
-      from = number_at(message, from) & 0x3fff;
+      from = read_u16(&message[from]) & 0x3fff;
       if (from >= lowest) return false;
       lowest = from;
       continue;
     }
 
-    if (length > longest_label || from + length >= message.size()) return false;
-    if (name.size + length >= longest_name) return false;
+    if (length > label_size_max || from + length >= message.size()) return false;
+    if (name.size + length >= name_size_max) return false;
     name.room[name.size++] = message[from++];
     for (const uint8_t octet : message.subspan(from, length)) {
       if (!is_plain[octet]) return false;
@@ -154,13 +151,13 @@ void put_ipv6(Output& text, Octets address) noexcept {
   size_t gap_at = groups;
   size_t gap_size = 1;
   for (size_t i = 0, zeros = 0; i < groups; i += 1) {
-    zeros = number_at(address, 2 * i) == 0 ? zeros + 1 : 0;
+    zeros = read_u16(&address[2 * i]) == 0 ? zeros + 1 : 0;
     if (zeros <= gap_size) continue;
     gap_at = i + 1 - zeros;
     gap_size = zeros;
   }
 
-  if (gap_at == 0 && gap_size == 5 && number_at(address, 10) == 0xffff) {
+  if (gap_at == 0 && gap_size == 5 && read_u16(&address[10]) == 0xffff) {
     text.put_all(std::string_view("::ffff:"));
     return put_ipv4(text, address.subspan(12));
   }
@@ -168,7 +165,7 @@ void put_ipv6(Output& text, Octets address) noexcept {
     if (i == gap_at) text.put_all(std::string_view("::"));
     if (i >= gap_at && i < gap_at + gap_size) continue;
     if (i > 0 && i != gap_at + gap_size) text.put(':');
-    text.put_number(number_at(address, 2 * i), 16);
+    text.put_number(read_u16(&address[2 * i]), 16);
   }
 }
 
@@ -202,7 +199,7 @@ bool put_rdata(const TypeRow& row, Octets message, size_t at, Output& text, Outp
   if (at + 2 * row.numbers > message.size()) return false;
   octets.put_all(message.subspan(at, 2 * row.numbers));
   for (size_t i = 0; i < row.numbers; i += 1, at += 2) {
-    text.put_number(number_at(message, at));
+    text.put_number(read_u16(&message[at]));
     text.put(' ');
   }
 
@@ -243,10 +240,10 @@ bool read_record(Octets message, const Zone& zone, Place& place) noexcept {
   Name owner;
   if (!read_name(message, at, owner) || at + record_head_size > message.size()) return false;
 
-  const auto row = std::ranges::find(type_rows, number_at(message, at), &TypeRow::type);
-  if (row == type_rows.end() || number_at(message, at + 2) != internet_class) return false;
-  const uint32_t ttl = number_at(message, at + 4) << 16 | number_at(message, at + 6);
-  const size_t end = at + record_head_size + number_at(message, at + 8);
+  const auto row = std::ranges::find(type_rows, read_u16(&message[at]), &TypeRow::type);
+  if (row == type_rows.end() || read_u16(&message[at + 2]) != class_in) return false;
+  const uint32_t ttl = read_u32(&message[at + 4]);
+  const size_t end = at + record_head_size + read_u16(&message[at + 8]);
   lower_name(owner);
   if (ttl > highest_ttl || end > message.size() || !is_in_zone(owner.octets(), zone.apex)) return false;
 
