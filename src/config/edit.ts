@@ -37,7 +37,8 @@ import { expandFolders, updateFiles, zoneOfFile } from "./folders.ts";
 import { type Loaded, SAVED_ZONES_FOLDER } from "./load.ts";
 import { signingOf } from "./node/section.ts";
 import { octetsDigest } from "./text-digest.ts";
-import { NODES_MAX, parseYaml } from "./yaml.ts";
+import { parseYaml } from "./yaml.ts";
+import { NODES_MAX } from "./yaml-values.ts";
 
 /** A configuration without errors, and the text that it was loaded from. */
 export interface LoadedText {

@@ -50,7 +50,7 @@ import { hasJoined, type Sections, sharedSections, sharedStamp } from "./shared.
 import { placeSite } from "./site.ts";
 import { parseConfig, withCutNames } from "./steer-cut.ts";
 import { octetsDigest } from "./text-digest.ts";
-import { FAULTS_MAX } from "./yaml.ts";
+import { FAULTS_MAX } from "./yaml-values.ts";
 
 export interface Loaded {
   readonly node: NodeConfig;
@@ -69,7 +69,7 @@ export interface Loaded {
   readonly revision?: number;
   /** Of the text that it was read from: an equal text gives the same result, unless it names folders. */
   readonly digest: string;
-  /** Of that text, for the limit of yaml.ts. Not given: unknown. */
+  /** Of that text, for the limit of yaml-values.ts. Not given: unknown. */
   readonly nodes?: number;
   readonly placeOf: PlaceOf;
 }

@@ -19,7 +19,8 @@ import { collectIfLarge } from "../system/garbage.ts";
 import { countLines, plainText } from "./edited-rows.ts";
 import { CONFIG_SIZE_MAX, PARSED_SIZE_MAX } from "./read-text.ts";
 import { firstOtherEntry, readSteerBlock, SEVERAL, type SteerBlock } from "./steer-block.ts";
-import { type Parsed, parseYaml } from "./yaml.ts";
+import { parseYaml } from "./yaml.ts";
+import type { Parsed } from "./yaml-values.ts";
 
 export interface CutBlock extends SteerBlock {
   readonly apex: string;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a correct YAML text from the events of js-yaml.
+ * Lists the nodes of a correct YAML text from the events of js-yaml.
  *
- * The syntax tree of the package `yaml` takes five times as long, and hundreds of megabytes for a large
+ * The syntax tree of the package `yaml` takes several times as long, and hundreds of megabytes for a large
  * configuration. But it goes on after an error and explains it. So a text with any fault is declined here,
- * and yaml.ts reads it again. So are rarities such as YAML 1.1, and tags other than `!!str`.
+ * and yaml-tree.ts reads it again. So are rarities such as YAML 1.1, and tags other than `!!str`.
  *
  * Invariant
  *   same-as-tree  Values, places and the number of nodes are those that the syntax tree gives. Tests compare
@@ -22,29 +22,30 @@ import {
   type SequenceEvent,
   YAMLException,
 } from "js-yaml";
-import type { PlaceOf } from "../resource/place.ts";
 import { keySlip } from "../resource/slips.ts";
-import { NOWHERE, Outline } from "./yaml-outline.ts";
-import { MERGE_KEY } from "./yaml-places.ts";
-
-interface Limits {
-  readonly nodesMax: number;
-  readonly depthMax: number;
-}
-
-interface Read {
-  readonly value: unknown;
-  readonly placeOf: PlaceOf;
-  readonly nodes: number;
-}
+import { NOWHERE } from "./yaml-outline.ts";
+import {
+  type Content,
+  convertNodes,
+  LIST,
+  MAPPING,
+  NodeList,
+  type Parsed,
+  type Scalar,
+} from "./yaml-values.ts";
 
 /** Null if the text is declined. */
-export function readEvents(file: string, written: string, limits: Limits): Read | null {
+export function readEvents(file: string, text: string): Parsed | null {
+  const list = listNodes(file, text);
+  const parsed = list && convertNodes(list);
+  return parsed?.faults.length === 0 && typeof parsed.value === "object" ? parsed : null;
+}
+
+/** A function of its own, so that the events can be collected before the values are built. */
+function listNodes(file: string, written: string): NodeList | null {
   try {
     const { text, events } = parseLeniently(written);
-    const reader = new EventReader(text, events, limits);
-    const value = reader.readDocument();
-    return { value, placeOf: reader.outline.createPlaceOf(file, text), nodes: reader.nodes };
+    return new EventReader(file, text, events).readDocument();
   } catch (error) {
     if (error === DECLINED || error instanceof YAMLException) return null;
     throw error;
@@ -77,16 +78,6 @@ function parseLeniently(written: string): { text: string; events: Event[] } {
 }
 
 type NodeEvent = ScalarEvent | SequenceEvent | MappingEvent;
-type Mapping = Record<string, unknown>;
-
-interface Anchor {
-  readonly value: unknown;
-  /** In the outline. */
-  readonly entry: number;
-  readonly nodes: number;
-  /** Levels below the anchored node. */
-  readonly height: number;
-}
 
 /** YAML 1.2 §7.4.2 allows 1024 characters up to the colon, and js-yaml does not check that. */
 const KEY_SIZE_MAX = 1000;
@@ -95,36 +86,31 @@ const KEY_SIZE_MAX = 1000;
 const DISPUTED = /^%(?!YAML 1\.2\r?$)|^[ \t]+---\s|\\\r?\n[ \t]*\r?\n/m;
 
 class EventReader {
-  readonly outline = new Outline();
-  nodes = 0;
-
+  readonly #list: NodeList;
   readonly #text: string;
   readonly #events: readonly Event[];
-  readonly #limits: Limits;
-  /** Null while the anchored node is being read. */
-  readonly #anchors = new Map<string, Anchor | null>();
   #next = 0;
-  /** The greatest depth within the innermost anchored node. */
-  #deepest = 0;
 
-  constructor(text: string, events: readonly Event[], limits: Limits) {
+  constructor(file: string, text: string, events: readonly Event[]) {
+    // Most nodes are values in mappings, and so take at least two events.
+    this.#list = new NodeList(file, text, 1 + (events.length >> 1));
     this.#text = text;
     this.#events = events;
-    this.#limits = limits;
   }
 
-  readDocument(): unknown {
+  readDocument(): NodeList {
     const start = this.#events[this.#next++];
     if (start?.type !== EVENT_ID.DOCUMENT) throw DECLINED;
     if (DISPUTED.test(this.#text)) throw DECLINED;
 
-    const value = this.#readNode(null, NOWHERE, 0);
+    this.#readNode(null, NOWHERE);
     const isOnlyDocument = this.#next + 1 === this.#events.length;
-    if (!isOnlyDocument || typeof value !== "object") throw DECLINED;
-    return value;
+    if (!isOnlyDocument) throw DECLINED;
+    return this.#list;
   }
 
-  #readNode(key: string | null, keyAt: number, depth: number): unknown {
+  #readNode(key: string | null, keyAt: number): void {
+    const list = this.#list;
     const event = this.#events[this.#next++]!;
     if (event.type === EVENT_ID.DOCUMENT || event.type === EVENT_ID.POP) throw DECLINED;
     const { anchorStart, anchorEnd } = event;
@@ -132,81 +118,42 @@ class EventReader {
     if (name?.endsWith(":")) throw DECLINED;
 
     if (event.type === EVENT_ID.ALIAS) {
-      const anchor = this.#anchors.get(name!);
-      if (!anchor) throw DECLINED;
-      this.#count(1 + anchor.nodes, depth + 1 + anchor.height);
-      this.outline.close(this.outline.open(key, keyAt, anchorStart - 1, anchor.entry));
-      return copyValue(anchor.value);
+      list.outline.close(list.open(key, keyAt, anchorStart - 1, { kind: "alias", name: name! }));
+      return;
     }
 
-    const entry = this.outline.open(key, keyAt, this.#findPlace(event, keyAt));
-    const value =
-      name === null ? this.#readValue(event, depth) : this.#readAnchored(event, depth, name, entry);
-    this.outline.close(entry);
-    return value;
+    const entry = list.open(key, keyAt, this.#findPlace(event, keyAt), this.#readContent(event));
+    if (name !== null) {
+      if (/[[{]/.test(this.#text.charAt(anchorEnd))) throw DECLINED;
+      list.anchors.set(entry, name);
+    }
+
+    if (event.type === EVENT_ID.MAPPING) this.#readPairs(event);
+    if (event.type === EVENT_ID.SEQUENCE) while (!this.#takeEnd()) this.#readNode(null, NOWHERE);
+    list.outline.close(entry);
   }
 
-  #readAnchored(event: NodeEvent, depth: number, name: string, entry: number): unknown {
-    if (/[[{]/.test(this.#text.charAt(event.anchorEnd))) throw DECLINED;
-    const [nodesBefore, deepestBefore] = [this.nodes, this.#deepest];
-    this.#anchors.set(name, null);
-    this.#deepest = depth;
-
-    const value = this.#readValue(event, depth);
-    const anchor = { value, entry, nodes: this.nodes - nodesBefore, height: this.#deepest - depth };
-    // An anchor of the same name within the node is the later one.
-    this.#anchors.set(name, this.#anchors.get(name) ?? anchor);
-    this.#deepest = Math.max(this.#deepest, deepestBefore);
-    return value;
-  }
-
-  #count(nodes: number, depth: number): void {
-    this.nodes += nodes;
-    this.#deepest = Math.max(this.#deepest, depth);
-    if (this.nodes > this.#limits.nodesMax || depth > this.#limits.depthMax) throw DECLINED;
-  }
-
-  #readValue(event: NodeEvent, depth: number): unknown {
-    this.#count(1, depth);
+  #readContent(event: NodeEvent): Content {
     const tag = event.tagStart === NOWHERE ? null : this.#text.slice(event.tagStart, event.tagEnd);
-
-    if (event.type === EVENT_ID.SCALAR) {
-      if (tag !== null && (tag !== "!!str" || isEmpty(event))) throw DECLINED;
-      const text = getScalarValue(this.#text, event);
-      return event.style === SCALAR_STYLE.PLAIN && tag === null ? resolveScalar(text) : text;
+    if (event.type !== EVENT_ID.SCALAR) {
+      if (tag !== null) throw DECLINED;
+      return event.type === EVENT_ID.MAPPING ? MAPPING : LIST;
     }
 
-    if (tag !== null) throw DECLINED;
-    if (event.type === EVENT_ID.MAPPING) return this.#readMapping(event, depth);
-
-    const list: unknown[] = [];
-    while (!this.#takeEnd()) list.push(this.#readNode(null, NOWHERE, depth + 1));
-    return list;
+    if (tag !== null && (tag !== "!!str" || isEmpty(event))) throw DECLINED;
+    const text = getScalarValue(this.#text, event);
+    return event.style === SCALAR_STYLE.PLAIN && tag === null ? resolveScalar(text) : text;
   }
 
-  #readMapping({ style, start }: MappingEvent, depth: number): Mapping {
-    const mapping: Mapping = Object.create(null);
-    let merged: unknown[] | undefined;
-
+  #readPairs({ style, start }: MappingEvent): void {
     while (!this.#takeEnd()) {
       const event = this.#events[this.#next++]!;
       if (event.type !== EVENT_ID.SCALAR) throw DECLINED;
       const key = this.#readKey(event);
       const keyAt = this.#findPlace(event, NOWHERE);
       if (style === COLLECTION_STYLE.BLOCK && keyAt !== start) this.#expectLineStart(keyAt);
-      const value = this.#readNode(key, keyAt, depth + 1);
-
-      if (key === MERGE_KEY) merged = (merged ?? []).concat(value);
-      else if (key in mapping) throw DECLINED;
-      else mapping[key] = value;
+      this.#readNode(key, keyAt);
     }
-
-    // Own keys win over merged ones, and earlier merged mappings over later ones.
-    for (const source of merged ?? []) {
-      if (typeof source !== "object" || source === null || Array.isArray(source)) throw DECLINED;
-      for (const key in source) if (!(key in mapping)) mapping[key] = (source as Mapping)[key];
-    }
-    return mapping;
   }
 
   #readKey(event: ScalarEvent): string {
@@ -268,17 +215,7 @@ class EventReader {
 
 const isEmpty = ({ valueStart }: ScalarEvent): boolean => valueStart === NOWHERE;
 
-/** Callers may change a value, so each alias gets one of its own. */
-function copyValue(value: unknown): unknown {
-  if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map(copyValue);
-
-  const copy: Mapping = Object.create(null);
-  for (const key in value) copy[key] = copyValue((value as Mapping)[key]);
-  return copy;
-}
-
-const WORDS = new Map<string, unknown>([
+const WORDS = new Map<string, Scalar>([
   ...["", "~", "null", "Null", "NULL"].map((text) => [text, null] as const),
   ...["true", "True", "TRUE"].map((text) => [text, true] as const),
   ...["false", "False", "FALSE"].map((text) => [text, false] as const),
@@ -288,8 +225,9 @@ const NUMBER = /^(?:[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:[eE][-+]?\d+)?|0o[0-7]+|0x[\d
 const INFINITY = /^[-+]?\.(?:inf|Inf|INF)$/;
 
 /** The core schema (YAML 1.2 §10.3.2). */
-function resolveScalar(text: string): unknown {
+function resolveScalar(text: string): Scalar {
   if (NUMBER.test(text)) return Number(text);
   if (INFINITY.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
-  return WORDS.has(text) ? WORDS.get(text) : text;
+  const word = WORDS.get(text);
+  return word === undefined ? text : word;
 }

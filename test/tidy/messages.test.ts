@@ -13,7 +13,7 @@ const EXCEPTIONS: Readonly<Record<string, string>> = {
   "src/cluster/etcd/client.ts": "etcd gives one code to several errors",
   "src/cluster/etcd/state.ts": "etcd gives one code to several errors",
   "src/cluster/fixed-texts.ts": "released servers send these texts without a code",
-  "src/config/yaml.ts": "the YAML library gives one code to several errors",
+  "src/config/yaml-tree.ts": "the YAML library gives one code to several errors",
   "src/features/discovery/sources/kubernetes/follow.ts":
     "Kubernetes names the user only in its text",
   "src/features/discovery/sources/shapes.ts": "JSON.parse gives the position only in its text",

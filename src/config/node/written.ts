@@ -13,7 +13,7 @@ import { suggest } from "../../resource/suggest.ts";
 import { PARSED_SIZE_MAX, readConfig } from "../read-text.ts";
 import { fileFields, nodeFields } from "../schema.ts";
 import { parseConfig } from "../steer-cut.ts";
-import { parseText } from "../yaml-places.ts";
+import { parseText } from "../yaml-tree.ts";
 import { nodeSection, STATE_DEFAULT } from "./section.ts";
 
 export type Options = Readonly<Record<string, unknown>>;

@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { type LoadedText, loadEdit } from "../../../src/config/edit.ts";
 import { plainText, sectionsIn } from "../../../src/config/edited-rows.ts";
 import { loadConfigText } from "../../../src/config/load.ts";
-import { NODES_MAX } from "../../../src/config/yaml.ts";
+import { NODES_MAX } from "../../../src/config/yaml-values.ts";
 import { createFolder } from "../../support/control.ts";
 import { rounds } from "../../support/long.ts";
 

@@ -5,13 +5,13 @@ import { join } from "node:path";
 import test from "node:test";
 import fc from "fast-check";
 import { stringify } from "yaml";
-import { DEPTH_MAX, NODES_MAX, readTree } from "../../../src/config/yaml.ts";
 import { readEvents } from "../../../src/config/yaml-events.ts";
+import { readTree } from "../../../src/config/yaml-tree.ts";
 import { rounds } from "../../support/long.ts";
 
 /** False if the text is declined. */
 function compareWithTree(text: string): boolean {
-  const quick = readEvents("f", text, { nodesMax: NODES_MAX, depthMax: DEPTH_MAX });
+  const quick = readEvents("f", text);
   if (quick === null) return false;
 
   const tree = readTree("f", text);

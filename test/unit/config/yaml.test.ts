@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { PARSED_SIZE_MAX } from "../../../src/config/read-text.ts";
-import { DEPTH_MAX, FAULTS_MAX, parseYaml } from "../../../src/config/yaml.ts";
+import { parseYaml } from "../../../src/config/yaml.ts";
+import { DEPTH_MAX, FAULTS_MAX } from "../../../src/config/yaml-values.ts";
 
 const parse = (text: string) => parseYaml("f", new TextEncoder().encode(text));
 const keys = (text: string) =>

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
 import { parseYaml } from "../../../src/config/yaml.ts";
-import { placesIn } from "../../../src/config/yaml-places.ts";
+import { placesIn } from "../../../src/config/yaml-outline.ts";
 import type { Path } from "../../../src/resource/place.ts";
 
 const parse = (text: string) => parseYaml("f", new TextEncoder().encode(text));
@@ -33,6 +33,11 @@ test("Y4: a path that leads nowhere stands where its ancestor does", () => {
   assert.equal(at(text, ["a", "b", 0]), "2:6");
   assert.equal(at("", ["x"]), "0:0");
   assert.equal(at("a:\n", ["a"]), "1:1");
+});
+
+test("an empty text has no places, and a list that cannot be merged adds none", () => {
+  assert.equal(at("", [], "key"), "0:0");
+  assert.equal(at("a: { <<: [[b]] }", ["a", 0]), "1:4");
 });
 
 test("aliases and merges stand where their text is written", () => {
