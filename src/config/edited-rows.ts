@@ -77,7 +77,11 @@ export function editedRows(
   after: Buffer,
   sections: ReadonlyMap<string, Span>,
 ): EditedRows | null {
-  const [same, sameEnd] = commonEnds(before, after);
+  const [same, sameEnd] = findCommonEnds(
+    before.length,
+    after.length,
+    (oldAt, newAt, size) => before.compare(after, newAt, newAt + size, oldAt, oldAt + size) === 0,
+  );
   const [section, whole] = [...sections].findLast(([, { at }]) => at < same) ?? [];
   const block = whole && BLOCK.exec(before.toString("latin1", whole.at, whole.at + BLOCK_SIZE_MAX));
   if (!block || section === undefined) return null;
@@ -123,13 +127,16 @@ export function countLines(text: Buffer, at = 0, end = text.length): number {
   return count;
 }
 
-/** Octets that both texts begin with, and of the rest those that they end with. */
-function commonEnds(a: Buffer, b: Buffer): readonly [number, number] {
-  const size = Math.min(a.length, b.length);
-  const front = longest(size, (from, to) => a.compare(b, from, to, from, to) === 0);
-  const tail = (text: Buffer, from: number, to: number): Buffer =>
-    text.subarray(text.length - to, text.length - from);
-  return [front, longest(size - front, (from, to) => tail(a, from, to).equals(tail(b, from, to)))];
+/** Octets that two texts begin with, and of the rest those that they end with. */
+export function findCommonEnds(
+  oldSize: number,
+  newSize: number,
+  isEqual: (oldAt: number, newAt: number, size: number) => boolean,
+): readonly [number, number] {
+  const size = Math.min(oldSize, newSize);
+  const front = longest(size, (from, to) => isEqual(from, from, to - from));
+  const back = longest(size - front, (from, to) => isEqual(oldSize - to, newSize - to, to - from));
+  return [front, back];
 }
 
 /** By bisection, since the engine compares long parts far faster than a loop compares octets. */

@@ -12,6 +12,7 @@
  */
 import { lookUp, type PackedMap, packEntries, valuesOf, withEntries } from "../base/packed-map.ts";
 import type { KeyReader } from "../resource/decode/decode-zones.ts";
+import { findCommonEnds } from "./edited-rows.ts";
 
 export interface SteerEntry {
   /** Offsets of its lines in the block. */
@@ -203,10 +204,11 @@ function readEdit(source: Source, before: SteerBlock): SteerBlock | null {
 
 /** Whole entries of the old text, outside of which the two texts are equal. */
 function editedSpan(old: string, text: string, indent: string): readonly [number, number] {
-  const size = Math.min(old.length, text.length);
-  const same = longest(size, (a, b) => old.slice(a, b) === text.slice(a, b));
-  const tail = (one: string, a: number, b: number) => one.slice(one.length - b, one.length - a);
-  const sameEnd = longest(size - same, (a, b) => tail(old, a, b) === tail(text, a, b));
+  const [same, sameEnd] = findCommonEnds(
+    old.length,
+    text.length,
+    (oldAt, newAt, size) => old.slice(oldAt, oldAt + size) === text.slice(newAt, newAt + size),
+  );
   const beginsEntry = (at: number): boolean =>
     old.startsWith(indent, at) && /[\w"']/.test(old[at + indent.length] ?? "");
   // The first character of the key has to be in the equal part: else the line may continue an entry now.
@@ -217,15 +219,4 @@ function editedSpan(old: string, text: string, indent: string): readonly [number
   do to = old.indexOf("\n", to) + 1 || old.length;
   while (to < old.length && !beginsEntry(to));
   return [from, to];
-}
-
-/** By bisection, since the engine compares long parts far faster than a loop compares characters. */
-function longest(sizeMax: number, isEqual: (from: number, to: number) => boolean): number {
-  let low = 0;
-  for (let high = sizeMax; low < high; ) {
-    const middle = (low + high + 1) >>> 1;
-    if (isEqual(low, middle)) low = middle;
-    else high = middle - 1;
-  }
-  return low;
 }
