@@ -12,12 +12,11 @@ import { availableParallelism, hostname } from "node:os";
 import { dirname, resolve } from "node:path";
 import { hasError, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
-import type { PlaceOf } from "../resource/place.ts";
+import { placeNowhere } from "../resource/place.ts";
 import { parseDnsListen } from "./listen.ts";
 import { type Options, writtenNode } from "./node/written.ts";
 import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
 import { readConfig } from "./read-text.ts";
-import { parseConfig } from "./steer-cut.ts";
 
 /** Options without which a saved table cannot be served as it was. */
 const ESSENTIAL: readonly string[] = ["name", "listen", "state", "api", "log", "limits"];
@@ -27,8 +26,7 @@ export function readNode(file: string, machine = thisMachine()): NodeConfig | st
   const path = resolve(file);
   const { octets, reason } = octetsOf(path);
   if (octets === null) return `${file}: ${reason}`;
-  const { options, isWhole } = writtenNode(path, octets);
-  const { placeOf } = parseConfig(path, octets);
+  const { options, isWhole, placeOf } = writtenNode(path, octets);
   const resolvePath = (text: string): string => resolve(dirname(path), text);
   const { node, faults } = decodeNode(options, machine, resolvePath, placeOf);
   const found = faults.find((one) => severityOf(one) === "error");
@@ -43,8 +41,7 @@ export function salvageNode(file: string, machine = thisMachine()): NodeConfig |
   const { octets } = octetsOf(path);
   if (octets === null) return null;
   const { options, isWhole } = writtenNode(path, octets);
-  const place = { file: path, line: 0, column: 0 };
-  const placeOf: PlaceOf = () => place;
+  const placeOf = placeNowhere(path);
   const resolvePath = (text: string): string => resolve(dirname(path), text);
   const decode = (raw: Options): NodeConfig | null => {
     const { node, faults } = decodeNode(raw, machine, resolvePath, placeOf);

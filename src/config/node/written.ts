@@ -9,6 +9,7 @@
 import { dirname, resolve } from "node:path";
 import { type Document, isMap, isNode, isSeq } from "yaml";
 import { textOf } from "../../base/text.ts";
+import type { PlaceOf } from "../../resource/place.ts";
 import { suggest } from "../../resource/suggest.ts";
 import { PARSED_SIZE_MAX, readConfig } from "../read-text.ts";
 import { fileFields, nodeFields } from "../schema.ts";
@@ -22,6 +23,8 @@ export interface WrittenNode {
   readonly options: Options;
   /** False if some options may be missing. */
   readonly isWhole: boolean;
+  /** Of the whole file. A file with a syntax error has no lines and columns. */
+  readonly placeOf: PlaceOf;
 }
 
 /** The state folder that a configuration names; null if the file cannot be read. */
@@ -40,20 +43,25 @@ export function stateOption(file: string, octets: Uint8Array): string {
 }
 
 export function writtenNode(file: string, octets: Uint8Array): WrittenNode {
-  const whole = mappingOf(parseConfig(file, octets).value);
+  const { value, placeOf } = parseConfig(file, octets);
+  const whole = mappingOf(value);
   if (whole !== null) {
     const options = mappingOf(meant(whole, "node", fileFields.shape)) ?? {};
-    return { options, isWhole: "node" in whole };
+    return { options, isWhole: "node" in whole, placeOf };
   }
   const text = textOf(octets);
   const section = /^node:\s*\{/m.test(text)
     ? searchSection(text)
     : nodeSection(text) || searchSection(text);
   const node = mappingOf(soundMapping(file, section)?.["node"]);
-  if (node !== null) return { options: node, isWhole: true };
+  if (node !== null) return { options: node, isWhole: true, placeOf };
   const parts = partsOf(section).map((part) => soundMapping(file, part));
   const state = recoveredState(text) ?? recoveredState(section);
-  return { options: Object.assign(state === null ? {} : { state }, ...parts), isWhole: false };
+  return {
+    options: Object.assign(state === null ? {} : { state }, ...parts),
+    isWhole: false,
+    placeOf,
+  };
 }
 
 /** The value of `key`, or of the unknown key for which the loader would suggest it. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { listenText } from "../../../src/config/listen.ts";
-import { salvageNode } from "../../../src/config/salvage.ts";
+import { readNode, salvageNode } from "../../../src/config/salvage.ts";
 import { createFolder } from "../../support/control.ts";
 
 const MACHINE = { hostName: "host", cpuCount: 2 };
@@ -31,4 +31,9 @@ test("what can be read of section node is kept, and never another address", (t) 
   assert.equal(salvageNode(`${folder}/none`, MACHINE), null);
   // The file is whole, and has no address: the default is meant.
   assert.equal(listenIn("node: { state: kept }\nzonse: {}\n")?.length, 2);
+});
+
+test("an error in section node is reported with its line and column", (t) => {
+  const file = createFolder(t).write("azimuth.yaml", "zones: {}\nnode:\n  state: [kept]\n");
+  assert.match(String(readNode(file, MACHINE)), /azimuth\.yaml:3:10: /);
 });
