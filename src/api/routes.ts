@@ -8,6 +8,7 @@
  */
 
 import * as z from "zod";
+import { deferStrictObject } from "../base/deferred-object.ts";
 import { includesRole } from "../documents/roles.ts";
 import { routes as featureRoutes } from "../features/gen/routes.ts";
 import { jsonReply, problemReply, type Reply } from "../http/problem.ts";
@@ -20,7 +21,7 @@ const TRANSITIONS_DEFAULT = 100;
 /** As many as the ring of transitions keeps. */
 const TRANSITIONS_MAX = 4096;
 
-const limitQuery = z.strictObject({
+const limitQuery = deferStrictObject(() => ({
   limit: z.coerce
     .number()
     .int()
@@ -28,7 +29,7 @@ const limitQuery = z.strictObject({
     .max(TRANSITIONS_MAX)
     .default(TRANSITIONS_DEFAULT)
     .describe("Number of entries to return, the newest ones."),
-});
+}));
 
 const transitionsQuery = limitQuery.extend({
   after: z.coerce

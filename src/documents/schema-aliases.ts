@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The ALIAS records in the status of a zone. */
 import * as z from "zod";
+import { deferLooseObject } from "../base/deferred-object.ts";
 
-const region = z.looseObject({
+const region = deferLooseObject(() => ({
   region: z.string(),
   subnet: z.string().nullable().describe("The client subnet that is sent with the lookup."),
   addresses: z.array(z.string()),
-});
+}));
 
-export const aliasShape = z.looseObject({
+export const aliasShape = deferLooseObject(() => ({
   target: z.string(),
   type: z.enum(["A", "AAAA"]),
   kind: z
@@ -21,4 +22,4 @@ export const aliasShape = z.looseObject({
   policy: z.string().nullable().describe("The policy, if the target is steered."),
   regions: z.array(region).describe("The default region first."),
   notes: z.array(z.string()),
-});
+}));

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schemas of geographic databases. */
 import * as z from "zod";
+import { deferLooseObject } from "../base/deferred-object.ts";
 
 const text = z.string();
 const part = z.number().min(0).describe("Fraction of all clients, 0 to 1.");
 const time = z.string().nullable().describe("ISO 8601 in UTC.");
 
-export const databaseShape = z.looseObject({
+export const databaseShape = deferLooseObject(() => ({
   id: text,
   file: text,
   builtAt: time.describe(
@@ -17,9 +18,9 @@ export const databaseShape = z.looseObject({
   lookedAt: time.describe("When the server last looked for a new version."),
   error: text.describe("Why that failed; empty if it did not."),
   hasPrevious: z.boolean().describe("Whether a rollback is possible."),
-});
+}));
 
-export const databaseChangeShape = z.looseObject({
+export const databaseChangeShape = deferLooseObject(() => ({
   result: z
     .enum(["updated", "new", "current", "refused", "failed", "restored"])
     .describe("A dry run gives `new` for a version that would be used, and `refused`."),
@@ -36,4 +37,4 @@ export const databaseChangeShape = z.looseObject({
       }),
     )
     .describe("What the new version moves. Empty if nothing was compared."),
-});
+}));

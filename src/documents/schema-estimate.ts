@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Loads and the estimate of demand in the documents of the API. */
 import * as z from "zod";
+import { deferLooseObject } from "../base/deferred-object.ts";
 import { doubtCauses } from "../steer/demand.ts";
 
 const amounts = {
@@ -9,7 +10,7 @@ const amounts = {
   reason: z.string().describe("Why the last report was not accepted; empty if it was."),
 };
 
-export const endpointLoadShape = z.looseObject({
+export const endpointLoadShape = deferLooseObject(() => ({
   ...amounts,
   doubt: z
     .string()
@@ -19,9 +20,9 @@ export const endpointLoadShape = z.looseObject({
     .array(z.looseObject({ name: z.string(), ...amounts }))
     .optional()
     .describe("Additional resources of its source."),
-});
+}));
 
-export const sharedPopShape = z.looseObject({
+export const sharedPopShape = deferLooseObject(() => ({
   pop: z.string(),
   part: z.number(),
   fullRatio: z
@@ -33,9 +34,9 @@ export const sharedPopShape = z.looseObject({
     .boolean()
     .optional()
     .describe("True if its reports are doubted, and an estimated load is used."),
-});
+}));
 
-export const loadSharingShape = z.looseObject({
+export const loadSharingShape = deferLooseObject(() => ({
   estimatedBy: z
     .string()
     .nullable()
@@ -51,4 +52,4 @@ export const loadSharingShape = z.looseObject({
       }),
     )
     .describe("Endpoints of a pool at a POP whose reports contradict the answers."),
-});
+}));

@@ -2,6 +2,7 @@
 /** What a drain or a change of steering would do to the present traffic, in the documents of the API. */
 
 import * as z from "zod";
+import { deferLooseObject } from "../base/deferred-object.ts";
 import { coverageShape } from "./survey.ts";
 
 const text = z.string();
@@ -13,13 +14,13 @@ const sumShape = z.looseObject({
   queriesPerSecond: rate,
 });
 
-const placeShape = z.looseObject({
+const placeShape = deferLooseObject(() => ({
   pop: text,
   pool: text,
   part: z.number().describe("Fraction of the clients of these regions, 0 to 1."),
-});
+}));
 
-const moveShape = z.looseObject({
+const moveShape = deferLooseObject(() => ({
   policy: text,
   from: z.array(placeShape).describe("The places that lose clients; the largest part first."),
   to: z.array(placeShape).describe("The places that gain them. Empty if they get no endpoint."),
@@ -35,19 +36,19 @@ const moveShape = z.looseObject({
     .array(z.looseObject({ region: text, queriesPerSecond: rate }))
     .describe("The first ten: by traffic, and else by the size of their networks."),
   family: z.enum(["IPv4", "IPv6"]).nullable().describe("Set if `left` is about one family alone."),
-});
+}));
 
-const stateShape = z.looseObject({
+const stateShape = deferLooseObject(() => ({
   queriesPerSecond: rate,
   fullRatio: z
     .number()
     .nullable()
     .describe("Load ÷ capacity, at a POP of its fullest pool; null if either is not known."),
-});
+}));
 
 const sides = { before: stateShape, after: stateShape };
 
-export const impactShape = z.looseObject({
+export const impactShape = deferLooseObject(() => ({
   server: text.describe(
     "All queries per second are those of this server in the last half minute; null if it had none. " +
       "With `coverage` they are those of the cluster. " +
@@ -74,4 +75,4 @@ export const impactShape = z.looseObject({
   moreEndpoints: count,
   notes: z.array(text).describe("What the prediction could not take into account."),
   coverage: coverageShape.optional(),
-});
+}));

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The document of what a policy has learned from measured latencies. learning.ts makes it. */
 import * as z from "zod";
+import { deferLooseObject, deferStrictObject } from "../base/deferred-object.ts";
 import { SLOW_MS } from "../base/learning-text.ts";
 
-const regionShape = z.looseObject({
+const regionShape = deferLooseObject(() => ({
   region: z.string(),
   trafficRatio: z.number().describe("Its part of the policy's queries, or else of its addresses."),
   mapPop: z.string().describe("The nearest working POP."),
@@ -29,9 +30,9 @@ const regionShape = z.looseObject({
   isSlow: z
     .boolean()
     .describe(`Every POP is ${SLOW_MS} ms away or more, by measurement or by its distance alone.`),
-});
+}));
 
-export const learningShape = z.looseObject({
+export const learningShape = deferLooseObject(() => ({
   policy: z.string(),
   learn: z.string().describe("`on`, `preview` or `off`."),
   isInForce: z.boolean().describe("False: no region moves, and `gainMs` is what it would gain."),
@@ -42,9 +43,9 @@ export const learningShape = z.looseObject({
     .array(z.string())
     .describe("POPs that are never tried, because only the agents of other POPs report latencies."),
   regions: z.array(regionShape).describe("The measured regions, the busiest first."),
-});
+}));
 
-export const relearnShape = z.strictObject({
+export const relearnShape = deferStrictObject(() => ({
   policy: z.string().min(1).optional().describe("Only the map and the POPs of this policy."),
   region: z
     .string()
@@ -52,9 +53,9 @@ export const relearnShape = z.strictObject({
     .optional()
     .describe("Only this region, such as `EU/DE`, and those within it."),
   pop: z.string().min(1).optional().describe("Only this POP."),
-});
+}));
 
-export const forgottenShape = z.looseObject({
+export const forgottenShape = deferLooseObject(() => ({
   count: z.number().int().describe("Results that steering has used, and that are now forgotten."),
   results: z
     .array(
@@ -70,7 +71,7 @@ export const forgottenShape = z.looseObject({
   pending: z
     .array(z.looseObject({ name: z.string(), reason: z.string() }))
     .describe("Servers and followers that have not confirmed it. They forget when they catch up."),
-});
+}));
 
 export type RelearnRequest = z.infer<typeof relearnShape>;
 export type Forgotten = z.infer<typeof forgottenShape>;

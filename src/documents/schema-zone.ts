@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The status of a zone. */
 import * as z from "zod";
+import { deferLooseObject } from "../base/deferred-object.ts";
 import { aliasShape } from "./schema-aliases.ts";
 
 const text = z.string();
@@ -8,7 +9,7 @@ const count = z.int().nonnegative();
 const time = z.string().describe("ISO 8601 in UTC.");
 const texts = z.array(text);
 
-export const zoneShape = z.looseObject({
+export const zoneShape = deferLooseObject(() => ({
   zone: text,
   /** Of the version that serves; 0 if none does. A newer one may be compiled and wait. */
   serial: count,
@@ -69,4 +70,4 @@ export const zoneShape = z.looseObject({
       "Only when one zone is asked for: what the caller may do. `write`: change records, as far as its rights go. `manage`: all records, the settings and the keys.",
     ),
   unicode: text.optional().describe("Only when one zone is asked for: its international name."),
-});
+}));

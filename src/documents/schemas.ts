@@ -8,6 +8,7 @@
  */
 
 import * as z from "zod";
+import { deferLooseObject } from "../base/deferred-object.ts";
 import { latencySources } from "../geo/latency.ts";
 import { roles } from "./roles.ts";
 import { endpointFacts } from "./schema-endpoints.ts";
@@ -19,13 +20,13 @@ const count = z.int().nonnegative();
 const time = z.string().describe("ISO 8601 in UTC.");
 const texts = z.array(text);
 
-export const conditionShape = z.looseObject({
+export const conditionShape = deferLooseObject(() => ({
   ok: z.boolean(),
   reasons: texts.describe("Empty if and only if `ok` is true."),
   warnings: texts.optional().describe("Problems that need attention although `ok` is true."),
-});
+}));
 
-export const forcedShape = z.looseObject({
+export const forcedShape = deferLooseObject(() => ({
   subject: text.describe("`pop:fra`, `pool:edge` or `edge/fra1`."),
   state: z.enum(["draining", "down", "up"]),
   source: z.enum(["verb", "configuration", "agent", "discovery"]),
@@ -43,9 +44,9 @@ export const forcedShape = z.looseObject({
   configured: z.boolean().describe("False if the subject has left the configuration."),
   endpoints: count.describe("Number of endpoints that have this forced state."),
   shared: z.boolean().optional().describe("True if all servers of the cluster have it."),
-});
+}));
 
-export const forcedResultShape = z.looseObject({
+export const forcedResultShape = deferLooseObject(() => ({
   subject: text.describe("What was forced; `all` for the end of every forced state."),
   endpoints: texts
     .optional()
@@ -91,9 +92,9 @@ export const forcedResultShape = z.looseObject({
     .optional()
     .describe("In a dry run: up to five states that endpoints of the subject are under now."),
   waiting: count.optional().describe("In a dry run: endpoints that `resume` would let return."),
-});
+}));
 
-const probedAddress = z.looseObject({
+const probedAddress = deferLooseObject(() => ({
   address: text,
   status: text,
   since: time.nullable(),
@@ -108,9 +109,9 @@ const probedAddress = z.looseObject({
   sni: text
     .optional()
     .describe("The name in the TLS handshake, if it is set separately from `host`."),
-});
+}));
 
-export const endpointShape = z.looseObject({
+export const endpointShape = deferLooseObject(() => ({
   endpoint: text,
   pool: text,
   pop: text,
@@ -151,9 +152,9 @@ export const endpointShape = z.looseObject({
   observed: z.array(probedAddress).optional().describe("Results of probes that only observe."),
   probesUpMin: count.optional().describe("Number of probes that must pass, if not all."),
   ...endpointFacts,
-});
+}));
 
-export const countsShape = z.looseObject({
+export const countsShape = deferLooseObject(() => ({
   total: count,
   up: count,
   degraded: count,
@@ -164,9 +165,9 @@ export const countsShape = z.looseObject({
   waiting: count
     .optional()
     .describe("Healthy again after a failure, and without clients because of a delay."),
-});
+}));
 
-export const popShape = z.looseObject({
+export const popShape = deferLooseObject(() => ({
   pop: text,
   /** Degrees. */
   latitude: z.number(),
@@ -184,7 +185,7 @@ export const popShape = z.looseObject({
     .number()
     .nullable()
     .describe("Steered answers in the last seconds whose first endpoint is at the POP."),
-});
+}));
 
 const queriesPerSecond = z
   .number()
@@ -194,14 +195,14 @@ const queriesPerSecond = z
     "Answered with an endpoint by this server in the last half minute; null if not counted.",
   );
 
-export const policyShape = z.looseObject({
+export const policyShape = deferLooseObject(() => ({
   policy: text,
   map: text,
   regions: count,
   queriesPerSecond,
-});
+}));
 
-export const destinationShape = z.looseObject({
+export const destinationShape = deferLooseObject(() => ({
   pops: z
     .array(
       z.looseObject({
@@ -253,9 +254,9 @@ export const destinationShape = z.looseObject({
     }),
   ),
   queriesPerSecond,
-});
+}));
 
-export const historyShape = z.looseObject({
+export const historyShape = deferLooseObject(() => ({
   /** Its end. */
   at: time,
   queriesPerSecond: z.number(),
@@ -264,9 +265,9 @@ export const historyShape = z.looseObject({
     .nullable()
     .describe("Median time from a query's arrival to its answer; null without queries."),
   p99Micros: z.number().nullable().describe("The same for 99 % of the answers."),
-});
+}));
 
-export const latencyShape = z.looseObject({
+export const latencyShape = deferLooseObject(() => ({
   map: text,
   region: text,
   pop: text,
@@ -277,9 +278,9 @@ export const latencyShape = z.looseObject({
   networks: count.describe(
     "Client networks that were measured within a day, counted up to 64; 0 for probes.",
   ),
-});
+}));
 
-export const callerShape = z.looseObject({
+export const callerShape = deferLooseObject(() => ({
   name: text.describe("Token, certificate or signed-in user; empty without one."),
   role: z.enum(roles),
   server: text.describe("Name of this server."),
@@ -296,9 +297,9 @@ export const callerShape = z.looseObject({
     .describe("Harmful changes need `force`. Left out if they do not."),
   session: text.optional().describe("Id of the session, for a signed-in user."),
   signInUrl: text.optional().describe("Where a browser signs in, if the server has `oidc`."),
-});
+}));
 
-export const threadShape = z.looseObject({
+export const threadShape = deferLooseObject(() => ({
   name: text,
   state: text,
   restarts: count,
@@ -306,17 +307,17 @@ export const threadShape = z.looseObject({
   observedEpoch: count.nullable(),
   queries: count,
   dropped: count.optional().describe("Queries that had waited too long to be answered."),
-});
+}));
 
-export const anycastOrderShape = z.looseObject({
+export const anycastOrderShape = deferLooseObject(() => ({
   ready: conditionShape,
   /** What an operator wants of this server; null if nothing is forced. */
   forced: z.enum(["draining", "down", "up"]).nullable(),
   ask: text.nullable().describe("A zone that the server answers for; null if there is none yet."),
   mayRefuse: z.boolean().optional().describe("That zone is private, so REFUSED is a right answer."),
-});
+}));
 
-export const upstreamShape = z.looseObject({
+export const upstreamShape = deferLooseObject(() => ({
   upstream: text.describe("Address and port."),
   state: z
     .enum(["closed", "open", "half-open"])
@@ -327,14 +328,14 @@ export const upstreamShape = z.looseObject({
   answered: count,
   failed: count,
   error: text.nullable().describe("Reason of the last failure."),
-});
+}));
 
 const causeShape = z.looseObject({
   name: text.describe("A zone or a network; `other` for the rest."),
   queriesPerSecond: count.describe("Estimated from samples."),
 });
 
-export const overloadShape = z.looseObject({
+export const overloadShape = deferLooseObject(() => ({
   refusal: text.nullable().describe("Why regular resolvers have no priority; null if they have."),
   regularNetworks: count,
   last: z
@@ -347,9 +348,9 @@ export const overloadShape = z.looseObject({
     })
     .nullable()
     .describe("The present overload or the one before; null if there was none."),
-});
+}));
 
-export const statusShape = z.looseObject({
+export const statusShape = deferLooseObject(() => ({
   name: text,
   version: text,
   pid: count,
@@ -407,9 +408,9 @@ export const statusShape = z.looseObject({
     .describe("Address and certificate of this API; null if it is off."),
   live: conditionShape,
   ready: conditionShape,
-});
+}));
 
-export const auditShape = z.looseObject({
+export const auditShape = deferLooseObject(() => ({
   at: time,
   who: text.describe(
     "User name that the client gave, and the token or certificate; empty if there was none.",
@@ -432,9 +433,9 @@ export const auditShape = z.looseObject({
   id: text
     .optional()
     .describe("Position of the entry in this server's log, for `before` and `after`."),
-});
+}));
 
-export const transitionShape = z.looseObject({
+export const transitionShape = deferLooseObject(() => ({
   /** Place in the history of this server, from 1. */
   sequence: count,
   at: time,
@@ -446,9 +447,9 @@ export const transitionShape = z.looseObject({
   from: text,
   to: text,
   reason: text,
-});
+}));
 
-const candidateShape = z.looseObject({
+const candidateShape = deferLooseObject(() => ({
   endpoint: text,
   pop: text,
   rank: count,
@@ -457,9 +458,9 @@ const candidateShape = z.looseObject({
   picked: z.boolean(),
   why: text,
   notes: texts.describe("Health, as the control plane sees it."),
-});
+}));
 
-export const steeringShape = z.looseObject({
+export const steeringShape = deferLooseObject(() => ({
   policy: text,
   map: text,
   layer: text.describe("Layer of the map that matched."),
@@ -560,9 +561,9 @@ export const steeringShape = z.looseObject({
     .pick({ pops: true, why: true, detail: true, causes: true, byShares: true })
     .optional()
     .describe("Where all clients of the region go, within the branch, and why."),
-});
+}));
 
-export const explainShape = z.looseObject({
+export const explainShape = deferLooseObject(() => ({
   question: z.looseObject({ name: text, type: text }),
   client: text,
   subnet: text,
@@ -582,11 +583,11 @@ export const explainShape = z.looseObject({
   replyText: text,
   replyBase64: text,
   warnings: texts.optional().describe("Without a server: what is not known here."),
-});
+}));
 
 export const steeredNameShape = z.looseObject({ name: text, types: texts, policy: text });
 
-export const selectShape = z.looseObject({
+export const selectShape = deferLooseObject(() => ({
   name: text,
   client: text,
   ttlSecs: count,
@@ -603,16 +604,16 @@ export const selectShape = z.looseObject({
       records: z.array(text).optional(),
     }),
   ),
-});
+}));
 
-export const recordSetShape = z.looseObject({
+export const recordSetShape = deferLooseObject(() => ({
   name: text,
   type: text,
   ttl: count,
   data: texts.describe("Data of each record, as in a zone file."),
-});
+}));
 
-export const zoneVersionShape = z.looseObject({
+export const zoneVersionShape = deferLooseObject(() => ({
   zone: text,
   serial: count,
   servedSerial: count.optional().describe("For a zone with `dnssec`: the serial in its SOA."),
@@ -627,9 +628,9 @@ export const zoneVersionShape = z.looseObject({
   warnings: texts
     .optional()
     .describe("Likely mistakes. With the header `Prefer: handling=strict` they are refused."),
-});
+}));
 
-export const challengeShape = z.looseObject({
+export const challengeShape = deferLooseObject(() => ({
   name: text.describe("Name of the record. If a CNAME leads elsewhere, the name at its end."),
   zone: text,
   value: text,
@@ -641,18 +642,18 @@ export const challengeShape = z.looseObject({
     .describe("Servers and followers that are unreachable or late. They get it later."),
   late: texts.optional().describe("Those of `absent` that are connected, and only slow."),
   warnings: texts.optional().describe("Why it will end early, with a rollout that is under way."),
-});
+}));
 
-export const upgradeDifferenceShape = z.looseObject({
+export const upgradeDifferenceShape = deferLooseObject(() => ({
   since: text.describe("The release that made the change."),
   change: text,
   endpoints: texts.describe("The first 1,000 that it concerns, as `pool/endpoint`."),
   endpointCount: count,
   names: texts.describe("The first 1,000 that it concerns."),
   nameCount: count,
-});
+}));
 
-export const upgradeShape = z.looseObject({
+export const upgradeShape = deferLooseObject(() => ({
   state: z
     .enum(["none", "running", "done", "failed"])
     .describe("`failed`: the old program keeps running."),
@@ -670,4 +671,4 @@ export const upgradeShape = z.looseObject({
     .boolean()
     .optional()
     .describe("`differences` is not known yet, because the server is still loading."),
-});
+}));

@@ -7,13 +7,14 @@
  * field `next` over gRPC. Without `limit` the whole list is sent, in its own order.
  */
 import * as z from "zod";
+import { deferStrictObject } from "../base/deferred-object.ts";
 import { JSON_MEDIA, jsonReply, type Reply } from "./problem.ts";
 import { inSlices } from "./work-queue.ts";
 
 /** Entries of one part. */
 export const LIMIT_MAX = 10_000;
 
-export const pageQuery = z.strictObject({
+export const pageQuery = deferStrictObject(() => ({
   limit: z.coerce
     .number()
     .int()
@@ -22,7 +23,7 @@ export const pageQuery = z.strictObject({
     .optional()
     .describe("Number of entries to return. The header Link leads to the next ones."),
   cursor: z.string().max(4096).default("").describe("Where to continue: from the header Link."),
-});
+}));
 
 export type PageQuery = z.infer<typeof pageQuery>;
 

@@ -2,6 +2,7 @@
 /** The documents by their names in OpenAPI, and their readers for the command line. */
 
 import * as z from "zod";
+import { deferLooseObject } from "../base/deferred-object.ts";
 import { databaseChangeShape, databaseShape } from "../documents/schema-databases.ts";
 import { busiestShape, trafficShape } from "../documents/schema-traffic.ts";
 import { zoneShape } from "../documents/schema-zone.ts";
@@ -46,7 +47,7 @@ const problemCode = (text as z.ZodType<ProblemCode>)
   .optional()
   .describe("Identifies the refusal for programs, such as `no-cluster`. Most refusals have none.");
 
-export const problemShape: z.ZodType<Problem> = z.looseObject({
+export const problemShape: z.ZodType<Problem> = deferLooseObject(() => ({
   type: z.literal("about:blank"),
   title: text,
   status: z.int().nonnegative(),
@@ -71,7 +72,7 @@ export const problemShape: z.ZodType<Problem> = z.looseObject({
   signInUrl: text
     .optional()
     .describe("With status 401: the URL at which a browser signs in, if sign-in is configured."),
-});
+}));
 
 /** Shapes by the names that OpenAPI gives them. */
 export const shapes = {

@@ -8,6 +8,7 @@
  */
 
 import * as z from "zod";
+import { deferLooseObject } from "../base/deferred-object.ts";
 import { guardNames } from "./rollout-guard.ts";
 import { comparedParts } from "./served.ts";
 
@@ -22,64 +23,61 @@ const inForce = count.describe(
 );
 
 /** What a server or follower reports of itself. */
-const serverReport = z
-  .looseObject({
-    digest: z
-      .looseObject({
-        revision: count.describe("The revision that the digests describe."),
-        version: text.describe(
-          "Version of Azimuth. Only servers of the same version are compared.",
-        ),
-        zones: text.describe("Records and options of zones, without serials and secondary zones."),
-        steering: text.describe("POPs, pools, endpoints, probes, maps and policies."),
-        maps: text.describe("The regions of clients, as compiled from the databases."),
-        drains: text.describe("Forced states of the whole cluster."),
-        signals: text
-          .optional()
-          .describe("Failed endpoints, drains of agents, and latencies. Absent while they change."),
-        storeVersion: count
-          .optional()
-          .describe("The version of the store that the digests describe."),
-      })
-      .nullable()
-      .describe("Digests of the served data. Null during a compilation, and without a revision."),
-    warnings: texts.describe("What needs attention on this machine."),
-    localForced: z
-      .array(z.looseObject({ subject: text, state: z.enum(["draining", "down", "up"]) }))
-      .optional()
-      .describe("Forced states that apply to this server alone; 20 at most."),
-    serials: z
-      .array(z.looseObject({ zone: text, serial: count }))
-      .optional()
-      .describe(
-        "For a follower: serials from before its upgrade that the cluster has not passed yet.",
-      ),
-    signing: z
-      .enum(["signer", "receiver"])
-      .optional()
-      .describe(
-        "Whether the server has the keys of signed zones. Absent if it cannot serve such zones.",
-      ),
-    signedUntil: text.optional().describe("When the first of its signatures expires. ISO 8601."),
-    cannotAddKeys: z.boolean().optional().describe("The server has failed to save a new key."),
-    ownZones: texts
-      .optional()
-      .describe("Before the first revision: up to 100 zones of its own files."),
-    ended: texts.optional().describe("What its first revision removed from its own files."),
-    version: text.optional().describe("Version of Azimuth. Before 0.4.0 it is only in `digest`."),
-    serialsDigest: text.optional().describe("Digest of the serials of its secondary zones."),
-    serialDifferences: z
-      .array(
-        z.looseObject({
-          zone: text,
-          serials: z.array(z.looseObject({ serial: count, servers: texts, count })),
-        }),
-      )
-      .optional()
-      .describe(
-        "For a voter: up to 10 secondary zones whose serials differ among the servers, newest serial first.",
-      ),
-  })
+const serverReport = deferLooseObject(() => ({
+  digest: z
+    .looseObject({
+      revision: count.describe("The revision that the digests describe."),
+      version: text.describe("Version of Azimuth. Only servers of the same version are compared."),
+      zones: text.describe("Records and options of zones, without serials and secondary zones."),
+      steering: text.describe("POPs, pools, endpoints, probes, maps and policies."),
+      maps: text.describe("The regions of clients, as compiled from the databases."),
+      drains: text.describe("Forced states of the whole cluster."),
+      signals: text
+        .optional()
+        .describe("Failed endpoints, drains of agents, and latencies. Absent while they change."),
+      storeVersion: count
+        .optional()
+        .describe("The version of the store that the digests describe."),
+    })
+    .nullable()
+    .describe("Digests of the served data. Null during a compilation, and without a revision."),
+  warnings: texts.describe("What needs attention on this machine."),
+  localForced: z
+    .array(z.looseObject({ subject: text, state: z.enum(["draining", "down", "up"]) }))
+    .optional()
+    .describe("Forced states that apply to this server alone; 20 at most."),
+  serials: z
+    .array(z.looseObject({ zone: text, serial: count }))
+    .optional()
+    .describe(
+      "For a follower: serials from before its upgrade that the cluster has not passed yet.",
+    ),
+  signing: z
+    .enum(["signer", "receiver"])
+    .optional()
+    .describe(
+      "Whether the server has the keys of signed zones. Absent if it cannot serve such zones.",
+    ),
+  signedUntil: text.optional().describe("When the first of its signatures expires. ISO 8601."),
+  cannotAddKeys: z.boolean().optional().describe("The server has failed to save a new key."),
+  ownZones: texts
+    .optional()
+    .describe("Before the first revision: up to 100 zones of its own files."),
+  ended: texts.optional().describe("What its first revision removed from its own files."),
+  version: text.optional().describe("Version of Azimuth. Before 0.4.0 it is only in `digest`."),
+  serialsDigest: text.optional().describe("Digest of the serials of its secondary zones."),
+  serialDifferences: z
+    .array(
+      z.looseObject({
+        zone: text,
+        serials: z.array(z.looseObject({ serial: count, servers: texts, count })),
+      }),
+    )
+    .optional()
+    .describe(
+      "For a voter: up to 10 secondary zones whose serials differ among the servers, newest serial first.",
+    ),
+}))
   .optional()
   .describe("Earlier versions omit it.");
 
@@ -93,12 +91,11 @@ const serverFields = {
     .array(z.enum(comparedParts))
     .optional()
     .describe("The kinds of data in which the server differs from most of the others."),
-  store: z
-    .looseObject({
-      version: count.describe("Version of the store. It rises with each change."),
-      digest: text.describe("Digest of the contents of the store."),
-      isShared: z.boolean().describe("False while the store has to be copied from another server."),
-    })
+  store: deferLooseObject(() => ({
+    version: count.describe("Version of the store. It rises with each change."),
+    digest: text.describe("Digest of the contents of the store."),
+    isShared: z.boolean().describe("False while the store has to be copied from another server."),
+  }))
     .optional()
     .describe("Its copy of the changes made at run time. Earlier versions omit it."),
   progress: z
@@ -108,7 +105,7 @@ const serverFields = {
 };
 
 /** The servers and followers, as `azimuth fleet` shows them. */
-export const clusterShape = z.looseObject({
+export const clusterShape = deferLooseObject(() => ({
   name: text.describe("The server that was asked."),
   leader: text.describe("Empty while there is none."),
   term: count,
@@ -205,10 +202,10 @@ export const clusterShape = z.looseObject({
     .boolean()
     .optional()
     .describe("This voter cannot listen for other servers; `trouble` has the reason."),
-});
+}));
 
 /** The running rollout, or else the last one. */
-export const rolloutShape = z.looseObject({
+export const rolloutShape = deferLooseObject(() => ({
   revision: count.describe("0 if there was no rollout yet."),
   author: text.describe("Author of the revision."),
   reason: text.describe("Reason for the revision."),
@@ -251,7 +248,7 @@ export const rolloutShape = z.looseObject({
       ),
     }),
   ),
-});
+}));
 
 /** The review before a staged revision goes to all clients. */
 export const promotionShape = z.looseObject({
@@ -260,7 +257,7 @@ export const promotionShape = z.looseObject({
 });
 
 /** One revision of the history. */
-export const revisionShape = z.looseObject({
+export const revisionShape = deferLooseObject(() => ({
   number: count,
   /** ISO 8601. */
   at: time.nullable(),
@@ -282,17 +279,17 @@ export const revisionShape = z.looseObject({
   warnings: texts
     .optional()
     .describe("The review of its files. Only in the reply to the request that has made it."),
-});
+}));
 
 /** Large files of a revision are sent in parts. */
-export const filePartShape = z.looseObject({
+export const filePartShape = deferLooseObject(() => ({
   size: count.describe("Bytes of the whole file."),
   offset: count.describe("Bytes before this part."),
   data: text.describe("The part in base64."),
-});
+}));
 
 /** The review of a proposed revision (src/features/cluster/control/preview.ts). */
-export const previewShape = z.looseObject({
+export const previewShape = deferLooseObject(() => ({
   overridden: texts.describe(
     "Changes that were made at run time, and that the new files override.",
   ),
@@ -313,19 +310,19 @@ export const previewShape = z.looseObject({
   missing: texts.describe(
     "Digests of files that the server needs first. Send them, and ask again; until then the other lists are empty.",
   ),
-});
+}));
 
-const diffLineShape = z.looseObject({
+const diffLineShape = deferLooseObject(() => ({
   sign: text.describe(
     "`-` removed, `+` added, a space unchanged, `@` for lines that are left out.",
   ),
   text,
   before: count.describe("Line number in the revision `from`; 0 if it is not there."),
   after: count.describe("Line number in the revision `to`; 0 if it is not there."),
-});
+}));
 
 /** One page of the differences between two revisions. */
-export const changesShape = z.looseObject({
+export const changesShape = deferLooseObject(() => ({
   from: count,
   to: count,
   count: count.describe("Files that differ and match `find`."),
@@ -349,10 +346,10 @@ export const changesShape = z.looseObject({
     )
     .describe("`azimuth.yaml` first. Only `/diff` has more than `path` and `change`."),
   next: text.describe("The cursor of the next files; empty after the last one."),
-});
+}));
 
 /** What a rollback would do. */
-export const rollbackShape = z.looseObject({
+export const rollbackShape = deferLooseObject(() => ({
   revision: count,
   inForce: count.describe("The revision that it would replace."),
   changedFiles: count,
@@ -366,4 +363,4 @@ export const rollbackShape = z.looseObject({
   findings: previewShape.shape.findings,
   losses: texts.describe("Names that would lose addresses, with the present health."),
   doubts: texts.describe("Checks that could not be made, with the reason."),
-});
+}));

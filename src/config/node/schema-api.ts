@@ -8,6 +8,7 @@
  */
 
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { roles } from "../../documents/roles.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
@@ -58,65 +59,59 @@ const hashField = z
     "x-type": "64 hexadecimal digits",
   });
 
-const tokenFields = z
-  .strictObject({
-    role: roleField,
-    sha256: hashField.optional(),
-    file: pathField("File that contains the token. Read again when it changes.").optional(),
-    rights: rightsField(
-      "Restricts the token to these zones, names and types. All other API routes are refused.",
-    ),
-  })
-  .meta({ description: "A token." });
+const tokenFields = deferStrictObject(() => ({
+  role: roleField,
+  sha256: hashField.optional(),
+  file: pathField("File that contains the token. Read again when it changes.").optional(),
+  rights: rightsField(
+    "Restricts the token to these zones, names and types. All other API routes are refused.",
+  ),
+})).meta({ description: "A token." });
 
-const clientFields = z
-  .strictObject({
-    role: roleField,
-    rights: rightsField(
-      "Restricts the client to these zones, names and types, like `rights` of a token.",
-    ),
-  })
-  .meta({ description: "A client with a certificate." });
+const clientFields = deferStrictObject(() => ({
+  role: roleField,
+  rights: rightsField(
+    "Restricts the client to these zones, names and types, like `rights` of a token.",
+  ),
+})).meta({ description: "A client with a certificate." });
 
-export const apiAccessFields = z
-  .strictObject({
-    certificate: pathField(
-      "PEM file with the certificate of the API, followed by its intermediate certificates. Read again when it changes. Without it, the server makes a self-signed certificate in the state folder.",
-    ).optional(),
-    key: pathField("PEM file with the private key, without a passphrase.").optional(),
-    names: z.array(nameField).max(50).default([]).meta({
+export const apiAccessFields = deferStrictObject(() => ({
+  certificate: pathField(
+    "PEM file with the certificate of the API, followed by its intermediate certificates. Read again when it changes. Without it, the server makes a self-signed certificate in the state folder.",
+  ).optional(),
+  key: pathField("PEM file with the private key, without a passphrase.").optional(),
+  names: z.array(nameField).max(50).default([]).meta({
+    description:
+      "Further host names and addresses for the self-signed certificate, such as a public address behind NAT. The certificate is regenerated if one of them is missing from it.",
+    "x-type": "list of host names and addresses",
+  }),
+  clientCa: pathField(
+    "PEM file with the authorities that sign client certificates. Read again when it changes.",
+  ).optional(),
+  clients: z
+    .record(z.string().min(1).max(255), z.union([roleField, clientFields]))
+    .default({})
+    .meta({
       description:
-        "Further host names and addresses for the self-signed certificate, such as a public address behind NAT. The certificate is regenerated if one of them is missing from it.",
-      "x-type": "list of host names and addresses",
+        "Roles of clients with a certificate, by its common name or one of its DNS names: `{ ops.example.org: operate }`. A mapping has `role` and `rights`.",
     }),
-    clientCa: pathField(
-      "PEM file with the authorities that sign client certificates. Read again when it changes.",
-    ).optional(),
-    clients: z
-      .record(z.string().min(1).max(255), z.union([roleField, clientFields]))
-      .default({})
-      .meta({
-        description:
-          "Roles of clients with a certificate, by its common name or one of its DNS names: `{ ops.example.org: operate }`. A mapping has `role` and `rights`.",
-      }),
-    loopbackRole: oneOf(
-      loopbackRoles,
-      "Role of requests without a token if `api` is a loopback address. With `none` they need a token or a certificate.",
-    ).default("operate"),
-    publicUrl: publicUrlField.optional(),
-    requestsPerSecond: integer({
-      min: 1,
-      max: 1_000_000,
-      doc: "Maximum requests per second from one IPv4 address or IPv6 /64. Loopback addresses have no limit.",
-    }).default(100),
-    withoutToken: oneOf(
-      openToAll,
-      "What other machines, such as load balancers, may read without a token: `nothing`, `health` (`/healthz` and `/readyz`, without details), or `metrics` (also `/metrics`).",
-    ).default("nothing"),
-    tokens: z.record(idField, tokenFields).default({}).meta({
-      description:
-        "Tokens (`Authorization: Bearer …` or `X-API-Key`), by the name that the audit log shows.",
-    }),
-    oidc: oidcFields.optional(),
-  })
-  .meta({ description: "Access to the HTTP API." });
+  loopbackRole: oneOf(
+    loopbackRoles,
+    "Role of requests without a token if `api` is a loopback address. With `none` they need a token or a certificate.",
+  ).default("operate"),
+  publicUrl: publicUrlField.optional(),
+  requestsPerSecond: integer({
+    min: 1,
+    max: 1_000_000,
+    doc: "Maximum requests per second from one IPv4 address or IPv6 /64. Loopback addresses have no limit.",
+  }).default(100),
+  withoutToken: oneOf(
+    openToAll,
+    "What other machines, such as load balancers, may read without a token: `nothing`, `health` (`/healthz` and `/readyz`, without details), or `metrics` (also `/metrics`).",
+  ).default("nothing"),
+  tokens: z.record(idField, tokenFields).default({}).meta({
+    description:
+      "Tokens (`Authorization: Bearer …` or `X-API-Key`), by the name that the audit log shows.",
+  }),
+  oidc: oidcFields.optional(),
+})).meta({ description: "Access to the HTTP API." });

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schema for the priority of regular resolvers in an overload. Changes come into force with a reload. */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { parseNetwork } from "../../geo/prefix.ts";
 import { flag, integer, networkField, push } from "../../resource/fields.ts";
 
@@ -17,38 +18,36 @@ const regularField = networkField.check((context) => {
   );
 });
 
-export const overloadFields = z
-  .strictObject({
-    priority: flag(
-      "In an overload, answer regular resolvers and clients with a valid cookie first.",
-    ).default(true),
-    learnSecs: integer({
-      min: 1,
-      max: 604_800,
-      unit: "s",
-      doc: "A network counts as a regular resolver once it has sent queries in each quarter of this period.",
-    }).default(3600),
-    forgetSecs: integer({
-      min: 1,
-      max: 31_536_000,
-      unit: "s",
-      doc: "A regular network is forgotten after this time without a query.",
-    }).default(604_800),
-    networksMax: integer({
-      min: 0,
-      max: 65_536,
-      doc: "Maximum number of learned networks, each a /24 or /48; 0 learns none.",
-    }).default(20_000),
-    regular: z.array(regularField).max(256).default([]).meta({
-      description:
-        "Networks that are always regular, such as those of your monitors; each at most a /16 or /40.",
-      "x-type": "list of prefixes",
-    }),
-    xdpQueriesPerSecond: integer({
-      min: 0,
-      max: 100_000_000,
-      unit: "per second",
-      doc: "Queries that one processor accepts at XDP before it drops those of unknown clients. 0 derives the rate from the frames that the network card loses.",
-    }).default(0),
-  })
-  .meta({ description: "Priority when more queries arrive over UDP than the server can answer." });
+export const overloadFields = deferStrictObject(() => ({
+  priority: flag(
+    "In an overload, answer regular resolvers and clients with a valid cookie first.",
+  ).default(true),
+  learnSecs: integer({
+    min: 1,
+    max: 604_800,
+    unit: "s",
+    doc: "A network counts as a regular resolver once it has sent queries in each quarter of this period.",
+  }).default(3600),
+  forgetSecs: integer({
+    min: 1,
+    max: 31_536_000,
+    unit: "s",
+    doc: "A regular network is forgotten after this time without a query.",
+  }).default(604_800),
+  networksMax: integer({
+    min: 0,
+    max: 65_536,
+    doc: "Maximum number of learned networks, each a /24 or /48; 0 learns none.",
+  }).default(20_000),
+  regular: z.array(regularField).max(256).default([]).meta({
+    description:
+      "Networks that are always regular, such as those of your monitors; each at most a /16 or /40.",
+    "x-type": "list of prefixes",
+  }),
+  xdpQueriesPerSecond: integer({
+    min: 0,
+    max: 100_000_000,
+    unit: "per second",
+    doc: "Queries that one processor accepts at XDP before it drops those of unknown clients. 0 derives the rate from the frames that the network card loses.",
+  }).default(0),
+})).meta({ description: "Priority when more queries arrive over UDP than the server can answer." });

@@ -6,6 +6,7 @@
  * Traefik and others also use. So these programs need only the address and a token.
  */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { Type } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { ChallengeReply, ChallengeRequest } from "../../documents/documents.ts";
@@ -35,7 +36,7 @@ const route = routeOf(service);
 /** An hour: authorities validate within minutes. */
 const FOR_DEFAULT = "1h";
 
-const cleanupBody = z.strictObject({
+const cleanupBody = deferStrictObject(() => ({
   fqdn: z
     .string()
     .refine((text) => nameFromText(text) !== null, "is not a domain name")
@@ -47,7 +48,7 @@ const cleanupBody = z.strictObject({
       "is not the value of a dns-01 challenge, which has 43 characters of base64url",
     )
     .describe("Value of the record: the digest of the key authorization."),
-});
+}));
 
 const presentBody = cleanupBody.extend({
   for: z

@@ -1,20 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route that `azimuth announce` uses to exchange its state with the server. */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
 
-const reportBody = z.strictObject({
+const reportBody = deferStrictObject(() => ({
   announced: z.boolean().describe("Whether the anycast prefixes are announced."),
   reason: z.string().max(1000).describe("The reason, if it is not obvious."),
   trouble: z
     .string()
     .max(1000)
     .describe("Why the BGP daemon does not accept commands; empty if it does."),
-});
+}));
 
 export const routes: readonly RouteRow[] = [
   route({

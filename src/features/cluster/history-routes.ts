@@ -6,6 +6,7 @@
  */
 
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { noQuery, one, type RouteRequest, type RouteRow, route } from "../../http/route.ts";
@@ -32,7 +33,7 @@ import { service } from "./service.ts";
 const params = { revision: "Number of the revision, or `latest` for the one in force." };
 const CHANGES = { name: "RevisionChanges", shape: changesShape };
 
-const changesQuery = z.strictObject({
+const changesQuery = deferStrictObject(() => ({
   from: z.coerce
     .number()
     .int()
@@ -46,9 +47,9 @@ const changesQuery = z.strictObject({
     .regex(/^\d{0,9}$/, "must be the value of `next` from the previous reply")
     .default("")
     .describe("Where to continue: `next` of the previous reply."),
-});
+}));
 
-const rollbackBody = z.strictObject({
+const rollbackBody = deferStrictObject(() => ({
   author,
   reason,
   withdraws: z
@@ -57,7 +58,7 @@ const rollbackBody = z.strictObject({
     .optional()
     .describe("The revision that is being rolled out. It is withdrawn first."),
   force: z.boolean().optional().describe("Proceed even if the files break changes by API."),
-});
+}));
 
 export const historyRoutes: readonly RouteRow[] = [
   route({

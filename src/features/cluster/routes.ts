@@ -8,6 +8,7 @@
  */
 
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { pageQuery } from "../../http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
@@ -53,7 +54,7 @@ const filePath = z
   .max(4096)
   .refine(isInside, "must be relative, without `.`, `..`, empty parts or control characters");
 
-const serverBody = z.strictObject({
+const serverBody = deferStrictObject(() => ({
   address: z
     .string()
     // A host name with its final dot, and a port.
@@ -63,26 +64,24 @@ const serverBody = z.strictObject({
       "Address or host name, with the port, where the others reach it. Default: its previous address.",
     ),
   author,
-});
+}));
 
-const stagedBody = z
-  .strictObject({
-    stages: z
-      .array(z.int().min(1).max(100))
-      .refine((stages) => stagesTrouble(stages) === "", STAGES_WANTED)
-      .optional()
-      .describe("Percentages of the clients in ascending order, such as `[5, 30, 100]`."),
-    stageSecs: z.int().min(1).max(STAGE_SECS_MAX).optional().describe("Seconds for each stage."),
-    force: z.boolean().optional().describe("Proceed even if steered names lose addresses."),
-  })
-  .describe(
-    "Roll the revision out in stages. Defaults come from `node.cluster.rollout` of the server.",
-  );
+const stagedBody = deferStrictObject(() => ({
+  stages: z
+    .array(z.int().min(1).max(100))
+    .refine((stages) => stagesTrouble(stages) === "", STAGES_WANTED)
+    .optional()
+    .describe("Percentages of the clients in ascending order, such as `[5, 30, 100]`."),
+  stageSecs: z.int().min(1).max(STAGE_SECS_MAX).optional().describe("Seconds for each stage."),
+  force: z.boolean().optional().describe("Proceed even if steered names lose addresses."),
+})).describe(
+  "Roll the revision out in stages. Defaults come from `node.cluster.rollout` of the server.",
+);
 
 const SEEN =
   "The revision that you have seen. If another one is being rolled out now, nothing changes, and the status is 422.";
 
-const fleetQuery = z.strictObject({
+const fleetQuery = deferStrictObject(() => ({
   find: z
     .string()
     .max(255)
@@ -94,9 +93,9 @@ const fleetQuery = z.strictObject({
   cursor: pageQuery.shape.cursor.describe(
     "Where to continue: `followers.next` of the previous reply.",
   ),
-});
+}));
 
-const moveBody = z.strictObject({
+const moveBody = deferStrictObject(() => ({
   author,
   reason,
   percent: z
@@ -118,9 +117,9 @@ const moveBody = z.strictObject({
     .boolean()
     .optional()
     .describe("Give the revision to all clients even if its review lists `refusals`."),
-});
+}));
 
-const revisionBody = z.strictObject({
+const revisionBody = deferStrictObject(() => ({
   author,
   reason,
   staged: stagedBody.optional(),
@@ -133,20 +132,20 @@ const revisionBody = z.strictObject({
     )
     .describe("All files of the revision, `azimuth.yaml` among them."),
   force: z.boolean().optional().describe("Proceed even if the files break changes by API."),
-});
+}));
 
-const previewBody = z.strictObject({
+const previewBody = deferStrictObject(() => ({
   files: z
     .array(z.strictObject({ path: filePath, digest }))
     .describe("Files that are new or changed. Those of the revision in force need not be named."),
   removed: z.array(z.string().max(4096)).default([]).describe("Paths of files to remove."),
-});
+}));
 
-const partBody = z.strictObject({
+const partBody = deferStrictObject(() => ({
   size: z.int().min(0).max(CHANGE_SIZE_MAX).describe("Bytes of the whole file."),
   offset: z.int().min(0).describe("Bytes before this part; the parts are sent in order."),
   data: z.base64("is not base64").describe("The part in base64."),
-});
+}));
 
 const offsetQuery = z.strictObject({
   offset: z.coerce.number().int().min(0).default(0).describe("Bytes before the part."),
@@ -204,11 +203,11 @@ const stagedRoutes: readonly RouteRow[] = [
     role: "admin",
     path: "/api/v1/rollout",
     doc: "Withdraws the revision: all clients get the one in force.",
-    query: z.strictObject({
+    query: deferStrictObject(() => ({
       author,
       reason,
       revision: z.coerce.number().int().min(1).optional().describe(SEEN),
-    }),
+    })),
     replies: [
       one("Rollout", "A majority of the servers has accepted the change."),
       noCluster,

@@ -4,6 +4,7 @@
  * request, so that curl is enough. The reply comes when the version is in use or refused.
  */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import type { DatabaseChange, DatabaseReply, DatabaseRequest } from "../../documents/databases.ts";
 import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
@@ -19,14 +20,14 @@ const flag = z.enum(["true", "false"]).default("false");
 const force = flag.describe("Use the new version even if it moves many clients.");
 const dryRun = flag.describe("Change nothing, only show which clients the new version would move.");
 
-const putQuery = z.strictObject({
+const putQuery = deferStrictObject(() => ({
   sha256: z
     .string()
     .regex(/^[0-9a-fA-F]{64}$/, "is not a SHA-256 digest in hexadecimal")
     .describe("SHA-256 of the file that is sent."),
   force,
   dryRun,
-});
+}));
 
 const params = { database: "Name of the database in `node.databases`." };
 const unknown = one("Problem", "There is no such database in `node.databases`.", 404);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the API about sources and lookups. */
 import * as z from "zod";
+import { deferLooseObject } from "../../base/deferred-object.ts";
 import { phases } from "../../discovery/types.ts";
 
 const text = z.string();
@@ -20,7 +21,7 @@ const condition = {
   warnings: z.array(text).describe("What is left out of its list, and why."),
 };
 
-export const sourceShape = z.looseObject({
+export const sourceShape = deferLooseObject(() => ({
   source: text,
   kind: text,
   pools: z.array(text).describe("Pools that take endpoints from it."),
@@ -31,9 +32,9 @@ export const sourceShape = z.looseObject({
   leftOut: count.describe(
     "Targets without an endpoint, because of a label, an address or a limit.",
   ),
-});
+}));
 
-export const lookupShape = z.looseObject({
+export const lookupShape = deferLooseObject(() => ({
   key: text.describe("`source`, its id and a hash of its settings; or `host` and a name."),
   kind: text,
   ...condition,
@@ -55,7 +56,7 @@ export const lookupShape = z.looseObject({
       }),
     )
     .describe("The targets as the source reported them, before addresses are filtered."),
-});
+}));
 
 export type SourceStatus = z.infer<typeof sourceShape>;
 export type LookupStatus = z.infer<typeof lookupShape>;

@@ -2,6 +2,7 @@
 /** Routes for signed zones. They show public keys only, and one takes private keys. */
 import { setTimeout as pause } from "node:timers/promises";
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { longPageReply, type PageQuery, pageQuery } from "../../http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
@@ -65,11 +66,11 @@ export const routes: readonly RouteRow[] = [
     doc: "Begins a rollover. Its further steps are automatic, except for a change of the DS.",
     params,
     query: noQuery,
-    body: z.strictObject({
+    body: deferStrictObject(() => ({
       key: z
         .enum(["zsk", "ksk", "algorithm"])
         .describe("What to replace. For a zone with a single key (CSK), use `ksk`."),
-    }),
+    })),
     replies: [one(dnssecDocument, "The rollover has begun."), NOT_SIGNED, ...refusals],
     handle: (dnssec, _, request, { key }) =>
       zoneReply(dnssec, request, ({ stepper }, apex) => stepper.roll(apex, key)),
@@ -101,12 +102,12 @@ export const routes: readonly RouteRow[] = [
     path: "/api/v1/zones/:zone/dnssec/forget",
     doc: "Retires the keys of a zone that another signer takes over, or that was removed. The parent is not asked to remove the DS.",
     params,
-    query: z.strictObject({
+    query: deferStrictObject(() => ({
       force: z
         .enum(["true", "false"])
         .optional()
         .describe("With `true`, proceed even before the zone has the version of the other signer."),
-    }),
+    })),
     replies: [one("Condition", "The zone has no keys."), ...refusals],
     async handle(dnssec, { force }, request) {
       const apex = apexOf(request);
@@ -128,12 +129,12 @@ export const routes: readonly RouteRow[] = [
     doc: "States that the parent has changed the DS, for a server that cannot ask it.",
     params,
     query: noQuery,
-    body: z.strictObject({
+    body: deferStrictObject(() => ({
       ds: z
         .enum(["seen", "gone"])
         .describe("Whether the parent now has the wanted DS, or no DS any more."),
       ttlSecs: z.int().min(0).max(TTL_SECS_MAX).optional().describe("TTL of the DS at the parent."),
-    }),
+    })),
     replies: [one(dnssecDocument, "The confirmation is accepted."), NOT_SIGNED, ...refusals],
     handle: (dnssec, _, request, { ds, ttlSecs }) =>
       zoneReply(dnssec, request, ({ stepper }, apex) =>
@@ -153,7 +154,7 @@ export const routes: readonly RouteRow[] = [
       dryRun: z.enum(["true", "false"]).optional().describe("With `true`, nothing is changed."),
     }),
     hasSecrets: true,
-    body: z.strictObject({
+    body: deferStrictObject(() => ({
       records: z
         .array(z.string().max(4096))
         .max(128)
@@ -170,7 +171,7 @@ export const routes: readonly RouteRow[] = [
         .max(0xffff_ffff)
         .optional()
         .describe("Serial of the unsigned zone, if the server does not have that yet."),
-    }),
+    })),
     replies: [one(importDocument, "The keys and their roles."), ...refusals],
     async handle(dnssec, { dryRun }, request, body) {
       const apex = apexOf(request);
@@ -207,13 +208,13 @@ export const routes: readonly RouteRow[] = [
     path: "/api/v1/dnssec/absent",
     doc: "States that a server answers no queries any more, so that no rollover waits for it.",
     query: noQuery,
-    body: z.strictObject({
+    body: deferStrictObject(() => ({
       server: z
         .string()
         .min(1)
         .max(255)
         .describe("Name of the server, as in `waitsFor` of a zone."),
-    }),
+    })),
     replies: [one("Condition", "The confirmation is accepted."), ...refusals],
     async handle(dnssec, _, __, { server }) {
       const used = await dnssec.ifUsed();

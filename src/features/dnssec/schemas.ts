@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the routes. */
 import * as z from "zod";
+import { deferLooseObject } from "../../base/deferred-object.ts";
 import { ROLES } from "../../sign/key-state.ts";
 import { CONDITIONS, ZONE_PHASES } from "./standing.ts";
 
@@ -8,7 +9,7 @@ const texts = z.array(z.string());
 const count = z.int().nonnegative();
 const time = (doc: string) => z.iso.datetime().nullable().describe(doc);
 
-const keyShape = z.looseObject({
+const keyShape = deferLooseObject(() => ({
   id: z.string().describe("Name of its file."),
   tag: count,
   algorithm: count,
@@ -22,11 +23,11 @@ const keyShape = z.looseObject({
     .string()
     .nullable()
     .describe("The data of its DS record; null unless the parent should have that now."),
-});
+}));
 
 export const dnssecDocument = {
   name: "Dnssec",
-  shape: z.looseObject({
+  shape: deferLooseObject(() => ({
     zone: z.string(),
     policy: z.string().nullable().describe("Its option `dnssec`; null if it has none."),
     phase: z.enum(ZONE_PHASES).describe("`pending`: it has no keys, or their state is unknown."),
@@ -53,14 +54,14 @@ export const dnssecDocument = {
     renewsAt: time("The next renewal."),
     signedUntil: time("A record or an address that is removed now can be replayed until then."),
     variants: count.describe("Signatures of steered answers."),
-  }),
+  })),
 };
 
 export type DnssecDocument = z.infer<typeof dnssecDocument.shape>;
 
 export const importDocument = {
   name: "DnssecImport",
-  shape: z.looseObject({
+  shape: deferLooseObject(() => ({
     zone: z.string(),
     keys: z.array(
       keyShape
@@ -76,7 +77,7 @@ export const importDocument = {
       .nullable()
       .describe("The first serial that Azimuth serves; null while the unsigned zone is unknown."),
     notes: texts,
-  }),
+  })),
 };
 
 export type ImportDocument = z.infer<typeof importDocument.shape>;

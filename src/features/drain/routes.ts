@@ -2,6 +2,7 @@
 /** Routes that drain POPs, pools and endpoints, or force them up or down. */
 
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { scopeField } from "../../documents/survey.ts";
 import { digestTag } from "../../http/condition.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
@@ -26,7 +27,7 @@ const route = routeOf(service);
 
 const flagQuery = z.enum(["true", "false"]).default("false");
 
-const endForcedQuery = z.strictObject({
+const endForcedQuery = deferStrictObject(() => ({
   subject: z
     .string()
     .refine(isSubjectOrAddress, "is not a POP, pool or endpoint")
@@ -48,7 +49,7 @@ const endForcedQuery = z.strictObject({
   scope: scopeField.describe(
     "With `dryRun`: `cluster` predicts with the queries of all servers and followers.",
   ),
-});
+}));
 
 /** `force auto` alone can end everything at once. */
 const autoQuery = endForcedQuery.extend({

@@ -2,6 +2,7 @@
 /** The route that explains an answer, and the one that finds names to ask for. */
 
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { typeNumber } from "../../dns/iana.ts";
 import { parseAddress, parsePrefix } from "../../geo/prefix.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
@@ -10,7 +11,7 @@ import { service } from "./service.ts";
 
 const route = routeOf(service);
 
-const explainQuery = z.strictObject({
+const explainQuery = deferStrictObject(() => ({
   name: questionName,
   type: z
     .string()
@@ -35,13 +36,13 @@ const explainQuery = z.strictObject({
     .describe(
       "A country or another region of the map, such as `Brazil`, `BR` or `SA/BR`. Its largest network takes the place of `client` and `subnet`.",
     ),
-});
+}));
 
-const namesQuery = z.strictObject({
+const namesQuery = deferStrictObject(() => ({
   policy: z.string().max(256).default("").describe("Only names of this policy."),
   find: z.string().max(256).default("").describe("Only names that contain this text."),
   limit: z.coerce.number().int().min(1).max(1000).default(20).describe("Number of names."),
-});
+}));
 
 export const routes: readonly RouteRow[] = [
   route({

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An export as the API sends it. */
 import * as z from "zod";
+import { deferLooseObject } from "../../base/deferred-object.ts";
 
 /** Bytes of all files. In base64 they still fit into a reply that the command line takes. */
 export const EXPORT_SIZE_MAX = 128 * 1024 * 1024;
 
 const count = z.int().min(0);
 
-export const exportShape = z.looseObject({
+export const exportShape = deferLooseObject(() => ({
   revision: count.describe("The revision on which the export is based; 0 if there is none."),
   resources: count.describe("Number of steering resources that the API has changed."),
   zones: count.describe("Number of zones whose records were changed by API or UPDATE."),
@@ -16,6 +17,6 @@ export const exportShape = z.looseObject({
   files: z
     .array(z.looseObject({ path: z.string(), data: z.string().describe("The file in base64.") }))
     .describe("`azimuth.yaml`, zone files and geofeeds."),
-});
+}));
 
 export type ExportDocument = z.infer<typeof exportShape>;

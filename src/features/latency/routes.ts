@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for latencies between clients and POPs. */
 import * as z from "zod";
+import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { pageQuery, pageReply } from "../../http/paging.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
@@ -13,16 +14,16 @@ const route = routeOf(service);
 export const PATH = "/api/v1/latencies";
 const REACHABILITY_PATH = "/api/v1/reachability";
 
-export const measuredQuery = z.strictObject({
+export const measuredQuery = deferStrictObject(() => ({
   client: z
     .string()
     .refine((text) => parseAddress(text) !== null, "is not an IP address")
     .describe("Address of the browser. Only its region is kept."),
-});
+}));
 
 const reachabilityDocument = {
   name: "Reachability",
-  shape: z.looseObject({
+  shape: deferLooseObject(() => ({
     map: z.string(),
     region: z.string(),
     destination: z.string().describe("Id of the POP, or `pool/endpoint` of a CDN."),
@@ -37,7 +38,7 @@ const reachabilityDocument = {
       .describe(
         "left out: the region's clients are not sent there. held back: it should be left out, but still serves because `popsMax` or `regionsMaxRatio` is reached, or because it shares pool and POP with endpoints that are reached.",
       ),
-  }),
+  })),
 };
 
 const targetsDocument = {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route for the reports of browsers. */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { one, type RouteRow, routeOf } from "../../http/route.ts";
 import { MS_MAX } from "../latency/passing.ts";
@@ -11,7 +12,7 @@ import { service } from "./service.ts";
 /** POPs in one report. */
 const POPS_MAX = 16;
 
-const measuredFields = z.strictObject({
+const measuredFields = deferStrictObject(() => ({
   latencies: z
     .array(
       z.strictObject({
@@ -45,7 +46,7 @@ const measuredFields = z.strictObject({
     .describe(
       "POPs and CDNs that the page may not request, as by its Content Security Policy. They are shown as a trouble, and move no clients.",
     ),
-});
+}));
 
 const measuredBody = measuredFields.refine(
   ({ latencies, name, blocked = [] }) =>

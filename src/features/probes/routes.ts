@@ -2,6 +2,7 @@
 /** Routes for the health and load of endpoints. */
 
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { rankedQuery, rankedReply } from "../../http/ranked.ts";
 import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
@@ -22,7 +23,7 @@ const endpointQuery = rankedQuery.extend({
 
 const figureQuery = z.coerce.number().nonnegative().max(1e15);
 
-const loadQuery = z.strictObject({
+const loadQuery = deferStrictObject(() => ({
   endpoint: z
     .string()
     .max(320)
@@ -32,11 +33,11 @@ const loadQuery = z.strictObject({
   load: figureQuery.describe("Its load, in the unit of `capacity`."),
   capacity: figureQuery.optional().describe("Its capacity; not needed if configured."),
   draining: z.enum(["true", "false"]).default("false").describe("Whether it wants no new clients."),
-});
+}));
 
 const amount = z.number().nonnegative().max(1e15);
 
-const loadBody = z.strictObject({
+const loadBody = deferStrictObject(() => ({
   resources: z
     .array(
       z.strictObject({
@@ -65,7 +66,7 @@ const loadBody = z.strictObject({
     })
     .optional()
     .describe("Why latencies are missing or empty."),
-});
+}));
 
 export const routes: readonly RouteRow[] = [
   route({

@@ -9,6 +9,7 @@
  */
 
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { typeNumber } from "../../dns/iana.ts";
 import { isNameText } from "../../dns/names.ts";
 import type { SelectDocument } from "../../documents/documents.ts";
@@ -22,7 +23,7 @@ const route = routeOf(service);
 /** For requests over the control socket, which have no address. */
 const CLIENT_DEFAULT = "127.0.0.1";
 
-const redirectQuery = z.strictObject({
+const redirectQuery = deferStrictObject(() => ({
   name: z
     .string()
     .refine(isNameText, "is not a domain name")
@@ -38,9 +39,9 @@ const redirectQuery = z.strictObject({
     .refine((text) => text === "" || parseAddress(text) !== null, "is not an IP address")
     .default("")
     .describe("Address of the client. Without it, the address that the request comes from."),
-});
+}));
 
-const selectQuery = z.strictObject({
+const selectQuery = deferStrictObject(() => ({
   name: questionName,
   type: z
     .string()
@@ -51,7 +52,7 @@ const selectQuery = z.strictObject({
     .string()
     .refine((text) => parseAddress(text) !== null, "is not an IP address")
     .describe("Address of the client."),
-});
+}));
 
 export const routes: readonly RouteRow[] = [
   route({

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the API about steering resources. */
 import * as z from "zod";
+import { deferLooseObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
 import { databaseChangeShape } from "../../documents/schema-databases.ts";
 import { impactShape } from "../../documents/schema-impact.ts";
@@ -16,7 +17,7 @@ export const kindField = z.enum(resourceKinds).describe("Kind of the resource.")
 export const ID_DOC =
   "Such as `edge`, the endpoint `edge/fra1`, or the steered name `www.example.org`.";
 
-export const resourceShape = z.looseObject({
+export const resourceShape = deferLooseObject(() => ({
   kind: text.describe(`One of ${resourceKinds.join(", ")}.`),
   id: text.describe(ID_DOC),
   zone: text.optional().describe("Zone of a steered name."),
@@ -28,21 +29,21 @@ export const resourceShape = z.looseObject({
   etag: text,
   value: writtenField("As in azimuth.yaml; null if it is deleted."),
   problem: text.optional().describe("The reason why its change by API is not served."),
-});
+}));
 
 const caseShape = databaseChangeShape.shape.cases.element.extend({
   policyBefore: text.describe("`(none)` stands for a name that is not steered."),
 });
 
-const triedProbeShape = z.looseObject({
+const triedProbeShape = deferLooseObject(() => ({
   endpoint: text,
   probe: text.describe("Id of the probe. If several probes are identical, the id of one of them."),
   address: text.describe("The probed address and port."),
   outcome: z.enum(["passed", "failed", "untried"]),
   reason: text,
-});
+}));
 
-export const resultShape = z.looseObject({
+export const resultShape = deferLooseObject(() => ({
   dryRun: z.boolean(),
   resources: z.array(resourceShape).describe("The changed resources afterwards."),
   warnings: z.array(text),
@@ -65,7 +66,7 @@ export const resultShape = z.looseObject({
     .describe(
       "Id of the change in the history, for an undo. Present if the server chose the affected resources, as with `prune`.",
     ),
-});
+}));
 
 export type TriedProbe = Plain<z.infer<typeof triedProbeShape>>;
 export type ResourceDocument = Plain<z.infer<typeof resourceShape>> & { readonly value: unknown };

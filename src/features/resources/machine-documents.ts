@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The requests that add, replace and remove a machine in one step, and their reply. */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { type ResultDocument, resultShape } from "./documents.ts";
 import { addressesField, type PlacedAddress, placedShape, poolField } from "./name-documents.ts";
 
@@ -11,13 +12,13 @@ export const additionShape = z.strictObject({
   addresses: addressesField.min(1).describe("Each becomes an endpoint."),
 });
 
-export const replacementShape = z.strictObject({
+export const replacementShape = deferStrictObject(() => ({
   addresses: addressesField
     .min(1)
     .describe(
       "Addresses of the new machine: one for each family that the old endpoints have. Without a place, the POP stays the same.",
     ),
-});
+}));
 
 export const machineResultShape = resultShape.extend({
   addresses: z.array(placedShape).describe("The new addresses, in the order of the request."),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The request that steers a name in one step, and its reply. */
 import * as z from "zod";
+import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
 import { destinationShape } from "../../documents/schemas.ts";
 import { type ResultDocument, resultShape } from "./documents.ts";
@@ -12,7 +13,7 @@ export const ADDRESSES_MAX = 64;
 
 export const addressesField = z
   .array(
-    z.strictObject({
+    deferStrictObject(() => ({
       address: z.string().max(64).describe("IPv4 or IPv6 address for answers."),
       place: z
         .string()
@@ -21,13 +22,13 @@ export const addressesField = z
         .describe(
           "A city (`Frankfurt`, `Portland,ME`), an airport (`IAD`) or a POP. If not given, the built-in database locates the address.",
         ),
-    }),
+    })),
   )
   .max(ADDRESSES_MAX);
 
 export const poolField = z.string().max(1024);
 
-export const nameRequestShape = z.strictObject({
+export const nameRequestShape = deferStrictObject(() => ({
   name: z.string().max(1024).describe("Such as `www.example.org`, in a zone of the server."),
   addresses: addressesField.optional().describe("Clients get the nearest healthy address."),
   pool: poolField
@@ -42,16 +43,16 @@ export const nameRequestShape = z.strictObject({
     .describe(
       "`/health`, `http://:8080/health`, `https:///health` or `tcp://:443`. It needs the role admin. If not given, all addresses count as up.",
     ),
-});
+}));
 
-export const placedShape = z.looseObject({
+export const placedShape = deferLooseObject(() => ({
   address: z.string(),
   pop: z.string(),
   place: z.string().describe("Name of the place for display, such as `Ashburn, VA, US`."),
   isProposed: z.boolean().describe("The place comes from the built-in database."),
   latitude: z.number(),
   longitude: z.number(),
-});
+}));
 
 const continentShape = z.looseObject({
   continent: z.string().describe("Its name."),

@@ -2,6 +2,7 @@
 /** Routes that read and change steering resources. One set of routes serves all kinds. */
 
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { pageQuery } from "../../http/paging.ts";
 import { fieldReply, jsonReply, type Reply } from "../../http/problem.ts";
 import {
@@ -54,14 +55,14 @@ const CHANGE_REPLIES = [
 ];
 
 const flag = z.enum(["true", "false"]).default("false");
-const changeQuery = z.strictObject({
+const changeQuery = deferStrictObject(() => ({
   dryRun: flag.describe("Change nothing, only return which clients would move."),
   force: flag.describe("Make the change even if names lose their addresses."),
   replace: flag.describe("Delete the records that conflict with a steered name."),
   prune: flag.describe(
     "Also delete the policies, pools, probes and POPs that nothing uses afterwards.",
   ),
-});
+}));
 const stepQuery = changeQuery.pick({ dryRun: true, force: true });
 const listQuery = pageQuery.extend({
   kind: kindField.optional(),
@@ -71,7 +72,7 @@ const listQuery = pageQuery.extend({
 const value = writtenField("The resource as in azimuth.yaml.");
 const set = writtenField("Fields to change, as a JSON merge patch: null removes a field.");
 
-const changeShape = z.strictObject({
+const changeShape = deferStrictObject(() => ({
   kind: kindField,
   id: z.string().max(1024).describe(ID_DOC),
   value: value.optional(),
@@ -83,7 +84,7 @@ const changeShape = z.strictObject({
     .describe("Discards its changes by API, so that the files apply again."),
   ifMatch: z.string().max(1024).optional().describe("Works like the header If-Match."),
   ifNoneMatch: z.enum(["*"]).optional().describe("`*`: it must not exist yet."),
-});
+}));
 type ChangeDocument = z.infer<typeof changeShape>;
 
 /** A slash in a path would have to be escaped, so endpoints have paths of their own. */
@@ -121,13 +122,13 @@ export const routes: readonly RouteRow[] = [
     path: PATH,
     doc: "Changes several resources together: all of them or none.",
     query: changeQuery,
-    body: z.strictObject({
+    body: deferStrictObject(() => ({
       changes: z
         .array(changeShape)
         .min(1)
         .max(CHANGES_MAX)
         .describe("Each has one of `value`, `set`, `delete` and `reset`."),
-    }),
+    })),
     replies: CHANGE_REPLIES.filter((row) => row !== CHANGED),
     handle: (resources, query, request, { changes }) =>
       changeReply(resources, changes, query, request, (i) => `changes.${i}.`),

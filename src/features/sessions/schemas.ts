@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of sessions. */
 import * as z from "zod";
+import { deferLooseObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
 import { roles } from "../../documents/roles.ts";
 import { coverageShape } from "../../documents/survey.ts";
 
 const text = z.string();
 
-export const sessionShape = z.looseObject({
+export const sessionShape = deferLooseObject(() => ({
   id: text.describe("Id of the session. It is no secret, and gives no access."),
   user: text.describe("The name that the audit log shows."),
   subject: text.describe("The provider's id of the user."),
@@ -16,9 +17,9 @@ export const sessionShape = z.looseObject({
   from: text.describe("Address of the browser or its proxy at the sign-in."),
   startedAt: text.describe("ISO 8601 in UTC."),
   expiresAt: text.describe("ISO 8601 in UTC."),
-});
+}));
 
-export const signOutShape = z.looseObject({
+export const signOutShape = deferLooseObject(() => ({
   user: text,
   endedHere: z.int().nonnegative().describe("Number of sessions that have ended on this server."),
   unserved: z
@@ -34,7 +35,7 @@ export const signOutShape = z.looseObject({
       "Number of sessions that have ended on all servers that `coverage` counts. Version 0.5.0 does not send it.",
     ),
   coverage: coverageShape.optional().describe("Only in a cluster."),
-});
+}));
 
 export type SessionDocument = Plain<z.infer<typeof sessionShape>>;
 export type SignOut = Plain<z.infer<typeof signOutShape>>;

@@ -2,6 +2,7 @@
 /** Routes for monitoring: metrics, health, readiness and status. */
 
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import type { Condition } from "../../documents/documents.ts";
 import { jsonReply, type Reply, textReply } from "../../http/problem.ts";
 import {
@@ -25,12 +26,12 @@ export const routes: readonly RouteRow[] = [
     openAs: "metrics",
     path: "/metrics",
     doc: "Metrics in the text format of Prometheus, version 0.0.4.",
-    query: z.strictObject({
+    query: deferStrictObject(() => ({
       legacy: z
         .enum(["true", "false"])
         .default("true")
         .describe("With `false`, the older names in octets and microseconds are left out."),
-    }),
+    })),
     replies: [{ status: 200, doc: "The metrics.", body: METRICS_MEDIA }],
     handle: (server, { legacy }) =>
       textReply(server.metricsText({ legacy: legacy === "true" }), 200, METRICS_MEDIA),

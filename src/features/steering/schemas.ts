@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the API about policies and pools as they are served. */
 import * as z from "zod";
+import { deferLooseObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
 import { countsShape } from "../../documents/schemas.ts";
 
@@ -13,13 +14,13 @@ const fullRatio = z
     "Load ÷ capacity of the endpoints that report both and are not down; null without any.",
   );
 
-const entryShape = z.looseObject({
+const entryShape = deferLooseObject(() => ({
   id: text.describe("A pool, or `policy:<id>`."),
   part: z.number().describe("Its share of the clients of the step, 0 to 1."),
   endpoints: countsShape.optional().describe("Only if the entry is a pool."),
-});
+}));
 
-export const policySummaryShape = z.looseObject({
+export const policySummaryShape = deferLooseObject(() => ({
   policy: text,
   map: text,
   names: count.describe("Number of names that it answers for."),
@@ -54,9 +55,9 @@ export const policySummaryShape = z.looseObject({
   ttlSecs: count,
   ttlDegradedSecs: count,
   slowStartSecs: count,
-});
+}));
 
-export const poolSummaryShape = z.looseObject({
+export const poolSummaryShape = deferLooseObject(() => ({
   pool: text,
   endpoints: countsShape,
   fullRatio,
@@ -77,7 +78,7 @@ export const poolSummaryShape = z.looseObject({
     .array(z.looseObject({ pop: text, endpoints: countsShape, fullRatio }))
     .optional()
     .describe("Left out in the list of all pools."),
-});
+}));
 
 export type PolicySummary = Plain<z.infer<typeof policySummaryShape>>;
 export type PoolSummary = Plain<z.infer<typeof poolSummaryShape>>;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes that list, make and revoke tokens. */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { roles } from "../../documents/roles.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
@@ -16,7 +17,7 @@ const route = routeOf(service);
 const PATH = "/api/v1/tokens";
 const UNAVAILABLE = one("Problem", "The server cannot store changes at the moment.", 503);
 
-const body = z.strictObject({
+const body = deferStrictObject(() => ({
   name: z
     .string()
     .refine(
@@ -33,7 +34,7 @@ const body = z.strictObject({
     .refine((text) => parseDuration(text) !== null, `is not a duration ${DURATION_WORDS}`)
     .optional()
     .describe("The token expires after this time, such as `90d`; never unless given."),
-});
+}));
 
 export const routes: readonly RouteRow[] = [
   route({

@@ -1,22 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of tokens. */
 import * as z from "zod";
+import { deferLooseObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
 import { roles } from "../../documents/roles.ts";
 
 const text = z.string();
 const texts = z.array(text);
 
-const ruleShape = z.looseObject({
+const ruleShape = deferLooseObject(() => ({
   zones: texts,
   names: texts.optional(),
   types: texts.optional(),
   exceptTypes: texts.optional(),
   deny: z.boolean().optional(),
   manage: z.boolean().optional(),
-});
+}));
 
-export const tokenShape = z.looseObject({
+export const tokenShape = deferLooseObject(() => ({
   name: text,
   role: z.enum(roles),
   rights: z
@@ -31,7 +32,7 @@ export const tokenShape = z.looseObject({
   createdAt: text.nullable().describe("ISO 8601 in UTC; null for a token of the configuration."),
   expiresAt: text.nullable().describe("ISO 8601 in UTC; null if it does not expire."),
   isExpired: z.boolean(),
-});
+}));
 
 const outcome = {
   unserved: z

@@ -2,6 +2,7 @@
 /** The document of troubles. */
 
 import * as z from "zod";
+import { deferLooseObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
 import { coverageShape } from "../../documents/survey.ts";
 import { severities, subjectKinds } from "../../documents/trouble-kinds.ts";
@@ -16,7 +17,7 @@ const subjectShape = z.looseObject({
   id: text.describe("Empty for the cluster, and for several subjects together."),
 });
 
-const clientsShape = z.looseObject({
+const clientsShape = deferLooseObject(() => ({
   queriesPerSecond: rate.describe(
     "Affected queries on this server, or with `coverage` on all servers. For a POP that is down, its rate before it failed. Null if no queries were counted.",
   ),
@@ -36,9 +37,9 @@ const clientsShape = z.looseObject({
   nameCount: count,
   zones: texts.describe("The first five zones with such names."),
   zoneCount: count,
-});
+}));
 
-const troubleShape = z.looseObject({
+const troubleShape = deferLooseObject(() => ({
   id: text.describe("It stays the same as long as the trouble lasts."),
   kind: text.describe("Such as `pop-down` or `zone-stale`. Later versions may have more."),
   severity: z.enum(severities).describe("`notice`: it is planned, or ends by itself."),
@@ -62,15 +63,15 @@ const troubleShape = z.looseObject({
       "With `coverage`: the first five servers that report it. The texts come from the first one.",
     ),
   serverCount: count.optional(),
-});
+}));
 
-export const troublesShape = z.looseObject({
+export const troublesShape = deferLooseObject(() => ({
   server: text,
   version: text.describe("Empty for a token that is limited to zones."),
   isReady: z.boolean().describe("The result of `/readyz`."),
   troubles: z.array(troubleShape).describe("The worst first."),
   coverage: coverageShape.optional(),
-});
+}));
 
 export type TroublesDocument = Plain<z.infer<typeof troublesShape>>;
 export type Trouble = Plain<z.infer<typeof troubleShape>>;

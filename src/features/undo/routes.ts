@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes that list the last changes, and take one back. */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import {
   list,
@@ -33,7 +34,7 @@ export const routes: readonly RouteRow[] = [
     role: "operate",
     path: "/api/v1/changes",
     doc: "The last changes of records, zones and steering by API, UPDATE or command, the latest first.",
-    query: z.strictObject({
+    query: deferStrictObject(() => ({
       zone: questionName.optional().describe("Only the changes of this zone."),
       limit: z.coerce
         .number()
@@ -42,7 +43,7 @@ export const routes: readonly RouteRow[] = [
         .max(1000)
         .default(50)
         .describe("Maximum number of changes."),
-    }),
+    })),
     replies: [list(PAST_CHANGE, "The changes."), one("Problem", "The store cannot be read.", 503)],
     handle({ host: { store } }, { zone, limit }) {
       if (store.trouble() !== "")

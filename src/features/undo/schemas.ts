@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A change of the history, as the API shows it. */
 import * as z from "zod";
+import { deferLooseObject } from "../../base/deferred-object.ts";
 
-export const pastChangeShape = z.looseObject({
+export const pastChangeShape = deferLooseObject(() => ({
   id: z.string().describe("Id of the change. It is the same on all servers of a cluster."),
   at: z.string().describe("ISO 8601."),
   by: z
@@ -19,6 +20,6 @@ export const pastChangeShape = z.looseObject({
   undoes: z.string().optional().describe("The change that this one reverted."),
   undoneBy: z.string().optional(),
   warnings: z.array(z.string()).optional().describe("Warnings about the undo."),
-});
+}));
 
 export type PastChangeDocument = z.infer<typeof pastChangeShape>;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for upgrades, in which a running server hands over to a new one. */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { UPGRADE_WAIT_SECS } from "../../documents/documents.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
 import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
@@ -16,7 +17,7 @@ const path = z
   .refine((text) => text.startsWith("/"), "is not an absolute path")
   .optional();
 
-const upgradeQuery = z.strictObject({
+const upgradeQuery = deferStrictObject(() => ({
   program: path.describe(
     "Script to start, such as /opt/azimuth/bin/azimuth.mjs; only over the control socket. Default: the one that the server was started with.",
   ),
@@ -30,7 +31,7 @@ const upgradeQuery = z.strictObject({
     .max(WAIT_SECS_MAX)
     .default(UPGRADE_WAIT_SECS)
     .describe("Seconds to wait for the new program to become ready."),
-});
+}));
 
 export const routes: readonly RouteRow[] = [
   route({

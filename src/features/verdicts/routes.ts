@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for the verdicts of `push` probes. */
 import * as z from "zod";
+import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
 import { subjectOf, type Verdict } from "../../health/outside.ts";
 import { pageQuery, pageReply } from "../../http/paging.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
@@ -27,7 +28,7 @@ const subject = z
     "`pool/endpoint`, an address, or the name that is the `host` or `target` of endpoints.",
   );
 
-const body = z.strictObject({
+const body = deferStrictObject(() => ({
   verdicts: z
     .array(
       z.strictObject({
@@ -49,23 +50,23 @@ const body = z.strictObject({
     .refine((text) => parseDuration(text) !== null, `is not a duration ${DURATION_WORDS}`)
     .default("5m")
     .describe("The lease: after this time the verdicts expire, unless they are sent again."),
-});
+}));
 
 const verdictDocument = {
   name: "Verdict",
-  shape: z.looseObject({
+  shape: deferLooseObject(() => ({
     probe: z.string(),
     subject,
     state: z.enum(["up", "down"]),
     reason: z.string(),
     by: z.string().describe("The token or certificate that has sent it; empty for none."),
     until: z.string().describe("End of the lease, ISO 8601."),
-  }),
+  })),
 };
 
 const resultDocument = {
   name: "VerdictsTaken",
-  shape: z.looseObject({
+  shape: deferLooseObject(() => ({
     changed: z.number().int().describe("Verdicts whose state has changed."),
     unmatched: z
       .array(z.string())
@@ -77,7 +78,7 @@ const resultDocument = {
       .array(z.string())
       .optional()
       .describe("Those of `absent` that are connected, and only slow."),
-  }),
+  })),
 };
 
 export const routes: readonly RouteRow[] = [

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The import into an existing zone. Its differences are an ordinary change of records. */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { NEW_ZONE_BODY_MAX } from "../../base/new-zone.ts";
 import { problemReply, type Reply } from "../../http/problem.ts";
 import { refuseWrite } from "../../http/rights.ts";
@@ -24,7 +25,7 @@ import { service, type ZoneService } from "./service.ts";
 /** The zone is compared again if it has changed meanwhile. */
 const TRIES_MAX = 20;
 
-const importBody = z.strictObject({
+const importBody = deferStrictObject(() => ({
   text: z.string().describe("A zone file or the export of a provider."),
   nameservers: z
     .array(domainName)
@@ -32,7 +33,7 @@ const importBody = z.strictObject({
     .optional()
     .describe("Name servers for the NS records at the apex. If not given, the zone keeps its own."),
   ...textFields,
-});
+}));
 
 export const importRoutes: readonly RouteRow[] = [
   routeOf(service)({

@@ -2,6 +2,7 @@
 /** What the routes of zones and records have in common: the zone in the path, dry runs and If-Match. */
 import { domainToUnicode } from "node:url";
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { fieldReply, type Reply } from "../../http/problem.ts";
 import { one, type RouteRequest } from "../../http/route.ts";
@@ -10,7 +11,7 @@ export const zoneParam = { zone: "Name of the zone; the final dot may be left ou
 
 export const NO_ZONE = one("Problem", "There is no such zone.", 404);
 
-export const changeQuery = z.strictObject({
+export const changeQuery = deferStrictObject(() => ({
   dryRun: z
     .enum(["true", "false"])
     .default("false")
@@ -21,7 +22,7 @@ export const changeQuery = z.strictObject({
     .describe(
       "Make the change even if it is harmful. Needed only with `node.requireForce` or the header `Prefer: harm=refuse`.",
     ),
-});
+}));
 
 /** The fields that say how to read the `text` of a zone. */
 export const textFields = {

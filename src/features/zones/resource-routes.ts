@@ -6,6 +6,7 @@
  * record does not fail a change of the settings.
  */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { NEW_ZONE_BODY_MAX } from "../../base/new-zone.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { tagsIn } from "../../http/condition.ts";
@@ -59,7 +60,7 @@ const propertiesBody = z.strictObject({
   attributes: attributesShape.optional(),
 });
 
-const newBody = z.strictObject({
+const newBody = deferStrictObject(() => ({
   zone: domainName
     .optional()
     .describe(`${zoneParam.zone} If not given, it is taken from \`text\`.`),
@@ -80,7 +81,7 @@ const newBody = z.strictObject({
     ),
   ...propertiesBody.shape,
   ...textFields,
-});
+}));
 
 const editBody = propertiesBody.extend({
   unset: z.array(settingsShape.keyof()).optional().describe("Settings to reset to `zoneDefaults`."),

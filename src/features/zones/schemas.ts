@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The settings, attributes and found records of a zone as clients write and read them. */
 import * as z from "zod";
+import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
 import { recordSetShape, zoneVersionShape } from "../../documents/schemas.ts";
 import { reference } from "../../resource/fields.ts";
@@ -18,20 +19,18 @@ const servers = (max: number, doc: string) =>
 /** Access rules are texts or mappings, which a message of gRPC cannot express. */
 const asJson = (doc: string) => ({ description: `${doc} Over gRPC: JSON text.`, "x-json": true });
 
-export const settingsShape = z
-  .strictObject({
-    primaries: servers(LIST_MAX.primaries, "Servers from which the zone is transferred."),
-    key: reference("TSIG key for the servers that are given by address.").optional(),
-    catalog: z
-      .boolean()
-      .optional()
-      .describe(
-        "The zone is a catalog (RFC 9432), and its members are served with these settings. It needs `primaries`.",
-      ),
-    ...transferShape,
-    notify: servers(LIST_MAX.notify, "Servers that receive a NOTIFY when the zone has changed."),
-  })
-  .meta(asJson("As in an entry of `zones`. What is not given comes from `zoneDefaults`."));
+export const settingsShape = deferStrictObject(() => ({
+  primaries: servers(LIST_MAX.primaries, "Servers from which the zone is transferred."),
+  key: reference("TSIG key for the servers that are given by address.").optional(),
+  catalog: z
+    .boolean()
+    .optional()
+    .describe(
+      "The zone is a catalog (RFC 9432), and its members are served with these settings. It needs `primaries`.",
+    ),
+  ...transferShape,
+  notify: servers(LIST_MAX.notify, "Servers that receive a NOTIFY when the zone has changed."),
+})).meta(asJson("As in an entry of `zones`. What is not given comes from `zoneDefaults`."));
 
 export const attributesShape = z
   .record(z.string().regex(/^[A-Za-z][\w.-]{0,63}$/), z.string().max(1024))
@@ -70,7 +69,7 @@ export type ImportDocument = z.infer<typeof importDocument.shape>;
 
 export const resourceDocument = {
   name: "ZoneResource",
-  shape: z.looseObject({
+  shape: deferLooseObject(() => ({
     zone: z.string(),
     origin: z.enum(["api", "file", "catalog"]),
     role: z.enum(["primary", "secondary", "forward"]),
@@ -97,7 +96,7 @@ export const resourceDocument = {
       .optional()
       .describe("In a dry run that creates a primary: what it would serve."),
     imported: importedShape.optional(),
-  }),
+  })),
 };
 
 export type ResourceDocument = z.infer<typeof resourceDocument.shape>;
@@ -122,7 +121,7 @@ export type RecordRow = Plain<z.infer<typeof recordRowDocument.shape>>;
 
 export const recordStateDocument = {
   name: "RecordState",
-  shape: z.looseObject({
+  shape: deferLooseObject(() => ({
     serial: z.int().nonnegative().describe("The serial, as in the ETag of the records."),
     digest: z
       .string()
@@ -136,22 +135,22 @@ export const recordStateDocument = {
       .enum(["secondary", "catalog", "signed-elsewhere", "follower"])
       .optional()
       .describe("The reason why the records cannot be changed on this server."),
-  }),
+  })),
 };
 
 export type RecordState = Plain<z.infer<typeof recordStateDocument.shape>>;
 
 const count = z.int().nonnegative();
 
-const serverShape = z.looseObject({
+const serverShape = deferLooseObject(() => ({
   remote: z.string().nullable().describe("Its id in `remotes`; null if it is given by address."),
   addresses: texts,
   key: z.string().nullable(),
   tls: z.boolean(),
-});
+}));
 
 const rulesShape = z.array(
-  z.looseObject({
+  deferLooseObject(() => ({
     prefix: z.string().nullable().describe("Null for any address."),
     key: z.string().nullable(),
     tls: z.boolean(),
@@ -159,29 +158,29 @@ const rulesShape = z.array(
       .string()
       .optional()
       .describe("The name that the client's certificate must have."),
-  }),
+  })),
 );
 
-const notifiedShape = z.looseObject({
+const notifiedShape = deferLooseObject(() => ({
   state: z.enum(["waiting", "asked", "acknowledged", "refused", "failed"]),
   serial: count,
   tries: count,
   rcode: z.string().nullable(),
   at: z.iso.datetime().nullable().describe("When it was last sent."),
-});
+}));
 
-const sentShape = z.looseObject({
+const sentShape = deferLooseObject(() => ({
   client: z.string(),
   at: z.iso.datetime(),
   result: z
     .enum(["axfr", "ixfr", "current", "aborted", "not-allowed", "steered", "no-data", "busy"])
     .describe("`current`: the client had the serial already. The last four are refusals."),
   serial: count.nullable(),
-});
+}));
 
 export const transfersDocument = {
   name: "ZoneTransfers",
-  shape: z.looseObject({
+  shape: deferLooseObject(() => ({
     zone: z.string(),
     primaries: z.array(serverShape),
     notify: z.array(serverShape.extend({ last: notifiedShape.nullable() })),
@@ -197,7 +196,7 @@ export const transfersDocument = {
     hasResults: z.boolean().describe("False if `last` and `sent` could not be collected in time."),
     allowQuery: rulesShape.optional().describe("Missing if everybody may query the zone."),
     allowUpdateForwarding: rulesShape.optional(),
-  }),
+  })),
 };
 
 export type TransfersDocument = z.infer<typeof transfersDocument.shape>;

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The search for zones as clients write it, and its result. */
 import * as z from "zod";
+import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
 import { zoneShape } from "../../documents/schema-zone.ts";
 
 const count = z.int().nonnegative();
 const { shape } = zoneShape;
 
-export const searchQuery = z.strictObject({
+export const searchQuery = deferStrictObject(() => ({
   find: z
     .string()
     .max(1024)
@@ -34,11 +35,11 @@ export const searchQuery = z.strictObject({
     .regex(/^([0-3]|$)/, "is not `next` of a reply")
     .default("")
     .describe("Where to continue: `next` of the previous reply."),
-});
+}));
 
 export type SearchQuery = z.infer<typeof searchQuery>;
 
-const summaryShape = z.looseObject({
+const summaryShape = deferLooseObject(() => ({
   zone: shape.zone,
   unicode: z.string().optional().describe("The name in Unicode, if it is an international name."),
   state: shape.state,
@@ -54,11 +55,11 @@ const summaryShape = z.looseObject({
     .looseObject({ severity: z.enum(["error", "warning"]), text: z.string() })
     .nullable()
     .describe("The most severe problem with its data, transfers, signatures or ALIAS targets."),
-});
+}));
 
 export const searchDocument = {
   name: "ZoneSearch",
-  shape: z.looseObject({
+  shape: deferLooseObject(() => ({
     total: count.describe("Number of zones that the caller may see."),
     troubled: count.describe("Number of these zones that have a problem."),
     matched: count.describe("Number of these zones that match, on all pages."),
@@ -67,7 +68,7 @@ export const searchDocument = {
     mayCreate: z
       .boolean()
       .describe("The role and the rights of the caller allow it to create at least one zone."),
-  }),
+  })),
 };
 
 export type SearchDocument = Plain<z.infer<typeof searchDocument.shape>>;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schema of `rights`, which tokens, client certificates and TSIG keys share. */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import { isMetaType, RR_TYPES, Type, typeNumber } from "../../dns/iana.ts";
 import { flag, push } from "../fields.ts";
 import { parsePattern } from "../name-pattern.ts";
@@ -31,23 +32,22 @@ const typeList = (doc: string) =>
     .min(1)
     .register(z.globalRegistry, { description: doc, "x-type": "list of record types" });
 
-const ruleFields = z
-  .strictObject({
-    zones: patternList(
-      "Zones that the rule matches. The label `*` stands for one label, and `**` for any number.",
-    ),
-    names: patternList(
-      "Names that the rule matches, with the same wildcards; all if not given. A name is relative, absolute (with a final dot, or ending in the zone's name), or @ for the apex.",
-    ).optional(),
-    types: typeList("Record types that the rule matches; all if not given.").optional(),
-    exceptTypes: typeList(
-      "Record types that the rule does not match. Later rules decide on them.",
-    ).optional(),
-    deny: flag("Refuse what the rule matches.").optional(),
-    manage: flag(
-      "Also allow creating and deleting these zones, and changing their settings.",
-    ).optional(),
-  })
+const ruleFields = deferStrictObject(() => ({
+  zones: patternList(
+    "Zones that the rule matches. The label `*` stands for one label, and `**` for any number.",
+  ),
+  names: patternList(
+    "Names that the rule matches, with the same wildcards; all if not given. A name is relative, absolute (with a final dot, or ending in the zone's name), or @ for the apex.",
+  ).optional(),
+  types: typeList("Record types that the rule matches; all if not given.").optional(),
+  exceptTypes: typeList(
+    "Record types that the rule does not match. Later rules decide on them.",
+  ).optional(),
+  deny: flag("Refuse what the rule matches.").optional(),
+  manage: flag(
+    "Also allow creating and deleting these zones, and changing their settings.",
+  ).optional(),
+}))
   .check(({ value, issues }) => {
     const { names, types = [], exceptTypes = [], deny, manage } = value;
     const refuse = (field: string, message: string): void => {

@@ -9,6 +9,7 @@
  * that a secondary zone cannot have.
  */
 import * as z from "zod";
+import { deferStrictObject } from "../../base/deferred-object.ts";
 import {
   addressField,
   flag,
@@ -36,28 +37,26 @@ export const LIST_MAX = {
   forward: 8,
 } as const;
 
-export const keyFields = z
-  .strictObject({
-    name: nameField(
-      "Name of the key in messages. It must be the same on the other server. If not given, the id is used.",
-    ).optional(),
-    algorithm: oneOf(
-      ["hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha1", "hmac-md5"],
-      "Algorithm of the signatures (RFC 8945 §6). Use `hmac-sha1` and `hmac-md5` only with a peer that has no other.",
-    ).default("hmac-sha256"),
-    secret: optionalText({
-      max: 1024,
-      doc: "Shared secret in base64. `secretFile` is safer, because only the server needs to read that file.",
-    }).default(""),
-    secretFile: pathField(
-      "File with the secret, instead of `secret`: base64, or the output of `tsig-keygen` or `keymgr -t`.",
-    ).optional(),
-    fromApi: flag(
-      "Take the algorithm and secret from the key with this name that was created by API.",
-    ).optional(),
-    rights: rightsField("Limits what the key may change in zones whose `allowUpdate` admits it."),
-  })
-  .meta({ description: "A TSIG key, which two servers share." });
+export const keyFields = deferStrictObject(() => ({
+  name: nameField(
+    "Name of the key in messages. It must be the same on the other server. If not given, the id is used.",
+  ).optional(),
+  algorithm: oneOf(
+    ["hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha1", "hmac-md5"],
+    "Algorithm of the signatures (RFC 8945 §6). Use `hmac-sha1` and `hmac-md5` only with a peer that has no other.",
+  ).default("hmac-sha256"),
+  secret: optionalText({
+    max: 1024,
+    doc: "Shared secret in base64. `secretFile` is safer, because only the server needs to read that file.",
+  }).default(""),
+  secretFile: pathField(
+    "File with the secret, instead of `secret`: base64, or the output of `tsig-keygen` or `keymgr -t`.",
+  ).optional(),
+  fromApi: flag(
+    "Take the algorithm and secret from the key with this name that was created by API.",
+  ).optional(),
+  rights: rightsField("Limits what the key may change in zones whose `allowUpdate` admits it."),
+})).meta({ description: "A TSIG key, which two servers share." });
 
 export const serverAddress = z
   .string()
@@ -67,42 +66,36 @@ export const serverAddress = z
   })
   .meta({ description: "Address, or address and port.", "x-type": "address or address:port" });
 
-const remoteTlsFields = z
-  .strictObject({
-    hostname: text({ max: 253, doc: "Name for which the server's certificate must be valid." }),
-    ca: pathField(
-      "PEM file with the trusted authorities; those of the system and of Node.js if not given.",
-    ).optional(),
-    certificate: pathField(
-      "PEM file with a client certificate, which is shown to the server if it asks for one.",
-    ).optional(),
-    key: pathField("PEM file with its private key, without a passphrase.").optional(),
-  })
-  .meta({
+const remoteTlsFields = deferStrictObject(() => ({
+  hostname: text({ max: 253, doc: "Name for which the server's certificate must be valid." }),
+  ca: pathField(
+    "PEM file with the trusted authorities; those of the system and of Node.js if not given.",
+  ).optional(),
+  certificate: pathField(
+    "PEM file with a client certificate, which is shown to the server if it asks for one.",
+  ).optional(),
+  key: pathField("PEM file with its private key, without a passphrase.").optional(),
+})).meta({
+  description:
+    "Transfers from the server (RFC 9103) and NOTIFY to it use TLS. It must have a valid certificate.",
+});
+
+export const remoteFields = deferStrictObject(() => ({
+  addresses: z.array(serverAddress).min(1).max(LIST_MAX.addresses).meta({
     description:
-      "Transfers from the server (RFC 9103) and NOTIFY to it use TLS. It must have a valid certificate.",
-  });
+      "Addresses of the server. For a primary, each of them is tried. The default port is 53, or 853 with `tls`.",
+    "x-type": "list of address:port",
+  }),
+  key: reference("TSIG key that signs all messages to and from the server.").optional(),
+  source: addressField(0, "Local address from which messages to the server are sent.").optional(),
+  tls: remoteTlsFields.optional(),
+})).meta({ description: "Another name server: a primary or a secondary." });
 
-export const remoteFields = z
-  .strictObject({
-    addresses: z.array(serverAddress).min(1).max(LIST_MAX.addresses).meta({
-      description:
-        "Addresses of the server. For a primary, each of them is tried. The default port is 53, or 853 with `tls`.",
-      "x-type": "list of address:port",
-    }),
-    key: reference("TSIG key that signs all messages to and from the server.").optional(),
-    source: addressField(0, "Local address from which messages to the server are sent.").optional(),
-    tls: remoteTlsFields.optional(),
-  })
-  .meta({ description: "Another name server: a primary or a secondary." });
-
-const accessFields = z
-  .strictObject({
-    prefix: prefixField.optional(),
-    key: reference("TSIG key that must sign the request.").optional(),
-    tls: flag("Accept the request only over TLS.").default(false),
-  })
-  .meta({ description: "A rule of an access list. A request must meet all its conditions." });
+const accessFields = deferStrictObject(() => ({
+  prefix: prefixField.optional(),
+  key: reference("TSIG key that must sign the request.").optional(),
+  tls: flag("Accept the request only over TLS.").default(false),
+})).meta({ description: "A rule of an access list. A request must meet all its conditions." });
 
 /** `any`, an address, a network, the id of a remote, or a row. */
 const accessList = (doc: string) =>
@@ -135,21 +128,18 @@ const transferRules = z
 /** One string of a TXT record. */
 const groupName = pattern(/^[ -~]{1,255}$/, "use 1 to 255 printable ASCII characters");
 
-const notifyNsFields = z
-  .strictObject({
-    port: integer({ min: 1, max: 65_535, doc: "Port of these servers." }).default(53),
-    primary: flag("Also notify the server that the SOA names as primary.").default(false),
-    sources: z.array(addressField(0, "Address.")).max(2).optional().meta({
-      description: "Local addresses from which NOTIFY is sent: one for IPv4, one for IPv6.",
-      "x-type": "list of IP addresses",
-    }),
-    resolvers: z.array(serverAddress).min(1).max(8).optional().meta({
-      description:
-        "Resolvers for names outside this server's zones; `node.resolvers` if not given.",
-      "x-type": "list of address:port",
-    }),
-  })
-  .meta({ description: "How NOTIFY is sent to the NS records. `true` is short for `{}`." });
+const notifyNsFields = deferStrictObject(() => ({
+  port: integer({ min: 1, max: 65_535, doc: "Port of these servers." }).default(53),
+  primary: flag("Also notify the server that the SOA names as primary.").default(false),
+  sources: z.array(addressField(0, "Address.")).max(2).optional().meta({
+    description: "Local addresses from which NOTIFY is sent: one for IPv4, one for IPv6.",
+    "x-type": "list of IP addresses",
+  }),
+  resolvers: z.array(serverAddress).min(1).max(8).optional().meta({
+    description: "Resolvers for names outside this server's zones; `node.resolvers` if not given.",
+    "x-type": "list of address:port",
+  }),
+})).meta({ description: "How NOTIFY is sent to the NS records. `true` is short for `{}`." });
 
 /** Of a zone, or of all zones in `zoneDefaults`. */
 export const transferShape = {
@@ -236,40 +226,36 @@ const memberFields = (doc: string) =>
     })
     .meta({ description: doc });
 
-export const catalogFields = z
-  .strictObject({
-    members: memberFields(
-      "Settings of all members. Those not given are taken from the entry of the catalog.",
-    ).default({}),
-    groups: z
-      .record(
-        text({ max: 255, doc: "A value of the property `group`." }),
-        memberFields(
-          "Settings of the members of this group. Those not given are taken from `members`.",
-        ),
-      )
-      .default({})
-      .meta({
-        description:
-          "Settings for groups of members, by the value of the property `group`. If a member has several groups, the first one listed here applies.",
-      }),
-  })
-  .meta({
-    description:
-      "Makes the zone a catalog zone, whose members this server serves (RFC 9432). `true` is short for `{}`.",
-  });
+export const catalogFields = deferStrictObject(() => ({
+  members: memberFields(
+    "Settings of all members. Those not given are taken from the entry of the catalog.",
+  ).default({}),
+  groups: z
+    .record(
+      text({ max: 255, doc: "A value of the property `group`." }),
+      memberFields(
+        "Settings of the members of this group. Those not given are taken from `members`.",
+      ),
+    )
+    .default({})
+    .meta({
+      description:
+        "Settings for groups of members, by the value of the property `group`. If a member has several groups, the first one listed here applies.",
+    }),
+})).meta({
+  description:
+    "Makes the zone a catalog zone, whose members this server serves (RFC 9432). `true` is short for `{}`.",
+});
 
-export const producedCatalogFields = z
-  .strictObject({
-    zones: patternList(
-      "Zones that the catalog lists. The label `*` stands for one label, and `**` for any number.",
-    ).default(["**"]),
-    exceptZones: patternList("Zones that the catalog omits, in the same form.").optional(),
-    notify: transferShape.notify,
-    allowQuery: transferShape.allowQuery,
-    allowTransfer: transferShape.allowTransfer,
-  })
-  .meta({ description: "A catalog zone that lists zones of this server." });
+export const producedCatalogFields = deferStrictObject(() => ({
+  zones: patternList(
+    "Zones that the catalog lists. The label `*` stands for one label, and `**` for any number.",
+  ).default(["**"]),
+  exceptZones: patternList("Zones that the catalog omits, in the same form.").optional(),
+  notify: transferShape.notify,
+  allowQuery: transferShape.allowQuery,
+  allowTransfer: transferShape.allowTransfer,
+})).meta({ description: "A catalog zone that lists zones of this server." });
 
 export const zoneDefaultsFields = z
   .strictObject(transferShape)

@@ -12,6 +12,7 @@
 
 import * as z from "zod";
 import { listAbsent } from "../../../base/absent-text.ts";
+import { deferStrictObject } from "../../../base/deferred-object.ts";
 import { Class, Type, typeNumber } from "../../../dns/iana.ts";
 import { lowerName, nameFromText } from "../../../dns/names.ts";
 import type { ChangeResult, RecordSet } from "../../../documents/documents.ts";
@@ -77,13 +78,13 @@ const ifTag = z
     "The change is made only if the RRset still has this `tag`, which the search returns. An empty tag means that the RRset must not exist. A SOA with `ifTag` needs no newer serial.",
   );
 
-const changesBody = z.strictObject({
+const changesBody = deferStrictObject(() => ({
   changes: z
     .array(dataShape.extend(namedShape.shape).extend({ ifTag }))
     .min(1)
     .max(CHANGES_MAX)
     .describe("The new RRsets. An RRset with empty `data` is deleted."),
-});
+}));
 
 const valuesBody = z.strictObject({ data: dataShape.shape.data.min(1) });
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** RRsets as clients of the API write them: their shape, and their conversion to octets. */
 import * as z from "zod";
+import { deferStrictObject } from "../../../base/deferred-object.ts";
 import { Type, typeNumber, typeText } from "../../../dns/iana.ts";
 import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
 import { equalRdata } from "../../../dns/rdata.ts";
@@ -25,7 +26,7 @@ export const namedShape = z.strictObject({
   type: typeName.describe("Mnemonic of an RR type, or TYPEnnn."),
 });
 
-export const dataShape = z.strictObject({
+export const dataShape = deferStrictObject(() => ({
   ttl: z.int().min(0).max(TTL_MAX).describe("Seconds."),
   data: z
     .array(z.string())
@@ -33,7 +34,7 @@ export const dataShape = z.strictObject({
     .describe(
       "Data of each record, as in a zone file. Names are absolute, with or without final dot. TXT that does not begin with a quote is one text, in which only a backslash is special.",
     ),
-});
+}));
 
 interface ReadSets {
   readonly sets: readonly RRset[];
