@@ -79,14 +79,27 @@ export function collectAfterStart(done: () => void = () => {}): void {
  */
 export function collectAfterStartIfIdle(): void {
   const collectIfIdle = (): void =>
-    loadavg()[0]! <= IDLE_LOAD * availableParallelism()
-      ? collectGarbage()
-      : collectAfterStartIfIdle();
+    isMachineIdle() ? collectGarbage() : collectAfterStartIfIdle();
   setTimeout(whenCalm, START_MS, collectIfIdle).unref();
 }
 
 /** Of the machine, for each processor. */
 const IDLE_LOAD = 0.5;
+
+const isMachineIdle = (): boolean => loadavg()[0]! <= IDLE_LOAD * availableParallelism();
+
+/**
+ * The same for a thread whose clients would wait for the collection. It also needs a time in which
+ * `countRequests` has not changed, so a thread that is never without requests keeps its garbage.
+ */
+export function collectInPause(countRequests: () => number): void {
+  const before = countRequests();
+  const collectIfUnused = (): void =>
+    countRequests() === before && isMachineIdle()
+      ? collectGarbage()
+      : collectInPause(countRequests);
+  setTimeout(collectIfUnused, START_MS).unref();
+}
 
 let awaitingCalm: (() => void)[] = [];
 

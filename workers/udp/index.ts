@@ -7,8 +7,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parentPort } from "node:worker_threads";
 import { createSlowLink, SLOW_WAITING_MAX } from "../../src/dataplane/slow-link.ts";
 import type { ReaderOrder } from "../../src/dataplane/threads.ts";
+import { COUNTER_QUERIES_UDP } from "../../src/layout/gen/counters.ts";
 import { READER_STATE_STOPPED } from "../../src/layout/gen/enums.ts";
-import { collectAfterStart } from "../../src/system/garbage.ts";
+import { collectAfterStart, collectInPause } from "../../src/system/garbage.ts";
 import { isMemoryTight } from "../../src/system/heap.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { addCounts, askForTransfer, bootReader, setReaderState } from "../boot.ts";
@@ -31,8 +32,9 @@ parentPort?.on("message", async (order: ReaderOrder) => {
   if (order.kind === "stop") await stop();
 });
 await listeners.opened;
-// It saves 3 MiB, and delays some answers once.
+// It saves 3 MiB. That is worth a delay of some answers only if memory is tight.
 if (isMemoryTight()) collectAfterStart();
+else collectInPause(() => reader.counters[COUNTER_QUERIES_UDP]!);
 
 /** Only clients of forwarded zones have to be waited for. New queries are answered meanwhile. */
 async function drain(ms: number): Promise<void> {

@@ -6,7 +6,12 @@ import os from "node:os";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import v8 from "node:v8";
-import { collectAfterStartIfIdle, collectGarbage, whenCalm } from "../../../src/system/garbage.ts";
+import {
+  collectAfterStartIfIdle,
+  collectGarbage,
+  collectInPause,
+  whenCalm,
+} from "../../../src/system/garbage.ts";
 
 test("unused memory is returned to the system", () => {
   const size = 64 * 1024 * 1024;
@@ -63,6 +68,38 @@ test("a thread with deadlines collects only when other programs are calm too", a
   mock.restore();
   syncBuiltinESMExports();
   assert.deepEqual([whileBusy > 0, afterwards, garbage.deref()], [true, 0, undefined]);
+});
+
+test("a thread that answers collects only in a pause of its requests, on an idle machine", async (t) => {
+  const old = [{}];
+  const garbage = new WeakRef(old[0]);
+  await turn();
+  collectGarbage();
+  old.pop();
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const state = { load: 0, requests: 0, looks: 0 };
+  const { mock } = t.mock.method(os, "loadavg", () => [state.load]);
+  syncBuiltinESMExports();
+  const isStillWaiting = (load: number, requestsPerTick: number): boolean => {
+    state.load = load;
+    for (let i = 0; i < 10; i += 1) {
+      state.looks = 0;
+      state.requests += requestsPerTick;
+      t.mock.timers.tick(4000);
+    }
+    return state.looks > 0;
+  };
+
+  collectInPause(() => {
+    state.looks += 1;
+    return state.requests;
+  });
+  const waits = [isStillWaiting(0, 1), isStillWaiting(1000, 0), isStillWaiting(0, 0)];
+
+  t.mock.timers.reset();
+  mock.restore();
+  syncBuiltinESMExports();
+  assert.deepEqual([...waits, garbage.deref()], [true, true, false, undefined]);
 });
 
 const MODULE = import.meta.resolve("../../../src/system/garbage.ts");
