@@ -80,6 +80,25 @@ function requireInstead(_statement, list, from) {
   return `const { ${values.join(", ").replaceAll(" as ", ": ")} } = require(${from});`;
 }
 
+/**
+ * Fastify requires these at its start, for servers and plug-ins that the API does not have. They stay in the
+ * program, and run when one of their names is first read.
+ */
+const deferForFastify = {
+  name: "defer-for-fastify",
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^(?:semver|node:http2|node:https)$/ }, ({ path, importer, resolveDir }) =>
+      /node_modules.fastify.lib/.test(importer)
+        ? { path, namespace: "deferred", pluginData: resolveDir }
+        : null,
+    );
+    onLoad({ filter: /./, namespace: "deferred" }, ({ path, pluginData }) => ({
+      contents: `module.exports = new Proxy({}, { get: (_, name) => require("${path}")[name] });`,
+      resolveDir: pluginData,
+    }));
+  },
+};
+
 /** By entry: its core, the module that it imports on demand and that has most of its program. */
 const CORES = {
   "src/server/main.ts": "src/server/actions.ts",
@@ -136,7 +155,11 @@ export async function compile(folder = join(root, "dist")) {
   // longer to find and open these than to read what they hold.
   const built = await Promise.all(
     ENTRIES.map((one) =>
-      build({ ...options, entryPoints: [one], plugins: [requireBuiltins, keepTogether(one)] }),
+      build({
+        ...options,
+        entryPoints: [one],
+        plugins: [requireBuiltins, deferForFastify, keepTogether(one)],
+      }),
     ),
   );
   cpSync(join(root, "data"), join(folder, "data"), { recursive: true });

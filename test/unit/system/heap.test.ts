@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { sizeHeap } from "../../../src/system/heap.ts";
 import { COMPILED } from "../../support/program.ts";
@@ -31,6 +31,17 @@ test("threads that read no configuration do not build its schemas", () => {
   const hasSchemas = (name: string): boolean =>
     readFileSync(`${COMPILED}/workers/${name}.js`, "utf8").includes("ZodObject");
   assert.deepEqual(["transfer/index", "impact"].filter(hasSchemas), []);
+});
+
+test("the API does not load the modules of servers that it has no use for", () => {
+  const folder = `${COMPILED}/src/shared`;
+  const entry = readdirSync(folder)
+    .filter((name) => name.startsWith("server-"))
+    .find((name) => readFileSync(`${folder}/${name}`, "utf8").includes("startApi"));
+  const script = `
+    await import("${folder}/${entry}");
+    console.log(process.moduleLoadList.filter((name) => /^NativeModule http2?$/.test(name)).join());`;
+  assert.equal(String(execFileSync(process.execPath, ["-e", script])), "NativeModule http\n");
 });
 
 test("garbage stays in proportion to live data", () => {
