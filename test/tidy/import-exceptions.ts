@@ -3,6 +3,8 @@
 
 /** Packages that the core may import: they are pure functions of their arguments. */
 export const corePackages: Readonly<Record<string, readonly string[]>> = {
+  // Deferred objects, which rooms of the same layer share.
+  base: ["zod"],
   // Shapes of resources, and through them the reference page and the editor's schema.
   resource: ["zod"],
   // Schemas of the documents of the API. The core itself uses only their types.
