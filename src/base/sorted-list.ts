@@ -78,6 +78,21 @@ export function changesOf<T>(
   return { removed: left.filter((key) => !moved.has(key)), put };
 }
 
+/** For each row of `after`: the index of the same object in `before`, or -1. A row that has moved may count as new. */
+export function alignRows<T>(
+  before: readonly T[],
+  after: readonly T[],
+  keyOf: KeyOf<T>,
+): Int32Array {
+  const places = new Int32Array(after.length).fill(-1);
+  for (let i = 0, j = 0; i < before.length && j < after.length; ) {
+    if (before[i] === after[j]) places[j++] = i++;
+    else if (keyOf(after[j]!) <= keyOf(before[i]!)) j += 1;
+    else i += 1;
+  }
+  return places;
+}
+
 /** For each of two lists, the rows of the pages that the other one lacks. */
 function unshared<T>(a: readonly Page<T>[], b: readonly Page<T>[]): [Page<T>, Page<T>] {
   // Most changes touch one page, which is found without a set.
@@ -181,6 +196,42 @@ export function createFilter<T>(
       else if (passed.size > 0) passed.delete(keyOf(row));
     }
     return passed;
+  };
+}
+
+/** Rows with the same description. */
+export interface Kind<T> {
+  /** It may have left the list since, so only what is described may be read. */
+  readonly sample: T;
+  readonly count: number;
+}
+
+/** Counts the kinds of rows, of one version of a list after the other. Only rows that come or go are described. */
+export function createKindCounter<T>(
+  keyOf: KeyOf<T>,
+  describe: (row: T) => string,
+): (list: readonly T[]) => Kind<T>[] {
+  const kinds = new Map<string, Kind<T>>();
+  const add = (row: T, step: number): void => {
+    const text = describe(row);
+    const { sample, count } = kinds.get(text) ?? { sample: row, count: 0 };
+    if (count + step === 0) kinds.delete(text);
+    else kinds.set(text, { sample, count: count + step });
+  };
+
+  let before: readonly T[] = [];
+  return (list) => {
+    const places = alignRows(before, list, keyOf);
+    let next = 0;
+    for (let i = 0; i < list.length; i += 1) {
+      const place = places[i]!;
+      if (place < 0) add(list[i]!, 1);
+      for (; next <= place; next += 1) if (next < place) add(before[next]!, -1);
+    }
+    for (; next < before.length; next += 1) add(before[next]!, -1);
+
+    before = list;
+    return [...kinds.values()];
   };
 }
 

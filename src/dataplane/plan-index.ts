@@ -6,11 +6,11 @@ import { getOrCompute, remembered } from "../base/remembered.ts";
 import type { RowContent } from "../planning/effect.ts";
 import { isSameRow } from "../planning/plan-contents.ts";
 import type { PlanRule } from "../table/plans.ts";
-import { regionTally, type TallyRun } from "./tallies.ts";
+import { regionTally, type TallyShape } from "./tallies.ts";
 
 interface Ruled {
   readonly rule: PlanRule;
-  readonly tallies: TallyRun | null;
+  readonly tallies: TallyShape | null;
 }
 
 /** By the hash of the content. After a collision the next hash is tried. */
@@ -23,7 +23,7 @@ export type KnownRows = Map<string, Map<number, ByContent>>;
 type Append = (content: RowContent, tally: number) => number | null;
 
 /** Equal for equal rules. */
-export const describeRule = remembered((rule: object): string => JSON.stringify(rule));
+const describeRule = remembered((rule: object): string => JSON.stringify(rule));
 
 function hashContent({ ttlSecs, entries, branches }: RowContent): number {
   let hash = ttlSecs;
@@ -91,18 +91,23 @@ export function findTwinRegions({ tallies }: Ruled, contents: readonly RowConten
   return (tallies?.parts ?? 1) > 1 ? null : findFirstRegions(contents);
 }
 
-/** Equal policies have one list of plans. Gives the first policy that was seen with this list and rule. */
+/** Equal policies have one list of plans, and one rule. Gives the first policy that was seen with this list and rule. */
 export function createFirstEqual<Policy extends Ruled>() {
-  const findRules = remembered((_: readonly RowContent[]) => new Map<string, Policy>());
+  const findRules = remembered((_: readonly RowContent[]) => new Map<PlanRule, Policy>());
   return (policy: Policy, contents: readonly RowContent[]): Policy =>
-    getOrCompute(findRules(contents), describeRule(policy.rule), () => policy);
+    getOrCompute(findRules(contents), policy.rule, () => policy);
 }
 
-export function countSharedRows(policies: readonly [Ruled, readonly RowContent[]][]): number {
+export interface Sharer {
+  readonly run: Ruled;
+  readonly rows: readonly RowContent[];
+}
+
+export function countSharedRows(policies: readonly Sharer[]): number {
   const known: KnownRows = new Map();
   const findFirstEqual = createFirstEqual();
   let count = 0;
-  for (const [policy, contents] of policies) {
+  for (const { run: policy, rows: contents } of policies) {
     if (findFirstEqual(policy, contents) !== policy) continue;
 
     const findRow = createRowFinder(known, policy, contents, () => count++);

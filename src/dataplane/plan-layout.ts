@@ -2,7 +2,7 @@
 /** Which rows of plan memory the groups and policies of a configuration have. */
 
 import { type Fault, fault } from "../base/faults.ts";
-import { getOrCompute } from "../base/remembered.ts";
+import { getOrCompute, remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { PLAN_INDEX_BASE } from "../layout/limits.ts";
 import type { GroupContent, PlansChange, PolicyPlans } from "../planning/effect.ts";
@@ -25,9 +25,18 @@ import {
   isIndex,
   type SharedRows,
 } from "../table/shared-rows.ts";
-import { countSharedRows, describeRule } from "./plan-index.ts";
+import { countSharedRows, type Sharer } from "./plan-index.ts";
 import { noteRows, type Unsaved } from "./saved/unsaved.ts";
-import { releaseTallies, type Tallies, type TallyRun, tallyOf, tallyRunFor } from "./tallies.ts";
+import {
+  findTallyShape,
+  releaseTallies,
+  type TalliedPolicy,
+  type Tallies,
+  type TallyRun,
+  type TallyShape,
+  tallyOf,
+  tallyRunFor,
+} from "./tallies.ts";
 
 /** Plain values, so that another thread can write by it. */
 export interface PlanLayout {
@@ -46,7 +55,7 @@ export interface PolicyRows extends RowRun {
   readonly rule: PlanRule;
   /** Of all policies in the table, by id; null if it has nothing to do with shares. */
   readonly numbers: ReadonlyMap<string, number> | null;
-  readonly tallies: TallyRun | null;
+  readonly tallies: TallyShape | null;
 }
 
 /** All groups have one run of rows. */
@@ -94,30 +103,36 @@ export function allocatePlans(
       policies.filter(({ hasTurns }) => !hasTurns),
       ({ rows }) => rows.length,
     );
-  const counted = policies
-    .map(({ policy: id, rows, copyOf }) => {
-      return { id, regions: rows.length, copyOf, number: isShared ? numbers.get(id)! : undefined };
-    })
-    .filter((one) => !isFixed(one));
+  const counted: TalliedPolicy[] = [];
+  const forked = new Set<string>();
+  for (const { policy: id, rows, copyOf } of policies) {
+    const tallied = {
+      id,
+      regions: rows.length,
+      copyOf,
+      number: isShared ? numbers.get(id)! : undefined,
+    };
+    if (!isFixed(tallied)) counted.push(tallied);
+    if (isBranch(id)) forked.add(policyOfBranch(id));
+  }
   const tally = tallyRunFor(p.tallies, counted, [...(steering?.popIndex.keys() ?? [])]);
 
-  const forked = new Set(numbers.keys().filter(isBranch).map(policyOfBranch));
+  const tallies = tally && findTallyShape(tally);
   const findRule = createRuleFinder(numbers);
-  const wanted = new Map<string, PolicyRows>();
-  for (const { policy, rows, hasTurns, rule } of policies) {
-    wanted.set(policy, {
-      row: adopted?.get(policy) ?? (isShared && !hasTurns ? PLAN_INDEX_BASE : 0),
-      count: rows.length,
-      rule: findRule(rule, tallyOf(tally, policy)),
-      tallies: tally,
-      numbers: forked.size > 0 && forked.has(policyOfBranch(policy)) ? numbers : null,
-    });
-  }
+  const wantRows = ({ policy, rows, hasTurns, rule }: PolicyPlans): PolicyRows => ({
+    row: adopted?.get(policy) ?? (isShared && !hasTurns ? PLAN_INDEX_BASE : 0),
+    count: rows.length,
+    rule: findRule(rule, tallyOf(tally, policy)),
+    tallies,
+    numbers: forked.size > 0 && forked.has(policyOfBranch(policy)) ? numbers : null,
+  });
 
-  const layout = { ...NO_LAYOUT, groups: groupRows, policies: wanted, tally };
-  if (adopted === undefined) return placePolicies(p, layout, policies);
-  const shared = findSharedRows(p.plans.words, [...layout.policies.values()]);
-  return { ...layout, shared, isAdopted: true };
+  const layout = { ...NO_LAYOUT, groups: groupRows, tally };
+  if (adopted === undefined) return placePolicies(p, layout, policies, wantRows);
+
+  const runs = new Map(policies.map((plans) => [plans.policy, wantRows(plans)]));
+  const shared = findSharedRows(p.plans.words, [...runs.values()]);
+  return { ...layout, policies: runs, shared, isAdopted: true };
 }
 
 /** As the table does. */
@@ -128,10 +143,9 @@ function numberPolicies(policies: readonly PolicyPlans[]): ReadonlyMap<string, n
 
 /** Completes the rule of a policy. Equal rules are one object, so what follows from them is computed once. */
 function createRuleFinder(numbers: ReadonlyMap<string, number>) {
-  const known = new Map<string, Map<number, PlanRule>>();
+  const findByTally = remembered((_: PolicyPlans["rule"]) => new Map<number, PlanRule>());
   return (rule: PolicyPlans["rule"], tally: number): PlanRule => {
-    const byTally = getOrCompute(known, describeRule(rule), () => new Map());
-    return getOrCompute(byTally, tally, () => {
+    return getOrCompute(findByTally(rule), tally, () => {
       const { staged, ...itself } = rule;
       const stage = staged && { policy: numbers.get(staged.policy)!, share: staged.share };
       return { ...itself, tally, ...(stage && { stage }) };
@@ -139,11 +153,12 @@ function createRuleFinder(numbers: ReadonlyMap<string, number>) {
   };
 }
 
-/** Takes the rows for a layout. Of the rows that it names, it only matters which are indices. */
+/** Takes the rows for the policies of a layout. Of the rows that `wantRows` names, it only matters which are indices. */
 export function placePolicies(
   p: Allocator,
   wanted: PlanLayout,
   plans: readonly PolicyPlans[],
+  wantRows = ({ policy }: PolicyPlans): PolicyRows => wanted.policies.get(policy)!,
 ): PlanLayout | Fault {
   const runs = new Map<string, PolicyRows>();
   const layout = { ...wanted, policies: runs, shared: null, isAdopted: false };
@@ -154,8 +169,14 @@ export function placePolicies(
 
   // Readers of the old table go on with its groups, whose endpoints have other numbers.
   const mayKeep = wanted.groups === p.layout.groups && !p.layout.isAdopted;
-  for (const [policy, run] of wanted.policies) {
-    if (isIndex(run.row)) continue;
+  const sharing: (Sharer & { readonly policy: string; readonly run: PolicyRows })[] = [];
+  for (const policyPlans of plans) {
+    const { policy, rows } = policyPlans;
+    const run = wantRows(policyPlans);
+    if (isIndex(run.row)) {
+      sharing.push({ policy, run, rows });
+      continue;
+    }
 
     const present = p.layout.policies.get(policy);
     if (mayKeep && present !== undefined && canKeep(present, run)) {
@@ -167,20 +188,19 @@ export function placePolicies(
     runs.set(policy, { ...run, row });
   }
 
-  const sharing = plans.filter(({ policy }) => !runs.has(policy));
   if (sharing.length === 0) return layout;
 
   const shared = createSharedRows(
     p.plans.words,
     countPlanRows(sharing, ({ rows }) => rows.length),
-    countSharedRows(sharing.map(({ policy, rows }) => [wanted.policies.get(policy)!, rows])),
+    countSharedRows(sharing),
     (count, filled) => takeRows(p, count, filled),
   );
   if (shared === null) return refuse(`the plan rows of ${sharing.length} policies`);
 
   let index = PLAN_INDEX_BASE + shared.row * PLAN_ROW_WORDS;
-  for (const { policy, rows } of sharing) {
-    const { count, rule, tallies, numbers } = wanted.policies.get(policy)!;
+  for (const { policy, run, rows } of sharing) {
+    const { count, rule, tallies, numbers } = run;
     runs.set(policy, { row: index, count, rule, tallies, numbers });
     index += rows.length;
   }
@@ -194,6 +214,11 @@ function canKeep(present: PolicyRows, { count, tallies, numbers, rule }: PolicyR
   return (present.tallies === tallies || rule.tally === 0) && sameValue(present.rule, rule);
 }
 
+/** For a thread that only writes plans. The places of the counters would be the larger part of the message. */
+export function omitTally(layout: PlanLayout): PlanLayout {
+  return { ...layout, tally: null };
+}
+
 /** Gives back what was taken for a layout that has not come into force. */
 export function releasePlans(p: Allocator, layout: PlanLayout): void {
   releaseTallies(p.tallies, layout.tally);
@@ -203,9 +228,14 @@ export function releasePlans(p: Allocator, layout: PlanLayout): void {
 
 /** The rows that were allocated for it. */
 export function runsOf({ groups, policies, shared, isAdopted }: PlanLayout): readonly RowRun[] {
-  const taken = isAdopted ? [] : [...policies.values(), ...(shared ? [shared] : [])];
-  return [groups, ...taken].filter(({ row, count }) => count > 0 && !isIndex(row));
+  const taken = isAdopted ? [] : [...listOwnRuns(policies), ...(shared ? [shared] : [])];
+  return [groups, ...taken].filter(({ count }) => count > 0);
 }
+
+/** Every save and cleanup asks for them, and a large configuration has few among its many policies. */
+const listOwnRuns = remembered((policies: PlanLayout["policies"]) =>
+  [...policies.values()].filter(({ row }) => !isIndex(row)),
+);
 
 /** The first row of each policy, in the order of the table. */
 export function firstRows({ policies }: PlanLayout): number[] {

@@ -38,7 +38,7 @@ import { regionTally } from "./tallies.ts";
 export interface PlanWriter {
   readonly plans: Pick<Plans, "words">;
   layout: PlanLayout;
-  /** By policy: what `putPlans` has written, as long as no row has changed since. */
+  /** By policy with rows of its own: what `putPlans` has written, as long as no row has changed since. */
   readonly written: Map<string, PolicyPlans["rows"]>;
   /** Replaced when the table is saved (U5 of publisher.ts). */
   unsaved: Unsaved;
@@ -59,10 +59,14 @@ export function putPlans(
   groups.forEach(({ shares }, group) => {
     writeGroup(w, { group, shares });
   });
-  const writeRows = createRowWriter(w);
+  // New shared rows never have the place of those in force, and are published after they are written.
+  const isUnread = layout.shared?.row !== before.shared?.row;
+  const writeRows = createRowWriter(w, isUnread);
   for (const { policy, rows } of policies) {
-    if (w.written.get(policy) !== rows) writeRows(layout.policies.get(policy)!, rows);
-    w.written.set(policy, rows);
+    const run = layout.policies.get(policy)!;
+    if (w.written.get(policy) !== rows) writeRows(run, rows);
+    // An index is in another place in each layout.
+    if (!isIndex(run.row)) w.written.set(policy, rows);
   }
 }
 
@@ -103,8 +107,9 @@ type RowWriter = (
   regions?: readonly number[],
 ) => number;
 
-function createRowWriter(w: PlanWriter): RowWriter {
-  const writeIndex = createIndexWriter(w);
+/** `isUnread`: no reader can reach the indices yet. */
+function createRowWriter(w: PlanWriter, isUnread = false): RowWriter {
+  const writeIndex = createIndexWriter(w, isUnread);
   const { plans, layout, unsaved } = w;
 
   return (run, rows, regions) => {
@@ -127,8 +132,12 @@ function createRowWriter(w: PlanWriter): RowWriter {
 /** A thread that takes over from another one knows none of its rows, and appends its own. */
 const findKnownRows = remembered((_: SharedRows): KnownRows => new Map());
 
-function createIndexWriter({ plans: { words }, layout, unsaved }: PlanWriter): RowWriter {
+function createIndexWriter(
+  { plans: { words }, layout, unsaved }: PlanWriter,
+  isUnread: boolean,
+): RowWriter {
   const findFirstEqual = createFirstEqual<PolicyRows>();
+  const octets = Buffer.from(words.buffer, words.byteOffset, words.byteLength);
 
   /** `equal`: the index of the first policy with the same rows, which is written already or is this one. */
   const writeIndex = (
@@ -166,8 +175,8 @@ function createIndexWriter({ plans: { words }, layout, unsaved }: PlanWriter): R
     const index = run.row - PLAN_INDEX_BASE;
     const equal = findFirstEqual(run, rows).row - PLAN_INDEX_BASE;
     const changed =
-      equal !== index && regions === undefined
-        ? copyIndex(words, equal, index, Math.min(run.count, rows.length))
+      equal !== index && regions === undefined && isUnread
+        ? copyIndex(octets, equal, index, Math.min(run.count, rows.length))
         : writeIndex(run, rows, regions, equal);
 
     // An increment could have an index without its row.
@@ -176,16 +185,9 @@ function createIndexWriter({ plans: { words }, layout, unsaved }: PlanWriter): R
   };
 }
 
-/** Gives how many words have changed. `copyWithin` may copy shared memory by octets, and a reader would see half a word. */
-function copyIndex(words: Int32Array, from: number, to: number, count: number): number {
-  let changed = 0;
-  for (let i = 0; i < count; i += 1) {
-    const row = words[from + i]!;
-    if (words[to + i] === row) continue;
-    words[to + i] = row;
-    changed += 1;
-  }
-  return changed;
+/** Gives the number of words. It may copy them by octets, so a reader would see half a word. */
+function copyIndex(octets: Buffer, from: number, to: number, count: number): number {
+  return octets.copy(octets, to * 4, from * 4, (from + count) * 4) / 4;
 }
 
 function encodeRow(layout: PlanLayout, run: PolicyRows, content: RowContent): EncodedPlan {

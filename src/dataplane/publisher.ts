@@ -63,6 +63,8 @@ import {
 export interface Publisher extends PlanWriter {
   readonly memory: Memory;
   image: TableImage;
+  /** The last one that was published by this thread, from which the next one is built. */
+  steering?: BuiltSteering | undefined;
   readonly plans: Plans;
   readonly tallies: Tallies;
   readonly zoneTallies: ZoneTallies;
@@ -218,6 +220,7 @@ function publishLayout(
   retireAll(p.image, retired, epoch);
   noteSegments(p.unsaved, placed, retired);
   tallies.keep(epoch);
+  p.steering = change.steering ?? p.steering;
   if (newLayout !== null) {
     const kept = new Set(runsOf(newLayout));
     const replaced = [...runsOf(oldLayout).filter((run) => !kept.has(run)), ...p.orphans];

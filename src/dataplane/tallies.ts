@@ -14,7 +14,7 @@
  * A configuration has half of TALLIES_MAX. Policies that find no room there are counted together. If they
  * share rows, all are: each policy with words of its own would need rows of its own.
  */
-import { getOrCompute } from "../base/remembered.ts";
+import { getOrCompute, remembered } from "../base/remembered.ts";
 import { runOf } from "../base/runs.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { Epoch } from "../base/units.ts";
@@ -39,6 +39,14 @@ export interface TallyRun {
   /** Ids of the policies that are counted as OTHER_POLICIES. */
   readonly others: ReadonlySet<string>;
 }
+
+/** All that the writer of plans needs of a run. */
+export type TallyShape = Pick<TallyRun, "parts" | "pops">;
+
+/** One object for each run. */
+export const findTallyShape = remembered(
+  ({ parts, pops }: TallyRun): TallyShape => ({ parts, pops }),
+);
 
 export const OTHER_POLICIES = "*";
 
@@ -175,7 +183,7 @@ export function tallyOf(run: TallyRun | null, policy: string): number {
 
 /** The same for one of `regions`; `tally` is that of the policy. */
 export function regionTally(
-  run: TallyRun | null,
+  run: TallyShape | null,
   tally: number,
   region: number,
   regions: number,

@@ -10,7 +10,7 @@
  */
 
 import type { MessagePort } from "node:worker_threads";
-import type { PlanLayout } from "../dataplane/plan-layout.ts";
+import { omitTally, type PlanLayout } from "../dataplane/plan-layout.ts";
 import { putPlans } from "../dataplane/plan-writer.ts";
 import { noteRows } from "../dataplane/saved/unsaved.ts";
 import type { ProberReport } from "../health/types.ts";
@@ -157,7 +157,11 @@ function stepInThread(
     event.kind === "wanted"
       ? { ...event, state: packRules(event.state, options.core.desired) }
       : event;
-  channel!.port.postMessage({ kind: "step", event: sent, layout } satisfies Request);
+  channel!.port.postMessage({
+    kind: "step",
+    event: sent,
+    layout: layout && omitTally(layout),
+  } satisfies Request);
   if (!replayUntil(link, "begun")) {
     takeBack(link);
     return [...link.notes.splice(0), ...link.runner.step(notBefore(event, link.latest), layout)];
@@ -208,7 +212,11 @@ function handOver(link: Link, channel: FailoverChannel): void {
   if (link.channel !== null && !replayUntil(link, "done")) takeBack(link);
 
   const { name, cluster } = node;
-  const state = { core: withoutZones(core), layout: writer.layout, words: writer.plans.words };
+  const state = {
+    core: withoutZones(core),
+    layout: omitTally(writer.layout),
+    words: writer.plans.words,
+  };
   channel.port.postMessage({
     kind: "handover",
     node: { name, cluster },

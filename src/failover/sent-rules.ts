@@ -4,6 +4,7 @@
  * index there. That saves the copy, and keeps the object, by which all that was computed from it is found.
  */
 
+import { alignRows } from "../base/sorted-list.ts";
 import { RULE_PARTS, steeringRules } from "../planning/state.ts";
 import { resourceOf } from "../resource/changes.ts";
 import { reusePool } from "../resource/reuse-pool.ts";
@@ -16,8 +17,9 @@ export type SentRules = Omit<DesiredState, Part> & Record<Part, readonly (object
 export function packRules(state: DesiredState, before: DesiredState): SentRules {
   const sent: SentRules = { loads: [], ...steeringRules(state) };
   for (const part of RULE_PARTS) {
-    const indices = new Map<unknown, number>(before[part]?.map((resource, i) => [resource, i]));
-    sent[part] = sent[part].map((resource) => indices.get(resource) ?? resource);
+    const list: readonly { readonly id: string }[] = state[part] ?? [];
+    const places = alignRows(before[part] ?? [], list, ({ id }) => id);
+    sent[part] = list.map((resource, i) => (places[i]! < 0 ? resource : places[i]!));
   }
   return sent;
 }

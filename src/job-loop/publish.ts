@@ -95,7 +95,7 @@ export function publishEffect(
   const zones = { ...more, revision, put, hold, access: encodeAccessLists(effect.access) };
   if (steering === null) return publish(publisher, zones);
   const { state, maps, ...plans } = steering;
-  const { value, faults } = buildSteering(state, maps, sha256);
+  const { value, faults } = buildSteering(state, maps, sha256, publisher.steering);
   if (value === null) return faults;
   return publish(publisher, { ...zones, maps, steering: value, plans });
 }

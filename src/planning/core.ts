@@ -304,7 +304,7 @@ function onPrepare(core: SteeringCore, { maps, now }: Prepare): readonly Steerin
 
 function onCommit(core: SteeringCore, now: number): readonly SteeringEffect[] {
   const { prepared, serving } = core;
-  core.policies = new Map(prepared!.policies);
+  core.policies = prepared!.policies;
   core.planned = prepared!.planned;
   core.prepared = null;
   core.saved = null;
@@ -362,7 +362,7 @@ function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> |
   if (saved === null || isFirstRound(core, now) || awaitsCluster(core)) return null;
   const { policies, planned } = planAll(core, now, served(core), (map) => saved.regions.get(map)!);
   core.saved = null;
-  core.policies = new Map(policies);
+  core.policies = policies;
   core.planned = planned;
   return {
     groups: planned.strengths.map(({ shares }, group) => ({ group, shares })),

@@ -21,7 +21,7 @@ import type { ProbeTarget } from "../health/types.ts";
 import { createEndpointJudge, type ForcedState, type JudgedStatus } from "../health/verdict.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { findChangedPolicies, reachOf } from "../resource/chain.ts";
-import { resourceOf, zoneChanges } from "../resource/changes.ts";
+import { createPolicyFinder, resourceOf, zoneChanges } from "../resource/changes.ts";
 import { describeRules } from "../resource/equal-policies.ts";
 import { isPacked, type NameSample, sampleNames } from "../resource/steered-names.ts";
 import type { DesiredState, Policy, SteeredName, Steering, Zone } from "../resource/types.ts";
@@ -268,16 +268,16 @@ function regionAt(name: string): Region {
 }
 
 function createJudge(state: DesiredState, health: PresentHealth) {
-  const policies = indexById(state.policies);
+  const policies = createPolicyFinder(state.policies);
   const pools = indexById(state.pools);
   /** Equal policies are compared once, by the id of the first. */
   const firstIds = new Map<string, string>();
   const findLevels = createLevelFinder(state, health);
   return (asked: keyof typeof FLAGS, id: Answer): Source => {
     if (typeof id === "boolean") return id ? plainSource(true) : NO_RECORDS;
+    const policy = policies.get(id);
     // It may come with a change that is only tried.
-    if (!policies.has(id)) return { ...NO_RECORDS, key: "", isPending: true };
-    const policy = policies.get(id)!;
+    if (policy === undefined) return { ...NO_RECORDS, key: "", isPending: true };
     const reach = () => reachOf(policy, policies);
     return {
       key: `${asked}:${getOrCompute(firstIds, describeRules(policy), () => id)}`,

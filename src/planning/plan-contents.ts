@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Groups and plans in the form that the publisher writes into plan memory. */
 import { hashText, mixHash } from "../base/hash.ts";
-import { remembered } from "../base/remembered.ts";
+import { getOrCompute, remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { plainId } from "../base/staged-id.ts";
 import { allDownRules, MACHINES_SHIFT, pickers } from "../layout/plan.ts";
@@ -62,15 +62,20 @@ export function policyPlans(policies: ReadonlyMap<string, PolicyRecord>): readon
   return Array.from(policies.values(), (record) => findPolicyPlans(record));
 }
 
+/** By their text. Equal rules are one object, so what follows from them is computed once. There are only some dozens. */
+const plainRules = new Map<string, PolicyPlans["rule"]>();
+
 /** Most records outlast a change of the configuration. */
 const findPolicyPlans = remembered(({ structure, rows }: PolicyRecord): PolicyPlans => {
   const { id: policy, allDown, isPending, staged, copyOf } = structure.policy;
-  const rule = {
+  const plain = {
     ...answerRule(structure.policy),
     allDown: allDownRules[allDown.toUpperCase() as keyof typeof allDownRules],
     ...(isPending && { isPending }),
-    ...(staged && { staged }),
   };
+  const rule = staged
+    ? { ...plain, staged }
+    : getOrCompute(plainRules, JSON.stringify(plain), () => plain);
   const hasTurns = [structure.policy, ...(structure.named ?? [])].some(
     ({ picker }) => picker === "wrr",
   );

@@ -6,12 +6,17 @@
 
 import { getOrCompute, remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
+import type { Region } from "../geo/types.ts";
 import { describeRules } from "../resource/equal-policies.ts";
+import type { Policy } from "../resource/types.ts";
+import { withItsBranches } from "../steer/branches.ts";
+import { createStructureMaker } from "../steer/compose.ts";
 import { markWithheld } from "../steer/denials.ts";
-import type { Group } from "../steer/groups.ts";
+import type { Group, GroupTable } from "../steer/groups.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import { createPlanners } from "../steer/planner.ts";
 import type { RegionPlan } from "../steer/region-plan.ts";
+import { regionsOfPolicy } from "../steer/site-region.ts";
 import type { Strength } from "../steer/strength.ts";
 import type { PlannedWith, PolicyRecord } from "./state.ts";
 
@@ -51,6 +56,54 @@ export function compareGroups(old: PlannedWith, next: PlannedWith): Uint8Array |
   });
 }
 
+/** A policy or a branch of the next configuration. */
+interface Match {
+  readonly policy: Policy;
+  /** Its next structure. If there is a record `before`, it may be that of another policy with the same lines. */
+  readonly model: PolicyStructure;
+  /** Its record in force, if that has the same rules. */
+  readonly before: PolicyRecord | undefined;
+}
+
+/**
+ * Finds the record in force for each policy and branch. Unchanged policies that have shared their lines still do, so
+ * a structure is made only for the first of them. That one adds all their groups to `table`.
+ */
+export function matchRecords(
+  inForce: ReadonlyMap<string, PolicyRecord>,
+  policies: readonly Policy[],
+  regionsOf: (map: string) => readonly Region[],
+  table: GroupTable,
+): Match[] {
+  const makeStructure = createStructureMaker(policies, regionsOf, table);
+  const models = new Map<PolicyStructure["lines"], PolicyStructure>();
+  const matches: Match[] = [];
+
+  for (const policy of policies) {
+    const before = inForce.get(policy.id);
+    const regions = regionsOfPolicy(policy, regionsOf(policy.map));
+    if (before !== undefined && hasSameRules(before.structure, { policy, regions })) {
+      const model = getOrCompute(models, before.structure.lines, () => makeStructure(policy));
+      matches.push({ policy, model, before });
+      continue;
+    }
+
+    // Chains and shares always come here, since their rules include the policies that they name.
+    for (const model of withItsBranches(makeStructure(policy))) {
+      const record = inForce.get(model.policy.id);
+      const isSame = record !== undefined && hasSameRules(record.structure, model);
+      matches.push({ policy: model.policy, model, before: isSame ? record : undefined });
+    }
+  }
+  return matches;
+}
+
+type Rules = Pick<PolicyStructure, "policy" | "regions" | "named">;
+
+function hasSameRules(a: Rules, b: Rules): boolean {
+  return a.regions === b.regions && sameValue(a.policy, b.policy) && sameValue(a.named, b.named);
+}
+
 type Plans = PolicyRecord["plans"];
 
 /**
@@ -64,8 +117,8 @@ export function createRecordUpdater(
 ): (structure: PolicyStructure, before?: PolicyRecord) => PolicyRecord {
   const createPlanner = createPlanners(strengths, now, overloadedSince);
   const byRules = new Map<string, Omit<PolicyRecord, "structure">>();
-  /** Records that needed no visit, and are not in `byRules` yet. */
-  const kept: PolicyRecord[] = [];
+  /** Records that needed no visit, and are not in `byRules` yet: one for each list of plans. */
+  const kept = new Map<Plans, PolicyRecord>();
 
   const isCalm = remembered((groups: readonly number[]) =>
     groups.every((group) => changed![group] === 0),
@@ -101,13 +154,16 @@ export function createRecordUpdater(
 
   return (structure, before) => {
     if (before !== undefined && before.nextChangeAt > now && isUntouched(structure.lines)) {
-      if (before.moved === null) kept.push(before);
+      if (before.moved === null && !kept.has(before.plans)) kept.set(before.plans, before);
       return before.structure === structure ? before : { ...before, structure };
     }
 
     // A new policy takes the plans of an equal one. Their rows in plan memory are then found once for both.
-    for (const record of before ? [] : kept.splice(0))
-      getOrCompute(byRules, describeRules(record.structure.policy), () => record);
+    if (before === undefined) {
+      for (const record of kept.values())
+        getOrCompute(byRules, describeRules(record.structure.policy), () => record);
+      kept.clear();
+    }
 
     const shared = getOrCompute(byRules, describeRules(structure.policy), () => {
       const plans = markWithheld(structure.policy, updatePlans(structure, before?.plans));

@@ -16,10 +16,7 @@ import { computeRoundPeriod, expireTrack, type Track } from "../health/track.ts"
 import type { HealthStatus } from "../health/types.ts";
 import { type EndpointVerdict, VERDICT_UNPROBED } from "../health/verdict.ts";
 import type { Policy } from "../resource/types.ts";
-import { withItsBranches } from "../steer/branches.ts";
-import { structuresOf } from "../steer/compose.ts";
 import { createGroups, type Group } from "../steer/groups.ts";
-import type { PolicyStructure } from "../steer/lines.ts";
 import { relieve } from "../steer/relief.ts";
 import { type Strength, strengthOf } from "../steer/strength.ts";
 import { balanceOf, isBalanced, reliefOf, sharedRelief, silentLoads } from "./balance.ts";
@@ -35,7 +32,12 @@ import { findDrainFollower, type LoadTable } from "./loads.ts";
 import { markNewcomers } from "./newcomers.ts";
 import { judgePlaces } from "./places.ts";
 import { putRecords } from "./plan-changes.ts";
-import { classifyChange, compareGroups, createRecordUpdater } from "./plan-records.ts";
+import {
+  classifyChange,
+  compareGroups,
+  createRecordUpdater,
+  matchRecords,
+} from "./plan-records.ts";
 import { judgeByProbes } from "./probe-verdicts.ts";
 import { judgeStarts } from "./starts.ts";
 import {
@@ -263,7 +265,7 @@ export function planAll(
   regionsOf: (map: string) => readonly Region[] = (map) => core.mapFacts.get(map)!.regions,
 ): PlanSet {
   const table = createGroups(endpoints);
-  const structures = structuresOf(desired.policies, regionsOf, table).flatMap(withItsBranches);
+  const matches = matchRecords(core.policies, desired.policies, regionsOf, table);
   const { groups } = table;
   const verdicts = settledVerdicts(core, endpoints, judged, now);
   const silent = silentLoads(core, { endpoints, verdicts });
@@ -279,26 +281,21 @@ export function planAll(
   const changed = compareGroups(core.planned, planned);
   const update = createRecordUpdater(planned, changed, now);
   const hasSameGroups = changed !== null && sameValue(core.planned.groups, groups);
-  const known = structures.map((structure) => {
-    const before = core.policies.get(structure.policy.id);
-    if (before === undefined || !hasSameRules(before.structure, structure)) return null;
-    return update(hasSameGroups ? before.structure : structure, before);
+  const known = matches.map(({ policy, model, before }) => {
+    if (before === undefined) return null;
+    return update(hasSameGroups ? before.structure : { ...model, policy }, before);
   });
   // New policies come last, so that they find the plans of all others.
-  const records = known.map((record, i) => record ?? update(structures[i]!));
+  const records = known.map((record, i) => record ?? update(matches[i]!.model));
 
   const shared = { ...planned, balance: balanceOf(core, planned, records, now) };
   const policies = new Map<string, PolicyRecord>();
   const shareRows = createRowSharer(shared, now, false);
-  for (const record of records) {
-    const { id } = record.structure.policy;
-    policies.set(id, shareRows(record, core.policies.get(id) === record ? record : undefined));
-  }
+  matches.forEach(({ policy, before }, i) => {
+    const record = records[i]!;
+    policies.set(policy.id, shareRows(record, record === before ? before : undefined));
+  });
   return { policies, planned: shared };
-}
-
-function hasSameRules(a: PolicyStructure, b: PolicyStructure): boolean {
-  return a.regions === b.regions && sameValue(a.policy, b.policy) && sameValue(a.named, b.named);
 }
 
 /** The verdicts, indexed as in the published plans. A removed endpoint keeps its last verdict. */

@@ -67,7 +67,7 @@ export interface SavedSteering {
 
 /** The policies of one configuration with their rows. */
 export interface PlanSet {
-  readonly policies: ReadonlyMap<string, PolicyRecord>;
+  readonly policies: Map<string, PolicyRecord>;
   readonly planned: PlannedWith;
 }
 

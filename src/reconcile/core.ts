@@ -328,7 +328,8 @@ function markPlaceholders(core: ControlCore, apexes: readonly string[]): void {
 }
 
 function markSteeringInForce(core: ControlCore): void {
-  core.policiesInForce = new Set(core.policies.keys());
+  // Other policies come with another map, so its keys stay as they are.
+  core.policiesInForce = core.policies;
   forgetShortages(core);
   core.steeringDirty = false;
   core.hasStarted = true;

@@ -20,7 +20,7 @@ import { isAwaitingOutcomes } from "../planning/plan.ts";
 import { plansOf } from "../planning/plan-contents.ts";
 import { served } from "../planning/state.ts";
 import { parentOf, resourceOf, zoneAbove } from "../resource/changes.ts";
-import { countPlanRows } from "../resource/equal-policies.ts";
+import { countPolicyRows, listPolicyKinds } from "../resource/equal-policies.ts";
 import { isBranch, withBranches } from "../resource/shares.ts";
 import type { Policy, Pool } from "../resource/types.ts";
 import { regionsOfPolicy } from "../steer/site-region.ts";
@@ -175,12 +175,14 @@ function hasAliasPolicies({ desired }: ControlCore, { waiting }: ZoneRecord): bo
 
 /** The new steering removes a policy, which the served version of a zone may still name. */
 function dropsPolicy({ desired, policiesInForce }: ControlCore): boolean {
-  return policiesInForce.values().some((id) => !isHidden(id) && !hasPolicy(desired, id));
+  return policiesInForce.keys().some((id) => !isHidden(id) && !hasPolicy(desired, id));
 }
 
 /** Every policy has a map that could be compiled; without it there are no regions to plan for. */
 export function mapsComplete(core: ControlCore): boolean {
-  return core.desired.policies.every(({ map }) => (core.maps.get(map)?.built ?? null) !== null);
+  return listPolicyKinds(core.desired.policies).every(
+    ({ sample }) => core.maps.get(sample.map)?.built,
+  );
 }
 
 /**
@@ -189,10 +191,12 @@ export function mapsComplete(core: ControlCore): boolean {
  */
 export function refusePlans({ desired, maps }: ControlCore): Fault | null {
   const policies = withBranches(desired.policies);
-  const rows = countPlanRows(
+  const rows = countPolicyRows(
     policies,
     (policy) => regionsOfPolicy(policy, maps.get(policy.map)!.regions).length,
   );
+
+  if (rows <= POLICY_REGIONS_MAX && policies.length <= STAGE_POLICIES_MAX) return null;
 
   // A plan row refers to a stage or branch by its number. The hidden policies of ALIAS records are numbered last,
   // so they count only if one of them is a branch.

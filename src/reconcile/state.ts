@@ -138,7 +138,7 @@ export interface ControlCore extends SteeringCore {
   isSteeringDelayed: boolean;
 
   /** Policies that a zone may name without new steering. */
-  policiesInForce: ReadonlySet<string>;
+  policiesInForce: Pick<ReadonlySet<string>, "has" | "keys" | "size">;
   /** By apex: the versions of policies that the signed zones in the table cover (signed-zones.ts). */
   readonly signedVersions: Map<string, SignedFacts["versions"]>;
   /** By apex: why a zone cannot be signed as it is wanted. */

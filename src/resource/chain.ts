@@ -7,7 +7,7 @@
 import { indexById, remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { changesOf } from "../base/sorted-list.ts";
-import { createPolicyFilter } from "./changes.ts";
+import { createPolicyFilter, createPolicyFinder, type PolicyFinder } from "./changes.ts";
 import { steeringIn } from "./steered-names.ts";
 import type { DesiredState, GeoMatch, Policy } from "./types.ts";
 
@@ -16,6 +16,12 @@ const PREFIX = "policy:";
 /** The policy that an entry of a list of pools names; null if it is a pool. */
 export function namedPolicy(entry: string): string | null {
   return entry.startsWith(PREFIX) ? entry.slice(PREFIX.length) : null;
+}
+
+/** Undefined for a pool, and for a policy that does not exist. */
+export function findNamedPolicy(entry: string, byId: PolicyFinder): Policy | undefined {
+  const id = namedPolicy(entry);
+  return id === null ? undefined : byId.get(id);
 }
 
 /** Policies that the rows of `match` name, each once. */
@@ -35,13 +41,13 @@ export interface Reach {
 }
 
 /** Everything that may answer for a policy. */
-export function reachOf(policy: Policy, byId: ReadonlyMap<string, Policy>): Reach {
+export function reachOf(policy: Policy, byId: PolicyFinder): Reach {
   const policies = new Set([policy]);
   const pools = new Set<string>();
   // A set that grows while it is walked is walked to its new end.
   for (const { match } of policies) {
     for (const entry of match.flatMap((row) => row.pools)) {
-      const named = byId.get(namedPolicy(entry) ?? "");
+      const named = findNamedPolicy(entry, byId);
       if (named === undefined) pools.add(entry);
       else policies.add(named);
     }
@@ -64,7 +70,9 @@ export function findChangedPolicies(
     if (match.some((row) => row.pools.some((pool) => pools.has(pool)))) policies.add(id);
   }
   for (const policy of listOuterPolicies(after.policies)) {
-    const named = [...reachOf(policy, indexById(after.policies)).policies].flatMap(namedBy);
+    const named = [...reachOf(policy, createPolicyFinder(after.policies)).policies].flatMap(
+      namedBy,
+    );
     if (named.some((id) => policies.has(id))) policies.add(policy.id);
   }
   return policies;

@@ -5,7 +5,7 @@
  * After an edit of a few rows all others are the same objects as before (src/config/edit.ts). So
  * whatever follows the configuration can skip them.
  */
-import { remembered } from "../base/remembered.ts";
+import { indexById, remembered } from "../base/remembered.ts";
 import {
   arrayWithChanges,
   changesOf,
@@ -88,6 +88,13 @@ export function resourceOf<T extends { readonly id: string }>(
   id: string,
 ): T | undefined {
   return findRow(list, id, idOf);
+}
+
+export type PolicyFinder = Pick<ReadonlyMap<string, Policy>, "get">;
+
+/** Needs no index of all policies, unless one is missing or the list is not sorted. */
+export function createPolicyFinder(policies: readonly Policy[]): PolicyFinder {
+  return { get: (id) => resourceOf(policies, id) ?? indexById(policies).get(id) };
 }
 
 /** The zone that answers for a name. */

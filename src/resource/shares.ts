@@ -13,8 +13,8 @@
  *   H2  The id of a branch has the names that lead to it, and no weight or position. Its hash seed
  *       follows from the id, so other weights or other neighbours move no more clients than they must.
  */
-import { namedBy, namedPolicy } from "./chain.ts";
-import { createPolicyFilter } from "./changes.ts";
+import { findNamedPolicy, namedBy } from "./chain.ts";
+import { createPolicyFilter, createPolicyFinder, type PolicyFinder } from "./changes.ts";
 import type { GeoMatch, Policy } from "./types.ts";
 
 /** Branches of one policy, those of its branches included: each has a plan for every region. */
@@ -71,12 +71,12 @@ export function isBranch(id: string): boolean {
 type Way = readonly string[];
 
 /** Gives all ways through the shares of a policy; of more than BRANCHES_MAX only one more. */
-export function createWays(byId: ReadonlyMap<string, Policy>): (policy: Policy) => readonly Way[] {
+export function createWays(byId: PolicyFinder): (policy: Policy) => readonly Way[] {
   const known = new Map<Policy, readonly Way[]>();
   const bounded = (ways: readonly Way[]): readonly Way[] =>
     [...new Map(ways.map((way) => [way.join(MARK), way])).values()].slice(0, BRANCHES_MAX + 1);
   const ofEntry = (entry: string): readonly Way[] => {
-    const named = byId.get(namedPolicy(entry) ?? "");
+    const named = findNamedPolicy(entry, byId);
     return named === undefined ? [[]] : ofPolicy(named);
   };
   const ofRow = (row: GeoMatch): readonly Way[] => {
@@ -122,7 +122,7 @@ export function withBranches(policies: readonly Policy[]): readonly Policy[] {
 }
 
 function expand(policies: readonly Policy[]): readonly Policy[] {
-  const waysOf = createWays(new Map(policies.map((policy) => [policy.id, policy])));
+  const waysOf = createWays(createPolicyFinder(policies));
   return policies.flatMap((policy) => {
     if (!hasShares(policy) && namedBy(policy).length === 0) return policy;
     // The stage is decided before the branch.

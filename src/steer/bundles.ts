@@ -12,9 +12,12 @@
  */
 import { isHidden } from "../base/alias-id.ts";
 import { hashText, mixHash } from "../base/hash.ts";
+import { indexById } from "../base/remembered.ts";
 import { ANSWERS_MAX } from "../layout/limits.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { reachOf } from "../resource/chain.ts";
+import { createPolicyFinder } from "../resource/changes.ts";
+import { listPolicyKinds } from "../resource/equal-policies.ts";
 import type { DesiredState, Endpoint, Policy, Pool } from "../resource/types.ts";
 import { familiesOf } from "./endpoints.ts";
 
@@ -47,13 +50,15 @@ export function indexPolicies({
   pools,
   policies,
 }: Pick<DesiredState, "pools" | "policies">): PolicyIndex {
-  const byId = new Map(policies.map((policy) => [policy.id, policy]));
+  const finder = createPolicyFinder(policies);
   const poolsById = new Map(pools.map((pool) => [pool.id, pool]));
   const known = new Map<string, Candidates>();
   return {
-    byId,
+    get byId() {
+      return indexById(policies);
+    },
     candidatesOf(policy) {
-      const reach = reachOf(policy, byId);
+      const reach = reachOf(policy, finder);
       // A plan has the picker of one policy, but may serve a family from the pools of another.
       const answers = Math.max(...[...reach.policies].map(answersOf));
       const ids = [...reach.pools].sort();
@@ -77,13 +82,18 @@ export function indexPolicies({
 export function bundledFamilies(
   state: Pick<DesiredState, "pools" | "policies">,
 ): (policy: Policy) => number {
-  if (state.policies.every((policy) => answersOf(policy) === 1)) return () => 0;
+  if (!mayBundle(state.policies)) return () => 0;
   const { candidatesOf } = indexPolicies(state);
   return (policy) => candidatesOf(policy).bundled;
 }
 
+/** If not, the pools have no bearing on `bundledFamilies`. */
+export function mayBundle(policies: readonly Policy[]): boolean {
+  return listPolicyKinds(policies).some(({ sample }) => answersOf(sample) !== 1);
+}
+
 /** Endpoints in one answer of a policy's own picker at most. */
-function answersOf({ picker, answers }: Policy): number {
+function answersOf({ picker, answers }: Pick<Policy, "picker" | "answers">): number {
   return picker === "all" || picker === "independent"
     ? ANSWERS_MAX
     : Math.min(answers, ANSWERS_MAX);

@@ -14,9 +14,10 @@
  * Steps with shares stay in the line as they are (`Line.steps`); `branches.ts` takes them apart.
  */
 import { assert } from "../base/assert.ts";
-import { getOrCompute, indexById, remembered } from "../base/remembered.ts";
+import { getOrCompute, remembered } from "../base/remembered.ts";
 import type { Region } from "../geo/types.ts";
 import { namedBy, namedPolicy, sharedPools } from "../resource/chain.ts";
+import { createPolicyFinder } from "../resource/changes.ts";
 import { hasShares, isBranch, policyOfBranch, stepsOf, withBranches } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import { branchOut } from "./branches.ts";
@@ -43,6 +44,16 @@ export function structuresOf(
   regionsOf: (map: string) => readonly Region[],
   table: GroupTable,
 ): readonly PolicyStructure[] {
+  return policies.map(createStructureMaker(policies, regionsOf, table));
+}
+
+/** Gives the structure of one of these policies. Groups are numbered in the order of the calls. */
+export function createStructureMaker(
+  policies: readonly Policy[],
+  regionsOf: (map: string) => readonly Region[],
+  table: GroupTable,
+): (policy: Policy) => PolicyStructure {
+  const byId = createPolicyFinder(policies);
   const findPlain = createStructureFinder(table);
   const made = new Map<string, PolicyStructure>();
   // What a policy names is asked about its own regions, of which it may have one more than they do.
@@ -55,7 +66,7 @@ export function structuresOf(
     const plain = findPlain(policy, regions);
     const parts = new Map(
       namedBy(policy).map((id) => {
-        const part = indexById(policies).get(id);
+        const part = byId.get(id);
         assert(part?.map === policy.map, `policy ${policy.id} names ${id}, which has another map`);
         return [id, make(part, regions)];
       }),
@@ -64,11 +75,16 @@ export function structuresOf(
     made.set(key, structure);
     return structure;
   };
-  const all = withBranches(policies).filter(({ id }) => isBranch(id));
-  const branches = Map.groupBy(all, ({ id }) => policyOfBranch(id));
-  return policies.map((one) =>
-    branchOut(make(one, regionsOfPolicy(one, regionsOf(one.map))), branches.get(one.id)),
+  const all = withBranches(policies);
+  const branches = Map.groupBy(
+    all === policies ? [] : all.filter(({ id }) => isBranch(id)),
+    ({ id }) => policyOfBranch(id),
   );
+  return (policy) =>
+    branchOut(
+      make(policy, regionsOfPolicy(policy, regionsOf(policy.map))),
+      branches.get(policy.id),
+    );
 }
 
 /** All that the lines of a policy depend on. With `skip` they name their policy. */

@@ -3,10 +3,11 @@
  * The preferred sites of each region, as if every site had free capacity: by the plan, which
  * depends on distance, or by the scorer and allocator of the policy.
  */
-import { indexById } from "../base/remembered.ts";
+import { indexById, remembered } from "../base/remembered.ts";
 import { planStates } from "../layout/plan.ts";
 import type { Policy, Pop } from "../resource/types.ts";
 import { allocators, type Scored } from "./allocate.ts";
+import type { Line } from "./lines.ts";
 import type { RegionPlan } from "./region-plan.ts";
 import { type BalanceInput, type Row, type Rows, rowAt, siteRanks } from "./rows.ts";
 import { type Candidate, scorers, type Way } from "./score.ts";
@@ -41,10 +42,12 @@ export function concernedOf({
   loads,
 }: Pick<BalanceInput, "policies" | "index" | "loads">): readonly boolean[] {
   const reporting = new Set(index.endpoints.flatMap(({ id, pool }) => (loads.has(id) ? pool : [])));
+  const hasReports = remembered((lines: readonly Line[]) =>
+    lines.some(({ own }) => own.some(({ pool }) => reporting.has(pool))),
+  );
   return policies.map(
-    ({ structure: { policy, named = [], lines } }) =>
-      [policy, ...named].some(isBalanced) ||
-      lines.some(({ own }) => own.some(({ pool }) => reporting.has(pool))),
+    ({ structure: { policy, named, lines } }) =>
+      isBalanced(policy) || (named?.some(isBalanced) ?? false) || hasReports(lines),
   );
 }
 

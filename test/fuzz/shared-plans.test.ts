@@ -16,6 +16,7 @@ import { compileAll } from "../../src/offline/compiled.ts";
 import { createQueryCounts } from "../../src/planning/answers.ts";
 import { estimateOf } from "../../src/planning/estimate.ts";
 import { plansOf } from "../../src/planning/plan-contents.ts";
+import { resourceOf } from "../../src/resource/changes.ts";
 import { describeOptions } from "../../src/resource/equal-policies.ts";
 import { structuresOf } from "../../src/steer/compose.ts";
 import { createGroups } from "../../src/steer/groups.ts";
@@ -47,12 +48,13 @@ function start(t, sections) {
   let now = 0;
   const wait = (ms) => compiled.feed({ kind: "tick", now: (now += ms) });
   const reload = () => {
-    compiled.feed({
-      kind: "configured",
-      now,
-      state: desiredState(folder, text()),
-      tableInForce: false,
+    // As on a server, unchanged policies stay the same objects.
+    const state = desiredState(folder, text());
+    const policies = state.policies.map((policy) => {
+      const before = resourceOf(compiled.core.desired.policies, policy.id);
+      return sameValue(before, policy) ? before : policy;
     });
+    compiled.feed({ kind: "configured", now, state: { ...state, policies }, tableInForce: false });
     assert.deepEqual(compiled.core.refusal, []);
   };
   return { ...compiled, wait, reload };
@@ -129,7 +131,7 @@ for (const [policies, regions] of [
   [12, 11],
   [270, 250],
 ]) {
-  test(`new policies beside ${policies} others get the table and answers of a start, also in a drain`, (t) => {
+  test(`policies that come and go beside ${policies} others give the table and answers of a start, also in a drain`, (t) => {
     const random = createPrng(SEED + regions);
     const below = (n) => nextRandom(random) % n;
     const sections = createSections(policies, regions);
@@ -137,6 +139,8 @@ for (const [policies, regions] of [
     const server = start(t, sections);
     const describe = ({ core, publisher }) => ({
       digest: hex(publisher.image.directory.digest),
+      groups: core.planned.groups,
+      order: [...core.policies.keys()],
       rows: [...core.policies.keys()].sort().map((policy) => readRows(publisher, policy)),
     });
 
@@ -144,6 +148,7 @@ for (const [policies, regions] of [
       // Its id comes before or behind the others, and its rules are often those of one of them.
       const rules = below(3) > 0 ? sections.policies[`n${below(10)}`] : drawPolicy(random);
       sections.policies[`${"az"[below(2)]}${below(6)}`] = structuredClone(rules);
+      if (below(2) === 0) delete sections.policies[`${"az"[below(2)]}${below(6)}`];
       if (below(3) === 0) sections.pops[`pop${below(2)}`].drain = below(2) === 0;
       server.reload();
       for (const ms of [250, DAY_MS]) server.wait(ms);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds before a change whether the table has room for its maps, policies and endpoints. */
 
+import { remembered } from "../../base/remembered.ts";
 import { sameValue } from "../../base/same-value.ts";
 import type { FieldError } from "../../http/problem.ts";
 import { ENDPOINT_SIZE, POLICY_SIZE } from "../../layout/gen/table.ts";
@@ -78,5 +79,9 @@ function estimateSteering({ policies, pools }: DesiredState): number {
       (endpoint) => ENDPOINT_SIZE + id.length + endpoint.id.length + measureData(endpoint),
     ),
   );
-  return ofPools + sum(policies, ({ id }) => POLICY_SIZE + id.length);
+  return ofPools + measurePolicies(policies);
 }
+
+const measurePolicies = remembered((policies: DesiredState["policies"]) =>
+  sum(policies, ({ id }) => POLICY_SIZE + id.length),
+);

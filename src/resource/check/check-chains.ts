@@ -8,7 +8,14 @@
  */
 
 import { SHARES_DEPTH_MAX } from "../../layout/limits.ts";
-import { listOuterPolicies, namedBy, namedPolicy, reachOf, sharedPools } from "../chain.ts";
+import {
+  findNamedPolicy,
+  listOuterPolicies,
+  namedBy,
+  namedPolicy,
+  reachOf,
+  sharedPools,
+} from "../chain.ts";
 import { keysOf } from "../issues.ts";
 import { type Path, valueAt } from "../place.ts";
 import { policyFields } from "../schema/schema.ts";
@@ -79,7 +86,7 @@ export function checkSkip(policy: Policy, context: CheckContext): void {
 function linksOf(from: Policy, context: CheckContext): Link[] {
   return from.match.flatMap((row) =>
     entriesOf(from, row, context).flatMap(({ entry, path }) => {
-      const to = context.policies.get(namedPolicy(entry) ?? "");
+      const to = findNamedPolicy(entry, context.policies);
       return to === undefined ? [] : [{ from, to, path }];
     }),
   );

@@ -3,17 +3,20 @@
  * Shared by all checks: the state with its indices, the lookup of places in the text, the list of
  * findings.
  *
- * The indices are built once, because checks that searched lists would take minutes for the ten
- * thousand policies of a large operator.
+ * The indices are built once for each list. Policies are found by binary search, since a large operator has ten
+ * thousand of them, and each change gives a new list.
  */
 
 import { type Fault, type FaultKey, fault } from "../../base/faults.ts";
 import { indexById, remembered } from "../../base/remembered.ts";
+import { createPolicyFinder, type PolicyFinder } from "../changes.ts";
 import type { Decoded } from "../decode/decode.ts";
 import { type Path, type PlaceOf, pathText } from "../place.ts";
 import type { SectionName } from "../schema/schema.ts";
 import { suggestionText } from "../suggest.ts";
-import type { Endpoint, GeoMap, Policy, Pool } from "../types.ts";
+import type { Endpoint, GeoMap, Pool } from "../types.ts";
+
+type KnownIds = Pick<ReadonlySet<string>, "has"> & Iterable<string>;
 
 export interface CheckContext {
   readonly decoded: Decoded;
@@ -21,10 +24,10 @@ export interface CheckContext {
   readonly raw: unknown;
   readonly placeOf: PlaceOf;
   /** Valid targets of references. Broken resources are included, to avoid follow-up faults. */
-  readonly ids: Readonly<Record<SectionName, ReadonlySet<string>>>;
+  readonly ids: Readonly<Record<SectionName, KnownIds>>;
   readonly pools: ReadonlyMap<string, Pool>;
   readonly maps: ReadonlyMap<string, GeoMap>;
-  readonly policies: ReadonlyMap<string, Policy>;
+  readonly policies: PolicyFinder;
   /** Endpoints of policies that were asked for already; see `check-policies.ts`. */
   readonly endpoints: Map<string, readonly (readonly [string, Endpoint])[] | null>;
   /** Rows without an address of a type, by policy and type; null: there is none. */
@@ -35,6 +38,7 @@ export interface CheckContext {
 
 export function createContext(decoded: Decoded, raw: unknown, placeOf: PlaceOf): CheckContext {
   const { state, broken } = decoded;
+  const policies = createPolicyFinder(state.policies);
   const ids = {
     pops: idsOf(state.pops, broken.pops),
     probes: idsOf(state.probes, broken.probes),
@@ -42,7 +46,10 @@ export function createContext(decoded: Decoded, raw: unknown, placeOf: PlaceOf):
     sources: idsOf(state.sources ?? [], broken.sources),
     pools: idsOf(state.pools, broken.pools),
     maps: idsOf(state.maps, broken.maps),
-    policies: idsOf(state.policies, broken.policies),
+    policies: {
+      has: (id: string) => broken.policies.has(id) || policies.get(id) !== undefined,
+      [Symbol.iterator]: () => idsOf(state.policies, broken.policies).values(),
+    },
     keys: idsOf(state.keys, broken.keys),
     remotes: idsOf(state.remotes, broken.remotes),
     signing: idsOf(state.signing ?? [], broken.signing),
@@ -56,7 +63,7 @@ export function createContext(decoded: Decoded, raw: unknown, placeOf: PlaceOf):
     ids,
     pools: indexById(state.pools),
     maps: indexById(state.maps),
-    policies: indexById(state.policies),
+    policies,
     endpoints: new Map(),
     rowsWithout: new Map(),
     faults: [],

@@ -14,7 +14,7 @@ import { findChangedPolicies, listOuterPolicies, namedBy } from "../chain.ts";
 import { createPolicyFilter, policyChanges } from "../changes.ts";
 import type { Decoded } from "../decode/decode.ts";
 import type { WrittenSteer } from "../decode/decode-zones.ts";
-import { countPlanRows } from "../equal-policies.ts";
+import { countPolicyRows } from "../equal-policies.ts";
 import { type Path, type PlaceOf, placeNowhere, valueAt } from "../place.ts";
 import type { SectionName } from "../schema/schema.ts";
 import type { Period, PlainState, Policy, Pool, Pop, Probe } from "../types.ts";
@@ -45,7 +45,9 @@ export interface PassedChecks {
   readonly state: PlainState;
   /** By their resource or a text. */
   readonly general: Set<object | string>;
-  /** By id: the check of the policy itself, and those of the ways in which names use it. */
+  /** Ids of the policies whose own check has not passed. */
+  readonly duePolicies: Set<string>;
+  /** By id of a policy: the checks of the ways in which names use it. */
   readonly byPolicy: Map<string, Set<object | string>>;
   /** Groups of steered names that have all passed. It is replaced when the check of a name may no longer hold. */
   readonly names: WeakSet<object>;
@@ -54,18 +56,25 @@ export interface PassedChecks {
 /** Those that still hold for `state`. It uses up `last`. */
 export function keepPassed(last: PassedChecks | null, state: PlainState): PassedChecks {
   const common = ["written", "loads", "sources", "pops", "probes", "maps"] as const;
-  if (last === null || common.some((part) => last.state[part] !== state[part]))
-    return { state, general: new Set(), byPolicy: new Map(), names: new WeakSet() };
+  if (last === null || common.some((part) => last.state[part] !== state[part])) {
+    const duePolicies = new Set(state.policies.map(({ id }) => id));
+    return { state, general: new Set(), duePolicies, byPolicy: new Map(), names: new WeakSet() };
+  }
   if (last.state.pools === state.pools && last.state.policies === state.policies) return last;
 
-  const { byPolicy } = last;
+  const { duePolicies, byPolicy } = last;
   const count = byPolicy.size;
-  for (const id of findChangedPolicies(last.state, state)) byPolicy.delete(id);
+  const { put, removed } = policyChanges(last.state, state);
   // An equal policy may be written differently, and the checks also read that.
-  for (const { id } of policyChanges(last.state, state).put) byPolicy.delete(id);
+  for (const id of [...findChangedPolicies(last.state, state), ...put.map(({ id }) => id)]) {
+    byPolicy.delete(id);
+    duePolicies.add(id);
+  }
+  for (const id of removed) duePolicies.delete(id);
 
   const general = new Set(state.pools.filter((pool) => last.general.has(pool)));
-  return { state, general, byPolicy, names: byPolicy.size === count ? last.names : new WeakSet() };
+  const names = byPolicy.size === count ? last.names : new WeakSet();
+  return { state, general, duePolicies, byPolicy, names };
 }
 
 /** All names that use a policy in the same way pass or fail together. */
@@ -108,15 +117,6 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
     check(subject, context);
     if (context.faults.length === before) keys.add(key);
   };
-  const checkPolicies = (): void => {
-    for (const policy of state.policies)
-      checkOnce(
-        policy,
-        checkPolicy,
-        policy,
-        getOrCompute(passed.byPolicy, policy.id, () => new Set()),
-      );
-  };
 
   for (const pop of state.pops) {
     checkPop(pop, context);
@@ -128,7 +128,7 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
   for (const source of state.sources ?? []) checkSource(source, context);
   for (const pool of state.pools) checkOnce(pool, checkPool);
   for (const map of state.maps) checkOnce(map, checkMap);
-  checkOnce(context, checkPolicies, "policies");
+  checkDuePolicies(context, passed);
   // The findings of chains also depend on which policies have names.
   if (listOuterPolicies(state.policies).length > 0) checkChains(context);
   else checkOnce(context, checkChains, "chains");
@@ -142,6 +142,15 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
     if (key !== null) refer(context, "keys", key, ["remotes", id, "key"]);
   }
   checkLimits(context);
+}
+
+function checkDuePolicies(context: CheckContext, { duePolicies, byPolicy }: PassedChecks): void {
+  for (const id of [...duePolicies].sort()) {
+    const before = context.faults.length;
+    checkPolicy(context.policies.get(id)!, context);
+    if (context.faults.length === before) duePolicies.delete(id);
+    getOrCompute(byPolicy, id, () => new Set());
+  }
 }
 
 /** The part of `checkState` that is about `policies` and the steered names, each by itself (edit.ts). */
@@ -271,7 +280,7 @@ export function checkPlanRows(
   regionCounts: ReadonlyMap<string, number>,
   placeOf: PlaceOf,
 ): readonly Fault[] {
-  const count = countPlanRows(policies, ({ map }) => regionCounts.get(map) ?? 0);
+  const count = countPolicyRows(policies, ({ map }) => regionCounts.get(map) ?? 0);
   const words = "plan rows (policies times regions of their maps)";
   const place = () => placeOf(["policies"], "key");
   return limitFaults(count, POLICY_REGIONS_MAX, NEAR_RATIO, words, place);

@@ -3,7 +3,8 @@
  * Whether the plans of more policies fit. Planning cannot be stopped, and is needed again at each start, so steering
  * that is too large has to be refused before it is in force.
  */
-import type { DesiredState, GeoMap, Policy } from "../../resource/types.ts";
+import { listPolicyKinds } from "../../resource/equal-policies.ts";
+import type { DesiredState, GeoMap } from "../../resource/types.ts";
 import { explainShortage, MIB, measureRoom } from "./room.ts";
 
 type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
@@ -53,8 +54,7 @@ export function estimateSteering({ maps, policies, pools }: Steering) {
   const counted = new Set<string>();
   const isFirst = (key: string): boolean => counted.size < counted.add(key).size;
 
-  for (const policy of policies) {
-    if (!isFirst(describePolicy(policy))) continue;
+  for (const { sample: policy } of listPolicyKinds(policies)) {
     const regions = regionCounts.get(policy.map) ?? 1;
     const used = [...new Set(policy.match.flatMap((rule) => rule.pools))];
     const pops = used.reduce((sum, pool) => sum + (popCounts.get(pool) ?? 0), 0);
@@ -70,13 +70,4 @@ export function estimateSteering({ maps, policies, pools }: Steering) {
 function countPlaces({ isBuiltin, cityFile, countryFile }: GeoMap): number {
   if (isBuiltin || cityFile !== "") return REGIONS.states;
   return countryFile === "" ? 1 : REGIONS.countries;
-}
-
-const descriptions = new WeakMap<Policy, string>();
-
-/** Equal for policies that differ only in their ids. */
-function describePolicy(policy: Policy): string {
-  const text = descriptions.get(policy) ?? JSON.stringify({ ...policy, id: "" });
-  descriptions.set(policy, text);
-  return text;
 }

@@ -3,7 +3,7 @@
  * Desired state → Steering segment: policies, endpoints and POPs, to which plans and answers refer
  * by number.
  *
- * All of it is in one segment, because it is small and changes only with pools or
+ * All of it is in one segment, because it changes only with pools or
  * policies. Values that change with health and load are in plan memory.
  *
  * Invariants
@@ -15,7 +15,6 @@
 
 import { addressFromText } from "../../base/address.ts";
 import { type Fault, type FaultKey, fault } from "../../base/faults.ts";
-import { nameHash } from "../../base/hash.ts";
 import { bad, good, type Result } from "../../base/result.ts";
 import { plainId } from "../../base/staged-id.ts";
 import { typeNumber } from "../../dns/iana.ts";
@@ -26,28 +25,29 @@ import {
   ENDPOINT_FLAG_RECORDS,
   ENDPOINT_FLAG_V4,
   ENDPOINT_FLAG_V6,
-  POLICY_FLAG_BUNDLED_V4,
-  POLICY_FLAG_IGNORE_ECS,
-  POLICY_FLAG_SITE,
-  POLICY_FLAG_TARGET_HASH,
   SEGMENT_KIND_STEERING,
 } from "../../layout/gen/enums.ts";
 import * as layout from "../../layout/gen/table.ts";
 import { ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../../layout/limits.ts";
-import { countPlanRows } from "../../resource/equal-policies.ts";
+import { countPolicyRows, listPolicyKinds } from "../../resource/equal-policies.ts";
 import { withBranches } from "../../resource/shares.ts";
 import type { DesiredState, Endpoint, Policy, Pop } from "../../resource/types.ts";
-import { bundledFamilies } from "../../steer/bundles.ts";
 import type { Digest } from "../digest.ts";
 import { microdegrees } from "./build-map.ts";
 import { putRecordNode, putRecords, type RecordWriter } from "./endpoint-records.ts";
+import {
+  countRegions,
+  hashSeed,
+  type MapSize,
+  putPolicies,
+  type WrittenPolicies,
+} from "./steering-policies.ts";
 import {
   align,
   type BuiltSegment,
   beginSegment,
   createWriter,
   endSegment,
-  put8,
   put16,
   put32,
   putOctets,
@@ -69,21 +69,21 @@ export interface BuiltSteering extends BuiltSegment {
   readonly endpointSeeds: readonly number[];
   /** Per policy, in the order of policyIndex: its plan rows. */
   readonly policyRows: readonly number[];
+  readonly written: WrittenPolicies;
 }
-
-/** What steering needs of a map: its id and its number of regions. */
-export type MapSize = Readonly<{ id: string; regionCount: number }>;
 
 /**
  * Builds the segment. `maps` are those of the directory; policies name them by their place in the
  * order of ids. Faults: TABLE_REFERENCE if something names what is not there, TABLE_TOO_MANY.
+ * Unchanged policies are copied from the segment `before`.
  */
 export function buildSteering(
   state: Pick<DesiredState, "pops" | "pools" | "policies">,
   maps: readonly MapSize[],
   digest: Digest,
+  before?: BuiltSteering,
 ): Result<BuiltSteering> {
-  const policies = byId(withBranches(state.policies), (one) => one.id);
+  const policies = withBranches(state.policies);
   const pops = byId(state.pops, (one) => one.id);
   const endpoints = byId(
     state.pools.flatMap((pool) =>
@@ -95,10 +95,10 @@ export function buildSteering(
   const mapIndex = indexOf(sortedMaps);
   const popIndex = indexOf(pops);
   const faults = findFaults(policies, endpoints, mapIndex, popIndex);
-  const countRegions = (one: Policy): number =>
-    (sortedMaps[mapIndex.get(one.map) ?? -1]?.regionCount ?? 0) + siteRows(one);
-  const policyRows = policies.map(countRegions);
-  faults.push(...sizeFaults(countPlanRows(policies, countRegions), endpoints.length, pops.length));
+  const rows = countPolicyRows(policies, (policy) =>
+    countRegions(policy, sortedMaps[mapIndex.get(policy.map) ?? -1]),
+  );
+  faults.push(...sizeFaults(rows, endpoints.length, pops.length));
   if (faults.length > 0) return bad(faults);
 
   const w = createWriter(4096 + endpoints.length * 96 + policies.length * 64);
@@ -112,18 +112,8 @@ export function buildSteering(
   put32(w, head + layout.STEERING_POPS, skip(w, pops.length * layout.POP_SIZE));
   const listAt = (field: number): number => w.view.getUint32(head + field, true);
   const records: RecordWriter = { w, known: new Map() };
-  const bundledOf = bundledFamilies(state);
-  // Earlier versions refuse the flag, so it is set only where it can matter.
-  const picksByName = policies.some(({ picker }) => picker === "name");
-  policies.forEach((one, i) => {
-    const at = listAt(layout.STEERING_POLICIES) + i * layout.POLICY_SIZE;
-    const target = picksByName && one.target !== undefined ? nameFromText(one.target) : null;
-    if (target !== null) put32(w, skip(w, 4), nameHash(target, 0, target.length) >>> 0);
-    putPolicy(w, at, one, mapIndex.get(one.map)!, policyRows[i]!, digest);
-    const bundled = bundledOf(one) * POLICY_FLAG_BUNDLED_V4;
-    const named = target === null ? 0 : POLICY_FLAG_TARGET_HASH;
-    put16(w, at + layout.POLICY_FLAGS, CLIENT_FLAGS[one.client] | bundled | named);
-  });
+  const input = { state, maps: sortedMaps, digest, before };
+  const written = putPolicies(w, listAt(layout.STEERING_POLICIES), input);
   const weightOf = ownWeights(endpoints);
   endpoints.forEach((one, i) => {
     const at = listAt(layout.STEERING_ENDPOINTS) + i * layout.ENDPOINT_SIZE;
@@ -136,7 +126,7 @@ export function buildSteering(
   endSegment(w, start);
   return good({
     ...sealLeaf(w, digest),
-    policyIndex: indexOf(policies),
+    policyIndex: indexOf(written.policies),
     endpointIndex: indexOf(endpoints),
     endpointSeeds: endpoints.map((_, i) =>
       w.view.getUint32(
@@ -145,14 +135,9 @@ export function buildSteering(
       ),
     ),
     popIndex,
-    policyRows,
+    policyRows: written.rows,
+    written,
   });
-}
-
-/** The first 4 octets of SHA-256 of an id, as a number (G2). */
-export function hashSeed(id: string, digest: Digest): number {
-  const octets = digest(new TextEncoder().encode(id));
-  return (octets[0]! | (octets[1]! << 8) | (octets[2]! << 16) | (octets[3]! << 24)) >>> 0;
 }
 
 function byId<T>(list: readonly T[], idOf: (one: T) => string): readonly T[] {
@@ -160,7 +145,9 @@ function byId<T>(list: readonly T[], idOf: (one: T) => string): readonly T[] {
 }
 
 function indexOf(list: readonly { readonly id: string }[]): Map<string, number> {
-  return new Map(list.map((one, i) => [one.id, i]));
+  const index = new Map<string, number>();
+  for (let i = 0; i < list.length; i += 1) index.set(list[i]!.id, i);
+  return index;
 }
 
 function tableFault(key: FaultKey, detail: string): Fault {
@@ -188,7 +175,8 @@ function findFaults(
   const missing = (detail: string): void => {
     found.push(tableFault("TABLE_REFERENCE", detail));
   };
-  for (const one of policies) {
+  const lacksMap = listPolicyKinds(policies).some(({ sample }) => !mapIndex.has(sample.map));
+  for (const one of lacksMap ? byId(policies, ({ id }) => id) : []) {
     if (!mapIndex.has(one.map)) missing(`the policy ${one.id} names the map ${one.map}`);
   }
   for (const { id, endpoint } of endpoints) {
@@ -208,39 +196,6 @@ function findFaults(
     }
   }
   return found;
-}
-
-const CLIENT_FLAGS = { ecs: 0, resolver: POLICY_FLAG_IGNORE_ECS, site: POLICY_FLAG_SITE } as const;
-
-/** Rows beside those of the map's regions. */
-function siteRows({ client }: Pick<Policy, "client">): number {
-  return client === "site" ? 1 : 0;
-}
-
-function putPolicy(
-  w: Writer,
-  at: number,
-  one: Policy,
-  map: number,
-  regionCount: number,
-  digest: Digest,
-): void {
-  put16(w, at + layout.POLICY_MAP, map);
-  put32(w, at + layout.POLICY_HASH_SEED, policySeed(one, digest));
-  put32(w, at + layout.POLICY_REGION_COUNT, regionCount);
-  put8(w, at + layout.POLICY_STICKY_V4_BITS, one.stickyV4Bits);
-  put8(w, at + layout.POLICY_STICKY_V6_BITS, one.stickyV6Bits);
-  put16(w, at + layout.POLICY_NEGATIVE_TTL_SECS, Math.min(one.negativeTtlSecs, 0xffff));
-  put32(w, at + layout.POLICY_NAME, putText(w, one.id));
-}
-
-const policySeeds = new WeakMap<Policy, number>();
-
-/** Thousands of ALIAS records keep their policies from one segment to the next. */
-function policySeed(policy: Policy, digest: Digest): number {
-  const seed = policySeeds.get(policy) ?? hashSeed(plainId(policy.copyOf ?? policy.id), digest);
-  policySeeds.set(policy, seed);
-  return seed;
 }
 
 const seeds = new WeakMap<Endpoint, { readonly id: string; readonly seed: number }>();

@@ -6,6 +6,7 @@ import {
   arrayWithChanges,
   changesOf,
   createFilter,
+  createKindCounter,
   findRow,
   rowsAfter,
   withChanges,
@@ -106,4 +107,19 @@ test("a change of a long list copies one page, and shares the others", () => {
 test("the rows after a key, whether the list has it or not", () => {
   const after = (key: string): string => [...rowsAfter(ROWS[0]!, key, keyOf)].map(keyOf).join("");
   assert.deepEqual(["", "e", "ee", "h"].map(after), ["abcdefgh", "fgh", "fgh", ""]);
+});
+
+test("kinds are counted as in each list alone, sorted or not", () => {
+  const describe = ({ version }: { version: number }) => `${version}`;
+  const anyOrder = list.chain((rows) => fc.shuffledSubarray(rows));
+  fc.assert(
+    fc.property(fc.array(fc.oneof(list, anyOrder)), (lists) => {
+      const countKinds = createKindCounter<{ key: string; version: number }>(keyOf, describe);
+      for (const rows of lists) {
+        const counted = countKinds(rows).map(({ sample, count }) => [describe(sample), count]);
+        const fresh = [...Map.groupBy(rows, describe)].map(([text, { length }]) => [text, length]);
+        assert.deepEqual(counted.sort(), fresh.sort());
+      }
+    }),
+  );
 });

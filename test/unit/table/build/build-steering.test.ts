@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DIRECTORY_SIZE } from "../../../../src/layout/gen/table.ts";
-import { buildSteering, hashSeed } from "../../../../src/table/build/build-steering.ts";
+import { buildSteering } from "../../../../src/table/build/build-steering.ts";
+import { hashSeed } from "../../../../src/table/build/steering-policies.ts";
 import { checkSteering } from "../../../../src/table/open/open-steering.ts";
 import { viewsOf } from "../../../../src/table/reader.ts";
 import {
