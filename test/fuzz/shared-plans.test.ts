@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sameValue } from "../../src/base/same-value.ts";
+import { putPlans } from "../../src/dataplane/plan-writer.ts";
 import {
   lacksSpareRows,
   planRuns,
@@ -333,6 +334,25 @@ test("policies that all differ share few rows, and get new ones when the spare r
   assert.deepEqual(listAnswers(server), listAnswers(start(t, sections)));
   assert.notDeepEqual(listAnswers(server), before);
   assert.ok(!lacksSpareRows(publisher));
+});
+
+test("indices are copied as plain memory only before readers can reach them", (t) => {
+  const sections = createSections(270, 250);
+  const server = start(t, sections);
+  const { core, publisher } = server;
+  const copy = t.mock.method(Buffer.prototype, "copy");
+  const countCopies = () =>
+    copy.mock.calls.filter((call) => call.this.buffer === publisher.plans.words.buffer).length;
+
+  sections.policies.a = { pool: "pool0" };
+  server.reload();
+  assert.equal(countCopies(), 270);
+
+  // After the death of the failover thread all plans are written again, in place.
+  const before = listAnswers(server);
+  putPlans(publisher, publisher.layout, plansOf(core));
+  assert.equal(countCopies(), 270);
+  assert.deepEqual(listAnswers(server), before);
 });
 
 test("a slow save keeps its own plans, and not those of each later change", (t) => {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
+import { MessageChannel, MessagePort, Worker } from "node:worker_threads";
 import { createMemory } from "../../../src/dataplane/memory.ts";
 import { putPlans } from "../../../src/dataplane/plan-writer.ts";
 import { createPublisher } from "../../../src/dataplane/publisher.ts";
@@ -113,6 +113,26 @@ test("exact-copy: outcomes, changes and deaths of the thread in any order", asyn
     assertSamePlans(loop);
   }
   assert.ok(seen.size > 3, [...seen].join(" "));
+});
+
+test("the failover thread gets layouts without the places of the counters", async (t) => {
+  const { folder } = createFolder(t);
+  const loop = openLoop(() => {});
+  t.after(() => loop.close());
+  const configure = async (text: string, policies: number): Promise<void> => {
+    const state = desiredState(folder, text);
+    loop.feed({ kind: "configured", now: nowMs(), state, tableInForce: false });
+    await until("there are plans", () => loop.core.policies.size > policies);
+  };
+  await configure(CONFIG, 0);
+
+  const post = t.mock.method(MessagePort.prototype, "postMessage");
+  t.after(await startThread(loop));
+  await configure(CONFIGS[3]!, loop.core.policies.size);
+  const layouts = post.mock.calls.flatMap((call) => call.arguments[0]?.layout ?? []);
+  assert.ok(layouts.length >= 2 && layouts.every(({ tally }) => tally === null));
+  assert.notEqual(loop.publisher.layout.tally, null);
+  assertSamePlans(loop);
 });
 
 test("a prober that starts before the handover is not replaced by the one before it", async (t) => {
