@@ -60,7 +60,7 @@ function nameSources(results: Results): string {
 }
 
 const BARS: Readonly<Record<string, Omit<ChartRow, "values">>> = {
-  "bare-xdp": { label: "no DNS at all", kind: "limit" },
+  "bare-xdp": { label: "frame sent back", kind: "limit" },
   "azimuth-xdp": { label: "Azimuth, XDP", kind: "ours" },
   "azimuth-xdp-signed": { label: "the same, signed", kind: "ours" },
   "knot-xdp": { label: "Knot, XDP", kind: "peer" },
