@@ -11,6 +11,7 @@ import { dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
 import { type Distrust, findCheckoutBounds, listKeyFiles } from "../config/bounds.ts";
+import { type FileBounds, findRealPath, isOutside, refuseFile } from "../config/file-bounds.ts";
 import { type Loaded, loadConfig } from "../config/load.ts";
 import { readConfig } from "../config/read-text.ts";
 import { withoutNode } from "../config/shared.ts";
@@ -28,7 +29,6 @@ import {
 } from "../revision/revision.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import { readRegular } from "../system/file.ts";
-import { type FileBounds, findRealPath, isOutside, refuseFile } from "../system/file-bounds.ts";
 import type { Refusal } from "../terminal/actions.ts";
 import { serverIn } from "../threads/claim.ts";
 import { lookAhead } from "../zone/ahead.ts";

@@ -13,11 +13,11 @@ import { join } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
+import { type FileBounds, isOutside } from "../config/file-bounds.ts";
 import { writePieces } from "../state-files/write-file.ts";
 import { estimateList } from "../system/budget/estimates.ts";
 import { explainShortage } from "../system/budget/room.ts";
 import { readRegular, sizeOf } from "../system/file.ts";
-import { type FileBounds, isOutside } from "../system/file-bounds.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
 
 /** What was read of a list, and what was not. */

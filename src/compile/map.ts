@@ -4,6 +4,7 @@
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import { type Fault, fault, type Place } from "../base/faults.ts";
+import { type FileBounds } from "../config/file-bounds.ts";
 import { foldMap } from "../geo/build.ts";
 import { FEED_SIZE_MAX, feedProblem, type Geofeed, readGeofeed } from "../geo/geofeed.ts";
 import { type Latency, readLatencies, SAMPLES_MIN } from "../geo/latency.ts";
@@ -13,7 +14,6 @@ import type { FoldedMap, Region, WalkedDatabase } from "../geo/types.ts";
 import { readMmdb } from "../mmdb/mmdb.ts";
 import type { GeoMap, Pop } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
-import { type FileBounds } from "../system/file-bounds.ts";
 import { freeBuffers } from "../system/garbage.ts";
 import { type BuiltMap, buildMap } from "../table/build/build-map.ts";
 import { builtinFile, downloadedFile } from "./builtin-map.ts";

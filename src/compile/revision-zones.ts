@@ -10,6 +10,7 @@ import type { AliasEffects } from "../base/alias-id.ts";
 import { append } from "../base/append.ts";
 import type { ChainEnd, Repointed } from "../base/chain-end.ts";
 import type { Fault } from "../base/faults.ts";
+import { type FileBounds } from "../config/file-bounds.ts";
 import { rdataToText } from "../dns/rdata.ts";
 import { judgeRows, overrideText, rrsetText } from "../merge/records/judge.ts";
 import { isOverride } from "../merge/records/judge-rrset.ts";
@@ -24,7 +25,6 @@ import { openSource, type Source } from "../sign/source.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
 import { type RRsetRow, readRRsetRows, readZoneHead, zoneScope } from "../store/zone-rows.ts";
 import { readRegular } from "../system/file.ts";
-import { type FileBounds } from "../system/file-bounds.ts";
 import { refusesZone } from "../zone/strict.ts";
 import {
   addEnds,

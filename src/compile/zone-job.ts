@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The input that all steps of compiling a zone share. Other code imports it from zone.ts. */
 
+import { type FileBounds } from "../config/file-bounds.ts";
 import type { SteeredNames } from "../resource/types.ts";
-import { type FileBounds } from "../system/file-bounds.ts";
 import type { ReceivedValue } from "../zone/received.ts";
 import type { AliasJob } from "./aliases.ts";
 import type { StoreJob } from "./stored-rows.ts";

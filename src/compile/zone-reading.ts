@@ -7,12 +7,12 @@
 import { type BigIntStats, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
+import { refuseFile } from "../config/file-bounds.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
 import { estimateBuild, estimateScan } from "../system/budget/estimates.ts";
 import { requireRoom } from "../system/budget/room.ts";
 import { sha256 } from "../system/digest.ts";
 import { FILE_SIZE_MAX, readRegular, sizeOf } from "../system/file.ts";
-import { refuseFile } from "../system/file-bounds.ts";
 import { lookAhead } from "../zone/ahead.ts";
 import { masterText, refuseForm } from "../zone/encoding.ts";
 import { FILES_MAX, POOL_SIZE_MAX } from "../zone/state.ts";

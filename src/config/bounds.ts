@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the files that a checkout or a revision may read (src/system/file-bounds.ts).
+ * Chooses the files that a checkout or a revision may read (src/config/file-bounds.ts).
  *
  * | The files of | Outside their folder |
  * |---|---|
@@ -14,9 +14,9 @@ import { type Fault, fault } from "../base/faults.ts";
 import type { PlainState } from "../resource/types.ts";
 import { SHARED_FOLDER } from "../revision/revision.ts";
 import { findCredentialSource, KEYS_FOLDER } from "../system/credentials.ts";
-import { type FileBounds, findRealPath } from "../system/file-bounds.ts";
 import { isCheckoutFile } from "./checkout.ts";
 import { credentialFiles } from "./credential-files.ts";
+import { type FileBounds, findRealPath } from "./file-bounds.ts";
 import type { NodeConfig } from "./node.ts";
 
 /** What a command knows of a configuration from its options and environment, which a pull request cannot change. */

@@ -16,7 +16,7 @@ import { arrayWithChanges } from "../base/sorted-list.ts";
 import type { FoundZone } from "../resource/decode/decode-zones.ts";
 import { check } from "../resource/issues.ts";
 import { type PlaceOf, placeNowhere } from "../resource/place.ts";
-import { type FileBounds, refuseFile } from "../system/file-bounds.ts";
+import { type FileBounds, refuseFile } from "./file-bounds.ts";
 import { zoneFolderFields } from "./schema.ts";
 
 /** What editors and package managers leave beside a file, and hidden files. */

@@ -9,6 +9,7 @@ import { accessSync, constants } from "node:fs";
 import type { Fault } from "../base/faults.ts";
 import { isCheckoutFile, isUsedStateFolder } from "../config/checkout.ts";
 import { sharedCredentialFiles } from "../config/credential-files.ts";
+import { type FileBounds, refuseFile } from "../config/file-bounds.ts";
 import { type Loaded, mapFiles } from "../config/load.ts";
 import { stateFolderOf, writtenNode } from "../config/node/written.ts";
 import { readConfig } from "../config/read-text.ts";
@@ -17,7 +18,6 @@ import type { GeoMap } from "../resource/types.ts";
 import { locateCredential } from "../system/credentials.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import { sizeOf } from "../system/file.ts";
-import { type FileBounds, refuseFile } from "../system/file-bounds.ts";
 import { strategyFiles } from "../threads/strategy-thread.ts";
 
 /**

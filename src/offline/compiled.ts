@@ -14,6 +14,7 @@ import type { StoreJob } from "../compile/stored-rows.ts";
 import { compileZone } from "../compile/zone.ts";
 import { findCheckoutBounds, findRevisionBounds } from "../config/bounds.ts";
 import { isCheckoutFile } from "../config/checkout.ts";
+import { type FileBounds } from "../config/file-bounds.ts";
 import { type Loaded, loadConfig } from "../config/load.ts";
 import { signingOf } from "../config/node/section.ts";
 import { createMemory, type Memory } from "../dataplane/memory.ts";
@@ -39,7 +40,6 @@ import { type UpdatesFinder, updatesFinder } from "../state-files/updates-file.t
 import { STORE_FILE } from "../store/database.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import { sizeOf } from "../system/file.ts";
-import { type FileBounds } from "../system/file-bounds.ts";
 import { findPresentFileFaults, withoutAbsentFiles } from "./checkout-check.ts";
 
 export interface Compiled {

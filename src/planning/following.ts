@@ -8,7 +8,7 @@
  * Invariants
  *   W1  No status expires without news. Only loads are forgotten, since an old load is worse than
  *       none: after LOADS_FRESH_MS they lose weight until they are gone.
- *   W2  A table that takes out too much of a pool (src/revision/guard.ts) changes nothing in the
+ *   W2  A table that takes out too much of a pool (src/health/shrink-guard.ts) changes nothing in the
  *       targets concerned. This server probes them by itself until the table is right again or its
  *       own probes agree with it.
  *   W3  A new revision may take out any number of endpoints, and forced endpoints count for no pool:
@@ -28,9 +28,9 @@ import { type Beliefs, unpackLoads } from "../health/beliefs.ts";
 import { byResource, type LoadFact } from "../health/load.ts";
 import { isPushed } from "../health/outside.ts";
 import { rememberList } from "../health/recent-lists.ts";
+import { doubtTargets, type GuardedWay } from "../health/shrink-guard.ts";
 import type { Track } from "../health/track.ts";
 import type { Outcome, ProbeTarget } from "../health/types.ts";
-import { doubtTargets, type GuardedWay } from "../revision/guard.ts";
 import type { SteeringEffect, TransitionNote } from "./effect.ts";
 import { forcedFor, forcedTable } from "./forced.ts";
 import { forgetAskedLoads } from "./loads.ts";

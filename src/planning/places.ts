@@ -13,8 +13,8 @@
  *   P3  A pool with delays goes by the common status alone: its clients must not move at once.
  */
 
-import { downForOf, downForText } from "../documents/endpoint-status.ts";
 import { type AgreedTrack, isCutOff } from "../health/agree.ts";
+import { downForOf, downForText } from "../health/endpoint-status.ts";
 import {
   ELSEWHERE,
   listSpeakers,

@@ -8,9 +8,9 @@
 import { nameWithFollower } from "../base/follower-text.ts";
 import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
-import { downForOf, isRoutine, regionText } from "../documents/endpoint-status.ts";
 import type { Region } from "../geo/types.ts";
 import { agreeOnTracks, listAgreedTracks, speakersOf, targetList } from "../health/agree.ts";
+import { downForOf, isRoutine, regionText } from "../health/endpoint-status.ts";
 import { alignReports, rememberList } from "../health/recent-lists.ts";
 import { computeRoundPeriod, expireTrack, type Track } from "../health/track.ts";
 import type { HealthStatus } from "../health/types.ts";

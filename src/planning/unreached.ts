@@ -9,7 +9,7 @@
  *       left out only if none of them is reached.
  */
 import { plainId } from "../base/staged-id.ts";
-import { downForOf, downForText } from "../documents/endpoint-status.ts";
+import { downForOf, downForText } from "../health/endpoint-status.ts";
 import { browsersPlace, type EndpointVerdict, type PlaceDown } from "../health/verdict.ts";
 import { PLAN_FAMILIES } from "../layout/limits.ts";
 import { type EndpointIndex, type IndexedEndpoint } from "../steer/endpoints.ts";

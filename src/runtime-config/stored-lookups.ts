@@ -6,10 +6,10 @@ import type { NodeConfig } from "../config/node.ts";
 import { lookupKey, lookupText } from "../discovery/lookups.ts";
 import { expandPools } from "../discovery/pools.ts";
 import type { FindLookup } from "../discovery/types.ts";
-import { createLimiter } from "../planning/outside-limits.ts";
 import type { PlainState } from "../resource/types.ts";
 import { readLookups } from "../store/lookup-rows.ts";
 import { openStoreReader } from "../store/reader.ts";
+import { createLimiter } from "./outside-limits.ts";
 
 const NAMED_MAX = 5;
 

@@ -119,7 +119,7 @@ export function installPrograms(checkout: string, dist: string, folder: string):
       ),
       canInviteOnce: existsSync(join(checkout, "src/features/setup/invitations.ts")),
       canExportByApi: existsSync(join(checkout, "src/features/export/routes.ts")),
-      canConfine: existsSync(join(checkout, "src/system/file-bounds.ts")),
+      canConfine: existsSync(join(checkout, "src/config/file-bounds.ts")),
       canDrainSecondaries: existsSync(join(checkout, "src/steer/orders.ts")),
       canReplace: existsSync(join(checkout, "src/features/resources/machine-plan.ts")),
     };

@@ -10,8 +10,8 @@ import { onlyAllowed } from "../../discovery/addresses.ts";
 import { foundOf, type Known, lookupKey } from "../../discovery/lookups.ts";
 import { expandPools, keepUnanswered } from "../../discovery/pools.ts";
 import type { FindLookup, Found, Lookup } from "../../discovery/types.ts";
-import { type Cut, createLimiter, type Limits } from "../../planning/outside-limits.ts";
 import type { DesiredState } from "../../resource/types.ts";
+import { type Cut, createLimiter, type Limits } from "../../runtime-config/outside-limits.ts";
 
 /** It asks `find` for all that it wants at each call, and keeps the objects that do not change. */
 export type Expansion = (state: DesiredState, find: FindLookup) => DesiredState;

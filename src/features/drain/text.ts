@@ -8,7 +8,7 @@
  * one for each machine. Policies with the same changes share a line too.
  */
 import type { EndpointStatus, ForcedResult, ForcedStatus } from "../../documents/documents.ts";
-import { downForText } from "../../documents/endpoint-status.ts";
+import { downForText } from "../../health/endpoint-status.ts";
 import { SERVER, sourceText } from "../../planning/forced.ts";
 import { countsCell, state } from "../../terminal/state-text.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";

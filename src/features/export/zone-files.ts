@@ -7,6 +7,7 @@
 import { dirname, isAbsolute, join, relative } from "node:path";
 import { type Fault, severityOf } from "../../base/faults.ts";
 import { readChangedZone } from "../../compile/zone.ts";
+import { type FileBounds } from "../../config/file-bounds.ts";
 import { expandFolders, zoneOfFile } from "../../config/folders.ts";
 import { Type } from "../../dns/iana.ts";
 import { nameToText } from "../../dns/names.ts";
@@ -29,7 +30,6 @@ import { type StorePoint, versionAt } from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
 import { readRegular } from "../../system/file.ts";
-import { type FileBounds } from "../../system/file-bounds.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { lookAhead } from "../../zone/ahead.ts";
 import { masterFile } from "../../zone/master.ts";

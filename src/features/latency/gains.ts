@@ -3,12 +3,12 @@
 import { isHidden } from "../../base/alias-id.ts";
 import type { Learning } from "../../documents/schema-learning.ts";
 import type { TrialProgress } from "../../learn/comparisons.ts";
-import { createLearningReporter } from "../../planning/learning.ts";
 import type { SteeringCore } from "../../planning/state.ts";
 import type { Traffic } from "../../planning/traffic.ts";
 import { policyOfBranch } from "../../resource/shares.ts";
 import type { PolicyStructure } from "../../steer/lines.ts";
 import { type Family, family, single } from "../../telemetry/metrics.ts";
+import { createLearningReporter } from "./learning.ts";
 
 /** A report visits all regions of its policy, and a CDN can have thousands of policies. */
 const POLICIES_MAX = 20;

@@ -5,10 +5,10 @@ import type { Forgotten, RelearnRequest } from "../../documents/schema-learning.
 import { clientSources } from "../../geo/latency.ts";
 import type { Loop } from "../../job-loop/loop.ts";
 import { isSelected, isWithin, type Selection } from "../../learn/forgetting.ts";
-import { listPolicyPops } from "../../planning/learning.ts";
 import { policyOfBranch } from "../../resource/shares.ts";
 import type { ControlStore } from "../../runtime-config/store.ts";
 import type { ForgetOrders } from "./forget-orders.ts";
+import { listPolicyPops } from "./learning.ts";
 import type { SharedLatencies } from "./shared.ts";
 
 /** A whole policy can have thousands of results. */

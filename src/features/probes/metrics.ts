@@ -8,7 +8,7 @@
  * free text with any number of values.
  */
 
-import { downForOf } from "../../documents/endpoint-status.ts";
+import { downForOf } from "../../health/endpoint-status.ts";
 import type { Track } from "../../health/track.ts";
 import { healthStatuses } from "../../health/types.ts";
 import { loadOf, resourcesOf } from "../../planning/loads.ts";

@@ -2,9 +2,9 @@
 /** The health and load of endpoints in the control thread: their list, metrics and saved state. */
 
 import type { EndpointStatus } from "../../documents/documents.ts";
-import { downForOf } from "../../documents/endpoint-status.ts";
 import { warned } from "../../documents/symptom.ts";
 import { delayOf } from "../../health/delay.ts";
+import { downForOf } from "../../health/endpoint-status.ts";
 import { addressWithPort, probeIdOf } from "../../health/targets.ts";
 import type { Track } from "../../health/track.ts";
 import type { LoadFigures, ProbeTarget } from "../../health/types.ts";

@@ -17,7 +17,6 @@ import { refusedFileFamily, refusedFiles } from "../../reload/refused-files.ts";
 import { isBranch, policyOfBranch, wayOfBranch } from "../../resource/shares.ts";
 import type { Host } from "../../service-host/service.ts";
 import { zoneCounts } from "../../service-host/zone-counts.ts";
-import { socketDrops } from "../../system/socket-drops.ts";
 import { version } from "../../system/version.ts";
 import { currentEpoch } from "../../table/publish.ts";
 import {
@@ -29,6 +28,7 @@ import {
 } from "../../telemetry/metrics.ts";
 import { processFamilies } from "../../telemetry/process.ts";
 import type { ListeningReport } from "../../threads/messages.ts";
+import { socketDrops } from "./socket-drops.ts";
 import { byInterface } from "./xdp.ts";
 
 /** The latest messages of the main thread. */

@@ -17,13 +17,13 @@ import { faultLine } from "../../runtime-config/unserved-text.ts";
 import { defineService, type Host, type Service } from "../../service-host/service.ts";
 import { createZoneReadiness } from "../../service-host/zone-readiness.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
-import { socketDrops } from "../../system/socket-drops.ts";
 import { version } from "../../system/version.ts";
 import { digestText } from "../../table/digest.ts";
 import { currentEpoch, OFFLINE, observedBy } from "../../table/publish.ts";
 import { exposition, withBaseUnits } from "../../telemetry/metrics.ts";
 import { type Reported, servedZones, serverMetrics, staleSince } from "./metrics.ts";
 import { dataWarnings, live, readiness, whyNotReady } from "./readiness.ts";
+import { socketDrops } from "./socket-drops.ts";
 import { readXdpCounts, xdpDocument, xdpWarnings } from "./xdp.ts";
 import { RecentXdp } from "./xdp-part.ts";
 

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memberId, membersOf } from "../../../src/discovery/members.ts";
 import { expandPools } from "../../../src/discovery/pools.ts";
-import { createLimiter } from "../../../src/planning/outside-limits.ts";
 import { withStaged } from "../../../src/resource/staged.ts";
 import type { DesiredState } from "../../../src/resource/types.ts";
+import { createLimiter } from "../../../src/runtime-config/outside-limits.ts";
 import {
   finder,
   listOf,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { downForOf } from "../../../src/documents/endpoint-status.ts";
 import { targetList } from "../../../src/health/agree.ts";
+import { downForOf } from "../../../src/health/endpoint-status.ts";
 import type { VantageReport } from "../../../src/health/types.ts";
 import { type EarlierTarget, targetsToRemember } from "../../../src/planning/earlier.ts";
 import { learnedBy, type Recalled } from "../../../src/planning/learned.ts";

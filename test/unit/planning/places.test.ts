@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import fc from "fast-check";
-import { downForOf } from "../../../src/documents/endpoint-status.ts";
 import { targetList } from "../../../src/health/agree.ts";
+import { downForOf } from "../../../src/health/endpoint-status.ts";
 import type { ForcedState } from "../../../src/health/verdict.ts";
 import { endpointFlags } from "../../../src/layout/table.ts";
 import { destinationsOf } from "../../../src/planning/destinations.ts";

@@ -28,7 +28,6 @@ import {
   COUNTER_YXDOMAIN,
 } from "../../../layout/gen/counters.ts";
 import type { ForcedRequest } from "../../../planning/forced-order.ts";
-import { type AnswerTotals, createRolloutMeter } from "../../../planning/rollout-figures.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../revision/documents.ts";
 import { type Family, single } from "../../../telemetry/metrics.ts";
@@ -40,6 +39,7 @@ import type {
   StagedRevision,
 } from "../../../threads/messages.ts";
 import type { ForcedService } from "../../drain/service.ts";
+import { type AnswerTotals, createRolloutMeter } from "./rollout-figures.ts";
 import { createSharedForced } from "./shared-forced.ts";
 
 /** How often the figures of a rollout are sent. Milliseconds. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { downForText } from "../../../src/documents/endpoint-status.ts";
+import { downForText } from "../../../src/health/endpoint-status.ts";
 
 test("regions are named with the servers that report them", () => {
   const eu = { region: "EU", servers: ["ns1", "ns2"] };

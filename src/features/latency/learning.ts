@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What measured latencies give a policy: the fastest POP of each region, the gain, and the cost of trying. */
 
-import { SLOW_MS } from "../base/learning-text.ts";
-import type { LearnedRegion, Learning } from "../documents/schema-learning.ts";
-import { TRIAL_BUCKETS } from "../layout/limits.ts";
-import { countNeededNetworks, type TrialProgress } from "../learn/comparisons.ts";
-import type { Balance } from "../steer/balance.ts";
-import { findBalancedId } from "../steer/merged-lines.ts";
-import { candidatesOf, isBalanced, isScored } from "../steer/preferences.ts";
-import { rowAt, siteLoads } from "../steer/rows.ts";
-import { type Candidate, latenciesOf, scorers } from "../steer/score.ts";
-import { inputOf } from "./balance.ts";
-import { findSource } from "./client-latency.ts";
-import type { PolicyRecord, SteeringCore } from "./state.ts";
-import type { Traffic } from "./traffic.ts";
+import { SLOW_MS } from "../../base/learning-text.ts";
+import type { LearnedRegion, Learning } from "../../documents/schema-learning.ts";
+import { TRIAL_BUCKETS } from "../../layout/limits.ts";
+import { countNeededNetworks, type TrialProgress } from "../../learn/comparisons.ts";
+import { inputOf } from "../../planning/balance.ts";
+import { findSource } from "../../planning/client-latency.ts";
+import type { PolicyRecord, SteeringCore } from "../../planning/state.ts";
+import type { Traffic } from "../../planning/traffic.ts";
+import type { Balance } from "../../steer/balance.ts";
+import { findBalancedId } from "../../steer/merged-lines.ts";
+import { candidatesOf, isBalanced, isScored } from "../../steer/preferences.ts";
+import { rowAt, siteLoads } from "../../steer/rows.ts";
+import { type Candidate, latenciesOf, scorers } from "../../steer/score.ts";
 
 const round = (value: number, digits = 2): number => Number(value.toFixed(digits));
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Endpoints as the API and the command line show them. */
-import { ELSEWHERE } from "../health/speakers.ts";
-import { browsersRegion, type EndpointVerdict } from "../health/verdict.ts";
+import { ELSEWHERE } from "./speakers.ts";
+import { browsersRegion, type EndpointVerdict } from "./verdict.ts";
 
 /** Where an endpoint is down, and which servers report that. */
 export interface DownFor {

@@ -8,14 +8,14 @@
  * without notice. A server that has started only after that does not judge SERVFAIL and load.
  */
 
-import { isStagedId, plainId } from "../base/staged-id.ts";
-import type { LoadFact } from "../health/load.ts";
-import type { Outcome } from "../health/types.ts";
-import type { DesiredState } from "../resource/types.ts";
-import type { ProbeCounts, StageFigures } from "../revision/rollout-guard.ts";
-import { shownEndpoints } from "../steer/endpoints.ts";
-import { fullestOf } from "../steer/resources.ts";
-import type { SteeringCore } from "./state.ts";
+import { isStagedId, plainId } from "../../../base/staged-id.ts";
+import type { LoadFact } from "../../../health/load.ts";
+import type { Outcome } from "../../../health/types.ts";
+import type { SteeringCore } from "../../../planning/state.ts";
+import type { DesiredState } from "../../../resource/types.ts";
+import type { ProbeCounts, StageFigures } from "../../../revision/rollout-guard.ts";
+import { shownEndpoints } from "../../../steer/endpoints.ts";
+import { fullestOf } from "../../../steer/resources.ts";
 
 /** Totals since the start of the server. */
 export interface AnswerTotals {

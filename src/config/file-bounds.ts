@@ -11,7 +11,7 @@ import { realpathSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { SHARED_CONFIG_NAME } from "../revision/revision.ts";
-import { locateCredential } from "./credentials.ts";
+import { locateCredential } from "../system/credentials.ts";
 
 /** Plain data, which can go to another thread with a job. */
 export interface FileBounds {

@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { endianness } from "node:os";
 import { test } from "node:test";
-import { socketDrops } from "../../../src/system/socket-drops.ts";
+import { socketDrops } from "../../../../src/features/status/socket-drops.ts";
 
 const HEAD = "   sl  local_address rem_address   st tx_queue rx_queue … inode ref pointer drops";
 const row = (local: string, drops: number) =>

@@ -3,9 +3,9 @@
  * Whether the plans of more policies fit. Planning cannot be stopped, and is needed again at each start, so steering
  * that is too large has to be refused before it is in force.
  */
-import { listPolicyKinds } from "../../resource/equal-policies.ts";
-import type { DesiredState, GeoMap } from "../../resource/types.ts";
-import { explainShortage, MIB, measureRoom } from "./room.ts";
+import { listPolicyKinds } from "../resource/equal-policies.ts";
+import type { DesiredState, GeoMap } from "../resource/types.ts";
+import { explainShortage, MIB, measureRoom } from "../system/budget/room.ts";
 
 type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { doubtTargets, type GuardedWay, SHRINK_MAX } from "../../../src/revision/guard.ts";
+import { doubtTargets, type GuardedWay, SHRINK_MAX } from "../../../src/health/shrink-guard.ts";
 
 /** A pool in which each endpoint has a target of its own. */
 const pool = (name: string, count: number): readonly GuardedWay[] =>
