@@ -8,7 +8,6 @@ import type {
   AnycastStatus,
   AuditDocument,
   Condition,
-  EndpointCounts,
   OverloadStatus,
   ShareDifference,
   StatusDocument,
@@ -16,6 +15,7 @@ import type {
   XdpDocument,
 } from "../documents/documents.ts";
 import type { UpstreamStatus } from "../documents/upstreams.ts";
+import type { EndpointCounts } from "../planning/report-shapes.ts";
 import { countsCell, faultLines, state } from "../terminal/state-text.ts";
 import { type Cell, cell, listText, tableText } from "../terminal/table.ts";
 

@@ -6,8 +6,9 @@
 
 import { dirname, isAbsolute, join } from "node:path";
 import type { Fault } from "../base/faults.ts";
+import { type Volume } from "../base/volume.ts";
 import { STORE_FILE } from "../store/database.ts";
-import { estimateBuild, measureScanned, type Volume } from "../system/budget/estimates.ts";
+import { estimateBuild } from "../system/budget/estimates.ts";
 import { requireRoom } from "../system/budget/room.ts";
 import { sha256 } from "../system/digest.ts";
 import { withDifferences } from "../zone/appended.ts";
@@ -18,6 +19,7 @@ import { checkpointsOf, type ReceivedValue } from "../zone/received.ts";
 import { packZone, valueSize, zoneOfRRsets } from "../zone/records.ts";
 import { createScanner, type IncludedFile } from "../zone/scan.ts";
 import type { ZoneValue } from "../zone/value.ts";
+import { measureScanned } from "../zone/volume.ts";
 import type { WorkLink } from "./shared-work.ts";
 import { stampOf } from "./stamps.ts";
 import type { ZoneJob } from "./zone-job.ts";

@@ -5,8 +5,8 @@ import { hashText, mixHash } from "../base/hash.ts";
 import { getOrCompute, remembered } from "../base/remembered.ts";
 import type { RowContent } from "../planning/effect.ts";
 import { isSameRow } from "../planning/plan-contents.ts";
-import type { PlanRule } from "../table/plans.ts";
 import { regionTally, type TallyShape } from "./tallies.ts";
+import type { PlanRule } from "../steer/row-values.ts";
 
 interface Ruled {
   readonly rule: PlanRule;

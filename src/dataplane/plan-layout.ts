@@ -9,12 +9,12 @@ import type { GroupContent, PlansChange, PolicyPlans } from "../planning/effect.
 import { countPlanRows, isLarge } from "../resource/equal-policies.ts";
 import { isBranch, policyOfBranch } from "../resource/shares.ts";
 import { isFixed } from "../steer/bundles.ts";
+import { type PlanRule } from "../steer/row-values.ts";
 import type { BuiltSteering } from "../table/build/build-steering.ts";
 import { formGroup, type GroupForm, groupWords, shapeGroup } from "../table/groups.ts";
 import {
   allocateRows,
   PLAN_ROW_WORDS,
-  type PlanRule,
   type Plans,
   type RowRun,
   releaseRows,

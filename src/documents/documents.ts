@@ -65,9 +65,6 @@ export type ZoneStatus = Plain<z.infer<typeof zoneShape>>;
 
 export type EndpointStatus = Plain<z.infer<typeof schemas.endpointShape>>;
 
-/** How many endpoints there are, by status, and how many of them go by a forced state. */
-export type EndpointCounts = Plain<z.infer<typeof schemas.countsShape>>;
-
 export type ThreadStatus = Plain<z.infer<typeof schemas.threadShape>>;
 
 /** One forced state; it overrides the probes. */
@@ -147,13 +144,7 @@ export type TransitionDocument = Plain<z.infer<typeof schemas.transitionShape>>;
 /** A POP with its place, health and traffic. */
 export type PopStatus = Plain<z.infer<typeof schemas.popShape>>;
 
-/** Between the clients of a region and a POP, as one source has measured it. */
-export type LatencyDocument = Plain<z.infer<typeof schemas.latencyShape>>;
-
 export type PolicyStatus = Plain<z.infer<typeof schemas.policyShape>>;
-
-/** Regions of a policy whose clients go to the same POPs for the same reason. */
-export type Destination = Plain<z.infer<typeof schemas.destinationShape>>;
 
 /** How long a history reaches back. */
 export const historySpans = ["hour", "day", "week"] as const;

@@ -12,13 +12,11 @@ import {
   callerShape,
   challengeShape,
   conditionShape,
-  destinationShape,
   endpointShape,
   explainShape,
   forcedResultShape,
   forcedShape,
   historyShape,
-  latencyShape,
   policyShape,
   popShape,
   recordSetShape,
@@ -29,6 +27,7 @@ import {
   upgradeShape,
   zoneVersionShape,
 } from "../documents/schemas.ts";
+import { destinationShape, latencyShape } from "../planning/report-shapes.ts";
 import {
   clusterShape,
   filePartShape,

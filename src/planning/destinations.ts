@@ -7,7 +7,6 @@
  * each plan is examined once.
  */
 
-import type { Destination } from "../documents/documents.ts";
 import type { Region } from "../geo/types.ts";
 import { planStates } from "../layout/plan.ts";
 import { endpointFlags } from "../layout/table.ts";
@@ -26,6 +25,7 @@ import {
   listDrainedEntries,
   listPassedPools,
 } from "./in-service.ts";
+import type { Destination } from "./report-shapes.ts";
 import type { PlannedWith, PolicyRecord, SteeringCore } from "./state.ts";
 import { roundRate } from "./traffic.ts";
 

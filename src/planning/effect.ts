@@ -4,9 +4,8 @@
 import type { ProbeTarget } from "../health/types.ts";
 import type { Policy } from "../resource/types.ts";
 import type { RegionBranch, RegionEntry } from "../steer/region-plan.ts";
+import type { GroupMember, PlanRule } from "../steer/row-values.ts";
 import type { MemberShare } from "../steer/strength.ts";
-import type { GroupMember } from "../table/groups.ts";
-import type { PlanRule } from "../table/plans.ts";
 
 /** The current row of one region. */
 export interface RowContent {

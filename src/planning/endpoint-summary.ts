@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Health and load of several endpoints together, such as those of a POP or a pool. */
 
-import type { EndpointCounts } from "../documents/documents.ts";
 import type { IndexedEndpoint } from "../steer/endpoints.ts";
+import type { EndpointCounts } from "./report-shapes.ts";
 import { type SteeringCore, served } from "./state.ts";
 
 export interface EndpointSummary {

@@ -8,7 +8,6 @@
 import { normaliseAddress } from "../base/address.ts";
 import { isHidden } from "../base/alias-id.ts";
 import { isStagedId, plainId } from "../base/staged-id.ts";
-import type { Scope } from "../documents/survey.ts";
 import type { ForcedState, Leaving } from "../health/verdict.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import type { DesiredState } from "../resource/types.ts";
@@ -56,7 +55,7 @@ export interface ForcedRequest extends ForcedOrder {
   /** Tell what would come of it, and change nothing. */
   readonly dryRun: boolean;
   /** Whose queries the prediction of a dry run counts; not given: those of this server. */
-  readonly scope?: Scope;
+  readonly scope?: "server" | "cluster";
 }
 
 export interface ForcedDecision {

@@ -32,7 +32,6 @@ import { isStagedId, plainId } from "../base/staged-id.ts";
 import { timeText } from "../dns/fields-dnssec.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
 import type { DesiredState } from "../resource/types.ts";
-import type { LocalForced } from "../revision/changes.ts";
 import { type EndpointIndex, type IndexedEndpoint, writtenId } from "../steer/endpoints.ts";
 import type { TransitionNote } from "./effect.ts";
 import type { Judged } from "./state.ts";
@@ -44,6 +43,12 @@ export type ForcedTable = ReadonlyMap<string, ForcedState>;
 
 /** This server itself: no endpoint goes by it, but its anycast prefixes do (src/features/anycast/decide.ts). */
 export const SERVER: ForcedSubject = { scope: "server", id: "server" };
+
+/** A forced state that counts on one server alone. */
+export interface LocalForced {
+  readonly subject: string;
+  readonly state: "draining" | "down" | "up";
+}
 
 /** `edge/fra1`, `pool:edge`, `pop:fra`, `server`: unambiguous, and understood by every verb. */
 export function subjectText({ scope, id }: ForcedSubject): string {

@@ -24,11 +24,11 @@
  */
 
 import { getOrCompute, remembered } from "../base/remembered.ts";
-import type { LatencyDocument } from "../documents/documents.ts";
 import { distanceKm } from "../geo/distance.ts";
 import type { clientSources } from "../geo/latency.ts";
 import type { Region } from "../geo/types.ts";
 import { leastMs } from "../steer/score.ts";
+import type { LatencyDocument } from "./report-shapes.ts";
 import type { MapFacts, MeasuredLatencies, SteeringCore } from "./state.ts";
 
 /** Below it a median is the luck of a few. */

@@ -10,7 +10,7 @@ import type { Policy } from "../resource/types.ts";
 import { bundleRings } from "../steer/bundles.ts";
 import { familiesOf } from "../steer/endpoints.ts";
 import type { Group } from "../steer/groups.ts";
-import type { PlanRule } from "../table/plans.ts";
+import type { PlanRule } from "../steer/row-values.ts";
 import type { GroupContent, PlansChange, PolicyPlans, RowContent } from "./effect.ts";
 import type { PlannedWith, PlanSet, PolicyRecord } from "./state.ts";
 

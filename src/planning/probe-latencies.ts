@@ -4,8 +4,8 @@
  * clients of its region, as long as no client has: its probes take the same way to a POP.
  */
 import { isHidden } from "../base/alias-id.ts";
-import type { LatencyDocument } from "../documents/documents.ts";
 import type { PlacedLatencies } from "../health/types.ts";
+import type { LatencyDocument } from "./report-shapes.ts";
 import type { SteeringCore } from "./state.ts";
 
 /** What this server has measured. Whole milliseconds, because every change is sent to others. */

@@ -60,12 +60,6 @@ export interface SharedForced {
   readonly state: { readonly until: number | null; readonly state?: string };
 }
 
-/** A forced state that counts on one server alone. */
-export interface LocalForced {
-  readonly subject: string;
-  readonly state: "draining" | "down" | "up";
-}
-
 /** A change of the state (lineage.ts). */
 export interface ChangeMark {
   readonly index: number;

@@ -5,7 +5,8 @@
  */
 import type * as z from "zod";
 import type { Plain } from "../base/plain.ts";
-import type { LocalForced, SharedForced } from "./changes.ts";
+import type { LocalForced } from "../planning/forced.ts";
+import type { SharedForced } from "./changes.ts";
 import type { FileDigest, Revision } from "./revision.ts";
 import type * as schemas from "./schemas.ts";
 

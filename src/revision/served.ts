@@ -14,7 +14,7 @@
  *   W4  What the store changes is compared only at the same version of it, so changes that are under way
  *       make no difference.
  */
-import type { LocalForced } from "./changes.ts";
+import type { LocalForced } from "../planning/forced.ts";
 
 /** What decides an answer and is the same on all servers. Health and load are not among these. */
 export const servedParts = ["zones", "steering", "maps", "drains"] as const;

@@ -25,10 +25,12 @@
  *       times as many slots, at the cost of more draws, because each collision moves a member's clients.
  *   L3  slots × unit × accept is the weight: `accept` corrects the rounding up.
  */
+
 import { assert } from "../base/assert.ts";
 import { mixHash } from "../base/hash.ts";
 import * as at from "../layout/gen/plan.ts";
 import { GROUP_SCAN_MAX, GROUP_SLOT_BITS_MAX, RAMP_STEPS, WEIGHT_MAX } from "../layout/limits.ts";
+import type { GroupMember } from "../steer/row-values.ts";
 import type { MemberShare } from "../steer/strength.ts";
 
 const HEAD_WORDS = at.GROUP_SIZE >> 2;
@@ -44,20 +46,6 @@ const SLOTS_TAKEN_MAX = 0.75;
 const CHANGING_SLOTS_TAKEN_MAX = 0.25;
 /** Sums of weights are stored divided by this, so that they fit into 24 bits. */
 const SUM_UNIT = 4096;
-
-/** One endpoint of a group, as configured. */
-export interface GroupMember {
-  /** Index into Steering.endpoints. */
-  readonly endpoint: number;
-  /** 1..WEIGHT_MAX. */
-  readonly weight: number;
-  /** The families (endpointFlags) for which the endpoint has an address or a target. */
-  readonly own: number;
-  /** Endpoint.hashSeed. */
-  readonly seed: number;
-  /** Index of the next member of its bundle (src/steer/bundles.ts); not given: it is alone. */
-  readonly next?: number;
-}
 
 /** The members of a group and the size of its slot table. Computed once, because every update needs it. */
 export interface GroupForm {

@@ -29,7 +29,8 @@ import {
   RAMP_STEPS,
   WEIGHT_MAX,
 } from "../layout/limits.ts";
-import { formGroup, type GroupMember, groupWords, setGroup, shapeGroup } from "./groups.ts";
+import { type GroupMember } from "../steer/row-values.ts";
+import { formGroup, groupWords, setGroup, shapeGroup } from "./groups.ts";
 import type { ImageHeader } from "./image.ts";
 import { PLAN_ROW_WORDS, type PlanEntry, type Plans, setPlan } from "./plans.ts";
 import type { TableViews } from "./reader.ts";

@@ -39,6 +39,7 @@ import {
   BRANCH_WEIGHT_MAX,
   pickers,
 } from "../layout/plan.ts";
+import type { PlanRule, PlanStage } from "../steer/row-values.ts";
 import { groupSize, storeWord } from "./groups.ts";
 import { createSpace, giveRun, reclaimRuns, retireRun, type Space, takeRun } from "./space.ts";
 
@@ -68,30 +69,6 @@ export interface Plans {
 export interface RowRun {
   readonly row: number;
   readonly count: number;
-}
-
-/** The values that all rows of a policy share. */
-export interface PlanRule {
-  /** One of pickers. */
-  readonly picker: number;
-  /** Endpoints in one answer, 1..255. */
-  readonly answers: number;
-  /** One of allDownRules. */
-  readonly allDown: number;
-  /** A row without any group gives SERVFAIL, whatever `allDown` says. */
-  readonly isPending?: true;
-  /** Index of the counter for the policy's answers from the first POP; 0 turns counting off. */
-  readonly tally: number;
-  /** Some of the clients are answered by another policy; not given: none. */
-  readonly stage?: PlanStage;
-}
-
-/** During a rollout: the policy of the new revision, and the share of clients that it answers. */
-export interface PlanStage {
-  /** Its number in the table. */
-  readonly policy: number;
-  /** 256ths of the clients, 1..255. */
-  readonly share: number;
 }
 
 /** A group that serves a region. */

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The destinations of a policy as one list of regions, in the order in which an operator wants them. */
 import { stripProvider } from "../../base/provider-region.ts";
-import type { Destination } from "../../documents/documents.ts";
 import type { LearnedRegion } from "../../documents/schema-learning.ts";
 import type { Trouble } from "../../features/troubles/schemas.ts";
+import type { Destination } from "../../planning/report-shapes.ts";
 import { percentText, regionText, type Tone } from "../parts/words.ts";
 
 /** The clients of one region. */

@@ -3,13 +3,9 @@
 
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { describeGain } from "../../base/learning-text.ts";
-import type {
-  Destination,
-  PolicyStatus,
-  PopStatus,
-  StatusDocument,
-} from "../../documents/documents.ts";
+import type { PolicyStatus, PopStatus, StatusDocument } from "../../documents/documents.ts";
 import type { Learning } from "../../documents/schema-learning.ts";
+import type { Destination } from "../../planning/report-shapes.ts";
 import { Traffic } from "../charts/traffic.tsx";
 import { setQuery, useQuery } from "../data/address.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";

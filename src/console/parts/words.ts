@@ -8,7 +8,8 @@ import {
 } from "../../base/absent-text.ts";
 import { stripProvider } from "../../base/provider-region.ts";
 import { isStagedId, plainId } from "../../base/staged-id.ts";
-import type { Destination, EndpointCounts, ExplainDocument } from "../../documents/documents.ts";
+import type { ExplainDocument } from "../../documents/documents.ts";
+import type { Destination, EndpointCounts } from "../../planning/report-shapes.ts";
 
 const plain = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });

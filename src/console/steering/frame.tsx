@@ -2,7 +2,7 @@
 /** What the tabs of Steering share: the frame, lists in pages, links, and health. */
 import type { ComponentChildren } from "preact";
 import { isStagedId } from "../../base/staged-id.ts";
-import type { EndpointCounts } from "../../documents/documents.ts";
+import type { EndpointCounts } from "../../planning/report-shapes.ts";
 import { href, useQuery } from "../data/address.ts";
 import { apiPath, type Query } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";

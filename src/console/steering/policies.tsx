@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The list of policies, and the page of one. */
-import type { Destination } from "../../documents/documents.ts";
+
 import type { PolicySummary } from "../../features/steering/schemas.ts";
+import type { Destination } from "../../planning/report-shapes.ts";
 import { href, useQuery } from "../data/address.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Policies and the states of endpoints in words. */
-import type { EndpointCounts, EndpointStatus, ForcedStatus } from "../../documents/documents.ts";
+import type { EndpointStatus, ForcedStatus } from "../../documents/documents.ts";
 import type { PolicySummary } from "../../features/steering/schemas.ts";
+import type { EndpointCounts } from "../../planning/report-shapes.ts";
 import { countText, regionText, type Tone, timeText } from "../parts/words.ts";
 
 /** Endpoints that are down matter more than those that somebody drains. */

@@ -11,10 +11,10 @@
  */
 
 import { sameValue } from "../../base/same-value.ts";
-import type { LatencyDocument } from "../../documents/documents.ts";
 import { clientSources } from "../../geo/latency.ts";
 import type { TrialProgress, WantedTrials } from "../../learn/comparisons.ts";
 import { isSelected, type Selection } from "../../learn/forgetting.ts";
+import type { LatencyDocument } from "../../planning/report-shapes.ts";
 import type { MeasuredLatencies } from "../../planning/state.ts";
 import { createLeases, type LeaseHost, type Leases } from "../../service-host/leases.ts";
 import type { Service } from "../../service-host/service.ts";

@@ -3,7 +3,6 @@
 
 import { isHidden } from "../../base/alias-id.ts";
 import type {
-  Destination,
   HistoryPoint,
   HistoryPoints,
   HistorySpan,
@@ -13,6 +12,7 @@ import type {
 } from "../../documents/documents.ts";
 import { groupRegions, type RegionGroups, withTraffic } from "../../planning/destinations.ts";
 import { summaryOf } from "../../planning/endpoint-summary.ts";
+import type { Destination } from "../../planning/report-shapes.ts";
 import { served } from "../../planning/state.ts";
 import { roundRate, type Traffic, trafficOf } from "../../planning/traffic.ts";
 import type { CoreView } from "../../reconcile/state.ts";

@@ -9,10 +9,10 @@
 import { typeText } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { Host } from "../../service-host/service.ts";
-import { measureZone } from "../../system/budget/estimates.ts";
 import { requireRoom } from "../../system/budget/room.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone, zoneNode } from "../../table/zone-records.ts";
+import { measureZone } from "../../table/zone-volume.ts";
 import type { RRset } from "../../zone/records.ts";
 import { service as acmeService } from "../acme/service.ts";
 import { reserveNames } from "./copies.ts";

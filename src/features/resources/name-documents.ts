@@ -3,7 +3,7 @@
 import * as z from "zod";
 import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
-import { destinationShape } from "../../documents/schemas.ts";
+import { destinationShape } from "../../planning/report-shapes.ts";
 import { type ResultDocument, resultShape } from "./documents.ts";
 
 export const NAMES_PATH = "/api/v1/steered-names";

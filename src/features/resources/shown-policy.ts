@@ -2,8 +2,8 @@
 /** Who goes where under one policy of a dry run: by region for a map, and by continent for a table. */
 
 import { continents } from "../../base/countries.ts";
-import type { Destination } from "../../documents/documents.ts";
 import { groupRegions, type RegionGroups, withTraffic } from "../../planning/destinations.ts";
+import type { Destination } from "../../planning/report-shapes.ts";
 import type { SteeringCore } from "../../planning/state.ts";
 import type { ContinentRow } from "./name-documents.ts";
 

@@ -3,7 +3,7 @@
 import * as z from "zod";
 import { deferLooseObject } from "../../base/deferred-object.ts";
 import type { Plain } from "../../base/plain.ts";
-import { countsShape } from "../../documents/schemas.ts";
+import { countsShape } from "../../planning/report-shapes.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();

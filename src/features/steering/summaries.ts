@@ -4,9 +4,9 @@
 import { isHidden } from "../../base/alias-id.ts";
 import { groupKeys, type PackedMap } from "../../base/packed-map.ts";
 import { remembered } from "../../base/remembered.ts";
-import type { EndpointCounts } from "../../documents/documents.ts";
 import type { Ranked } from "../../http/ranked.ts";
 import { type EndpointSummary, summaryOf } from "../../planning/endpoint-summary.ts";
+import type { EndpointCounts } from "../../planning/report-shapes.ts";
 import { served } from "../../planning/state.ts";
 import type { CoreView } from "../../reconcile/state.ts";
 import { namedBy, reachOf } from "../../resource/chain.ts";

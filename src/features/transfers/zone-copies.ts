@@ -6,12 +6,12 @@
  */
 
 import { nameToText } from "../../dns/names.ts";
-import { measureZone } from "../../system/budget/estimates.ts";
 import { requireRoom } from "../../system/budget/room.ts";
 import { findZoneHeader } from "../../table/find-zone.ts";
 import { segmentDigestAt, type TableViews } from "../../table/reader.ts";
 import { readZoneHeader } from "../../table/table-image.ts";
 import { copyZone, type ZoneCopy } from "../../table/zone-copy.ts";
+import { measureZone } from "../../table/zone-volume.ts";
 
 /** Milliseconds. */
 const KEEP_MS = 5000;

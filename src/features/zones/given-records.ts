@@ -3,11 +3,12 @@
 
 import { type Fault, severityOf } from "../../base/faults.ts";
 import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
+import { type Volume } from "../../base/volume.ts";
 import { Type, typeText } from "../../dns/iana.ts";
 import { isSubdomain, nameToText } from "../../dns/names.ts";
 import { type RecordNote, UNKNOWN } from "../../formats/records.ts";
 import type { FieldError, ProblemCode } from "../../http/problem.ts";
-import { estimateObjects, measureVolume, type Volume } from "../../system/budget/estimates.ts";
+import { estimateObjects } from "../../system/budget/estimates.ts";
 import { requireRoom } from "../../system/budget/room.ts";
 import { lookAhead } from "../../zone/ahead.ts";
 import { readSpelling } from "../../zone/aliases.ts";
@@ -17,6 +18,7 @@ import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
 import { type RRset, recordLine } from "../../zone/records.ts";
 import { scanZone } from "../../zone/scan.ts";
 import { refusesZone } from "../../zone/strict.ts";
+import { measureVolume } from "../../zone/volume.ts";
 import { limitWarnings } from "./changes/findings.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 

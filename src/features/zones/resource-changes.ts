@@ -46,11 +46,12 @@ import {
   writesOfRemovedZone,
   zoneScope,
 } from "../../store/zone-rows.ts";
-import { estimateNewZone, measureZone } from "../../system/budget/estimates.ts";
+import { estimateNewZone } from "../../system/budget/estimates.ts";
 import { requireRoom } from "../../system/budget/room.ts";
 import { orderChange, withWork } from "../../system/budget/work.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
+import { measureZone } from "../../table/zone-volume.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
 import { measureGiven } from "./given-records.ts";

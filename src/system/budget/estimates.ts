@@ -7,49 +7,8 @@
  * of jobs, which can be stopped, lean low. Those of changes lean high, since a stored change has to be served.
  */
 
-import { segmentLength, type TableViews } from "../../table/reader.ts";
-import { segmentRefs } from "../../table/table-image.ts";
-import { type ZonePlace } from "../../table/zone-records.ts";
-import { type RRset } from "../../zone/records.ts";
-import {
-  RECORD_FILE_RDATA_SIZE,
-  RECORD_SIZE_TYPE,
-  RECORD_WORDS,
-  type ZoneValue,
-} from "../../zone/value.ts";
+import type { Volume } from "../../base/volume.ts";
 import { MIB } from "./room.ts";
-
-/** A zone or a part of it: its records, and the octets of their names and data. */
-export interface Volume {
-  readonly records: number;
-  readonly octets: number;
-}
-
-/** An RRset without data counts as one record, since its deletion is work too. */
-export function measureVolume(sets: Iterable<Pick<RRset, "owner" | "rdatas">>): Volume {
-  let [records, octets] = [0, 0];
-  for (const { owner, rdatas } of sets) {
-    // Further records of a set cost a fraction of the first.
-    records += 1 + Math.max(0, rdatas.length - 1) / 4;
-    octets += rdatas.reduce((sum, { length }) => sum + length, owner.length);
-  }
-  return { records, octets };
-}
-
-/** A scanned zone. The length of its buffer would not do, since a scan in chunks leaves gaps there. */
-export function measureScanned({ records, recordCount }: ZoneValue): Volume {
-  let octets = 0;
-  for (let at = 0; at < recordCount * RECORD_WORDS; at += RECORD_WORDS)
-    octets +=
-      (records[at + RECORD_SIZE_TYPE]! >>> 16) + (records[at + RECORD_FILE_RDATA_SIZE]! & 0xffff);
-  return { records: recordCount, octets };
-}
-
-/** A zone in the table. */
-export function measureZone(table: TableViews, zone: ZonePlace & { ownerCount: number }): Volume {
-  const octets = segmentRefs(zone).reduce((sum, ref) => sum + segmentLength(table, ref), 0);
-  return { records: zone.ownerCount, octets };
-}
 
 /** A job in a thread, of which only the size of its files is known. */
 export const estimateJob = (fileOctets: number): number => 14 * fileOctets;

@@ -9,15 +9,10 @@ import { addressFromText } from "../../../src/base/address.ts";
 import type { FoldedMap } from "../../../src/geo/types.ts";
 import { RAMP_STEPS } from "../../../src/layout/limits.ts";
 import type { DesiredState } from "../../../src/resource/types.ts";
+import { type GroupMember, type PlanRule } from "../../../src/steer/row-values.ts";
 import { buildMap } from "../../../src/table/build/build-map.ts";
 import { buildSteering } from "../../../src/table/build/build-steering.ts";
-import {
-  formGroup,
-  type GroupMember,
-  groupWords,
-  setGroup,
-  shapeGroup,
-} from "../../../src/table/groups.ts";
+import { formGroup, groupWords, setGroup, shapeGroup } from "../../../src/table/groups.ts";
 import { IMAGE_HEADER_SIZE } from "../../../src/table/image.ts";
 import {
   allocateRows,
@@ -25,7 +20,6 @@ import {
   PLAN_ROW_SIZE,
   PLAN_ROW_WORDS,
   type PlanContent,
-  type PlanRule,
   setPlan,
 } from "../../../src/table/plans.ts";
 import { type Signing, signBuilt } from "../dnssec/signed-world.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Groups and rows in plan memory without a control plane: for tests of what reads them. */
 import { RAMP_STEPS } from "../../../src/layout/limits.ts";
+import { type GroupMember } from "../../../src/steer/row-values.ts";
 import type { MemberShare } from "../../../src/steer/strength.ts";
 import {
   formGroup,
   type GroupForm,
-  type GroupMember,
   groupWords,
   setGroup,
   shapeGroup,

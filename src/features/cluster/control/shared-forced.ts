@@ -22,11 +22,11 @@ import { describeUnreachable } from "../../../base/absent-text.ts";
 import { createTurns } from "../../../cluster/thread/notifier.ts";
 import type { ForcedReply } from "../../../documents/documents.ts";
 import type { ForcedState } from "../../../health/verdict.ts";
+import type { LocalForced } from "../../../planning/forced.ts";
 import { expireForced, SERVER, shiftForced, subjectText } from "../../../planning/forced.ts";
 import type { ForcedRequest } from "../../../planning/forced-order.ts";
 import { parseSubject } from "../../../planning/forced-order.ts";
 import type { CoreView } from "../../../reconcile/state.ts";
-import type { LocalForced } from "../../../revision/changes.ts";
 import type {
   AgreedForced,
   ClusterAnswers,

@@ -27,11 +27,12 @@ import { isPrimary, isSecondary } from "../../../resource/roles.ts";
 import type { Made, Unserved } from "../../../store/progress.ts";
 import type { Result } from "../../../store/transaction.ts";
 import { zoneScope } from "../../../store/zone-rows.ts";
-import { estimateChange, measureVolume } from "../../../system/budget/estimates.ts";
+import { estimateChange } from "../../../system/budget/estimates.ts";
 import { findRefusal, SMALL_NEED } from "../../../system/budget/room.ts";
 import { orderChange, withWork } from "../../../system/budget/work.ts";
 import type { TransferContext } from "../../../threads/transfer/context.ts";
 import { TooLarge } from "../../../threads/transfer/store-log.ts";
+import { measureVolume } from "../../../zone/volume.ts";
 import { type Applied, type ChangeRequest, refuse } from "./change.ts";
 import { type Prepared, type PreparedChanges, prepare } from "./prepare.ts";
 

@@ -37,10 +37,11 @@ import {
   type ZoneHead,
   zoneScope,
 } from "../../../store/zone-rows.ts";
-import { estimateObjects, measureZone } from "../../../system/budget/estimates.ts";
+import { estimateObjects } from "../../../system/budget/estimates.ts";
 import { requireRoom } from "../../../system/budget/room.ts";
 import { createRoomTaker } from "../../../table/room.ts";
 import { sourceZone } from "../../../table/zone-records.ts";
+import { measureZone } from "../../../table/zone-volume.ts";
 import type { TransferContext } from "../../../threads/transfer/context.ts";
 import { type Applied, type ChangeRequest, evaluateChange, refuse } from "./change.ts";
 import { openStoredZone, type StoredZone, TableBehind } from "./stored-zone.ts";

@@ -17,7 +17,6 @@ import type { RecordPart, RecordSet, RecordsQuery } from "../../../documents/doc
 import { isSecondary } from "../../../resource/roles.ts";
 import { namesIn } from "../../../resource/steered-names.ts";
 import type { SteeredNames, Zone } from "../../../resource/types.ts";
-import { measureZone } from "../../../system/budget/estimates.ts";
 import { requireRoom } from "../../../system/budget/room.ts";
 import { policyIds, writtenNode } from "../../../table/alias-nodes.ts";
 import { currentRoot } from "../../../table/publish.ts";
@@ -30,6 +29,7 @@ import {
   zoneNode,
   zoneSoa,
 } from "../../../table/zone-records.ts";
+import { measureZone } from "../../../table/zone-volume.ts";
 import { masterFile } from "../../../zone/master.ts";
 import type { RRset } from "../../../zone/records.ts";
 import type { RecordState } from "../schemas.ts";

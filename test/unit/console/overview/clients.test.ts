@@ -7,7 +7,7 @@ import {
   fullPops,
   shadesOf,
 } from "../../../../src/console/overview/clients.ts";
-import type { Destination } from "../../../../src/documents/documents.ts";
+import type { Destination } from "../../../../src/planning/report-shapes.ts";
 
 function to(
   pop: string,
