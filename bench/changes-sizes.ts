@@ -3,13 +3,13 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { nameFromText } from "../src/dns/names.ts";
-import { encodeStoredZone, ZONES_SCOPE } from "../src/runtime-config/stored-zone-rows.ts";
-import type { Write } from "../src/store/transaction.ts";
-import { openStoreWriter } from "../src/store/writer.ts";
-import { writesOfNewZone } from "../src/store/zone-rows.ts";
-import { indexZone, rrsetsOf } from "../src/zone/owner-index.ts";
-import { scanZone } from "../src/zone/scan.ts";
+import { nameFromText } from "../src/dns/protocol/names.ts";
+import { indexZone, rrsetsOf } from "../src/dns/zone/owner-index.ts";
+import { scanZone } from "../src/dns/zone/scan.ts";
+import { encodeStoredZone, ZONES_SCOPE } from "../src/reconciler/desired/stored-zone-rows.ts";
+import type { Write } from "../src/state/store/transaction.ts";
+import { openStoreWriter } from "../src/state/store/writer.ts";
+import { writesOfNewZone } from "../src/state/store/zone-rows.ts";
 import { replace, SERVER } from "../test/support/migration/powerdns-client.ts";
 import {
   costOf,

@@ -3,9 +3,9 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { compileMap } from "../src/compile/map.ts";
-import { loadConfig } from "../src/config/load.ts";
-import { defaultCountryFile } from "../src/system/default-country.ts";
+import { defaultCountryFile } from "../src/base/system/default-country.ts";
+import { compileMap } from "../src/reconciler/compile/map.ts";
+import { loadConfig } from "../src/state/config/load.ts";
 import { type Bench, inFolder, median, type Report, round, type Skipped } from "./kit.ts";
 
 const CONFIG = `

@@ -8,12 +8,12 @@
  */
 import { closeSync, openSync, readFileSync, renameSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { compileZone } from "../src/compile/zone.ts";
-import { createSources } from "../src/compile/zone-source.ts";
-import { sha256 } from "../src/system/digest.ts";
-import { createArena } from "../src/table/arena.ts";
-import { applyChange } from "../src/table/patch.ts";
-import { createImage, findZone, readZoneHeader } from "../src/table/table-image.ts";
+import { sha256 } from "../src/base/system/digest.ts";
+import { compileZone } from "../src/reconciler/compile/zone.ts";
+import { createSources } from "../src/reconciler/compile/zone-source.ts";
+import { createArena } from "../src/serving/table/arena.ts";
+import { applyChange } from "../src/serving/table/patch.ts";
+import { createImage, findZone, readZoneHeader } from "../src/serving/table/table-image.ts";
 import {
   type Bench,
   type BenchOptions,

@@ -16,10 +16,10 @@ import { loadavg } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { isMessage, readMessage } from "../src/dns/message.ts";
-import type { EndpointStatus } from "../src/documents/documents.ts";
-import { CONTROL_SOCKET_NAME } from "../src/http/socket.ts";
-import { askServer, type Method } from "../src/terminal/client.ts";
+import { isMessage, readMessage } from "../src/dns/protocol/message.ts";
+import { CONTROL_SOCKET_NAME } from "../src/runtime/http/socket.ts";
+import { askServer, type Method } from "../src/runtime/terminal/client.ts";
+import type { EndpointStatus } from "../src/state/documents/documents.ts";
 import {
   clientsOf,
   machinesOf,

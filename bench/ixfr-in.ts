@@ -12,9 +12,9 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { fetchZone } from "../src/net/zone-client.ts";
-import type { TransferStep } from "../src/transfer/receive.ts";
-import { soaSerial, soaWithSerial } from "../src/zone/serial.ts";
+import { soaSerial, soaWithSerial } from "../src/dns/zone/serial.ts";
+import { fetchZone } from "../src/runtime/net/zone-client.ts";
+import type { TransferStep } from "../src/serving/transfer/receive.ts";
 import { until } from "../test/support/daemon.ts";
 import { askUdp } from "../test/support/daemon-client.ts";
 import { missing } from "../test/support/peers/primaries.ts";

@@ -14,13 +14,13 @@
  * Compare within one run only: the machine is shared, and two runs differ more than two kernels.
  */
 import Benchmark from "benchmark";
-import { answerBatch, UDP_SLOT_STRIDE } from "../src/answer/kernel.ts";
-import { mixHash } from "../src/base/hash.ts";
-import { settingsOff, writeSettings } from "../src/dataplane/settings.ts";
-import type { QueryOptions } from "../src/dns/compose.ts";
-import { BATCH_MAX } from "../src/layout/limits.ts";
-import { readMmdb } from "../src/mmdb/mmdb.ts";
-import { defaultCountryFile } from "../src/system/default-country.ts";
+import { mixHash } from "../src/base/common/hash.ts";
+import { BATCH_MAX } from "../src/base/layout/limits.ts";
+import { defaultCountryFile } from "../src/base/system/default-country.ts";
+import type { QueryOptions } from "../src/dns/protocol/compose.ts";
+import { settingsOff, writeSettings } from "../src/runtime/dataplane/settings.ts";
+import { answerBatch, UDP_SLOT_STRIDE } from "../src/serving/answer/kernel.ts";
+import { readMmdb } from "../src/steering/mmdb/mmdb.ts";
 import { serverCookie } from "../test/support/kernel/server-cookie.ts";
 import { createSlab, createTraffic, fillSlab, subnetOf } from "../test/support/kernel/traffic.ts";
 import { createWorld, type World } from "../test/support/world.ts";

@@ -17,7 +17,7 @@ import {
 } from "node:fs";
 import { availableParallelism, cpus, loadavg, release, tmpdir, totalmem } from "node:os";
 import { join } from "node:path";
-import { inlineMore } from "../src/dataplane/answerer.ts";
+import { inlineMore } from "../src/runtime/dataplane/answerer.ts";
 
 // As in a server whose kernel is that in TypeScript.
 inlineMore();

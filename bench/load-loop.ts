@@ -39,7 +39,7 @@ const tree = resolve(options.tree);
 
 async function programOf(root: string): Promise<LoopProgram> {
   const files = [
-    "src/reconcile/core.ts",
+    "src/reconciler/core/core.ts",
     "src/features/probes/saved-health.ts",
     "test/support/control.ts",
   ];

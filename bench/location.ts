@@ -6,24 +6,24 @@
  *
  * places.csv has the columns id, name, country, state_abbv, latitude and longitude, and trips.csv source, destination
  * and avg, as WonderNetwork publishes them. Each city is a client in its own region, so errors of a database come on
- * top. Only the clients of `rules` were used to choose the rules of src/geo/routes.ts; `held-out` is the other half.
+ * top. Only the clients of `rules` were used to choose the rules of src/steering/geo/routes.ts; `held-out` is the other half.
  */
 
 import { hash } from "node:crypto";
-import { compileMap } from "../src/compile/map.ts";
-import { loadConfigText } from "../src/config/load.ts";
-import type { Region } from "../src/geo/types.ts";
-import { policyFields } from "../src/resource/schema/schema.ts";
-import { indexEndpoints } from "../src/steer/endpoints.ts";
-import { createGroups } from "../src/steer/groups.ts";
-import { structureOf } from "../src/steer/lines.ts";
-import { ALL_FAMILIES, shareEntries } from "../src/steer/overlay.ts";
-import { createPlanner } from "../src/steer/planner.ts";
-import { preferencesOf } from "../src/steer/preferences.ts";
-import { rowsOf as rowsOfPolicies, siteLoads } from "../src/steer/rows.ts";
-import { strengthOf } from "../src/steer/strength.ts";
-import { defaultCountryFile } from "../src/system/default-country.ts";
-import { UP } from "../test/unit/steer/world.ts";
+import { defaultCountryFile } from "../src/base/system/default-country.ts";
+import { compileMap } from "../src/reconciler/compile/map.ts";
+import { loadConfigText } from "../src/state/config/load.ts";
+import type { Region } from "../src/steering/geo/types.ts";
+import { policyFields } from "../src/steering/resource/schema/schema.ts";
+import { indexEndpoints } from "../src/steering/rules/endpoints.ts";
+import { createGroups } from "../src/steering/rules/groups.ts";
+import { structureOf } from "../src/steering/rules/lines.ts";
+import { ALL_FAMILIES, shareEntries } from "../src/steering/rules/overlay.ts";
+import { createPlanner } from "../src/steering/rules/planner.ts";
+import { preferencesOf } from "../src/steering/rules/preferences.ts";
+import { rowsOf as rowsOfPolicies, siteLoads } from "../src/steering/rules/rows.ts";
+import { strengthOf } from "../src/steering/rules/strength.ts";
+import { UP } from "../test/unit/steering/rules/world.ts";
 import { percentile, tableText } from "./kit.ts";
 import { type Place, readRoundTrips, SETS } from "./round-trips.ts";
 

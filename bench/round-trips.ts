@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Measured round trips between cities, in the two files that WonderNetwork publishes. */
 import { readFileSync } from "node:fs";
-import { continentOf, countries } from "../src/base/countries.ts";
-import { distanceKm } from "../src/geo/distance.ts";
-import { stateCode } from "../src/geo/states.ts";
+import { continentOf, countries } from "../src/base/common/countries.ts";
+import { distanceKm } from "../src/steering/geo/distance.ts";
+import { stateCode } from "../src/steering/geo/states.ts";
 
 const THREE = "Washington Frankfurt Singapore";
 export const SETS = {

@@ -12,7 +12,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { type ConnectionOptions, connect, createSecureContext } from "node:tls";
-import { composeQuery } from "../src/dns/compose.ts";
+import { composeQuery } from "../src/dns/protocol/compose.ts";
 import { newCertificate } from "../test/support/certificates.ts";
 import { freePort } from "../test/support/ports.ts";
 import { hasH2load, runH2load } from "./http/h2load.ts";

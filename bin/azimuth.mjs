@@ -24,7 +24,7 @@ const NEEDED = [22, 18];
 const RECOMMENDED = 24;
 /** Set for the Node that we start, so that a wrong package cannot make us start it again and again. */
 const MARK = "AZIMUTH_LAUNCHED";
-/** How many descriptors a server gets from the one that it takes over from (src/server/upgrade/handover.ts). */
+/** How many descriptors a server gets from the one that it takes over from (src/app/server/upgrade/handover.ts). */
 const HANDED = "AZIMUTH_HANDOVER";
 /** How often the process that it started looks whether the launcher is there. Milliseconds. */
 const LAUNCHER_LOOK_MS = 1000;
@@ -34,7 +34,7 @@ const FORWARDED = ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR2"];
 const script = fileURLToPath(import.meta.url);
 const root = dirname(dirname(script));
 
-const source = join(root, "src/server/main.ts");
+const source = join(root, "src/app/server/main.ts");
 const compiled = join(root, "dist/src/server/main.js");
 const fromSource = existsSync(source) && !root.split(sep).includes("node_modules");
 

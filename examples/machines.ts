@@ -5,8 +5,8 @@
  * see what they would see of a dead one.
  */
 import { createServer, type RequestListener, type Server } from "node:http";
-import { continentOf } from "../src/base/countries.ts";
-import type { DesiredState } from "../src/resource/types.ts";
+import { continentOf } from "../src/base/common/countries.ts";
+import type { DesiredState } from "../src/steering/resource/types.ts";
 
 export interface Machines {
   /** Carries out `stop fra`, `start fra1` and the like; gives words on what came of it. */

@@ -9,12 +9,12 @@ import { rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { loadConfig } from "../src/config/load.ts";
-import { SAVED_TABLE_NAME } from "../src/dataplane/saved/saved-name.ts";
+import { start } from "../src/app/server/main.ts";
+import { defaultCountryFile } from "../src/base/system/default-country.ts";
 import { HEALTH_FILE_NAME } from "../src/features/probes/health-file.ts";
 import { LEARNED_FILE_NAME } from "../src/features/probes/learned-file.ts";
-import { start } from "../src/server/main.ts";
-import { defaultCountryFile } from "../src/system/default-country.ts";
+import { SAVED_TABLE_NAME } from "../src/runtime/dataplane/saved/saved-name.ts";
+import { loadConfig } from "../src/state/config/load.ts";
 import { type Machines, startMachines } from "./machines.ts";
 
 const HOST = "127.0.0.1";

@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Writes the built-in database, data/world.mmdb, from DB-IP's City Lite, and its folded form. Run it before a
- * release. Without arguments it only folds again, as is needed after a change of src/geo.
+ * release. Without arguments it only folds again, as is needed after a change of src/steering/geo.
  *
  *     node scripts/build-map.ts [dbip-city-lite.mmdb [file with IPv6, if that is apart]]
  */
 import { writeFileSync } from "node:fs";
-import { packagedFile } from "../src/compile/builtin-map.ts";
-import { FOLDED_GRANULARITY, foldedFile, packFolded } from "../src/compile/folded-file.ts";
-import { stateCodesOf } from "../src/compile/state-codes.ts";
 import { condense } from "../src/features/databases/condense.ts";
-import { foldMap } from "../src/geo/build.ts";
-import { meansOf } from "../src/geo/regions.ts";
-import type { WalkedDatabase } from "../src/geo/types.ts";
-import { readMmdb } from "../src/mmdb/mmdb.ts";
+import { packagedFile } from "../src/reconciler/compile/builtin-map.ts";
+import {
+  FOLDED_GRANULARITY,
+  foldedFile,
+  packFolded,
+} from "../src/reconciler/compile/folded-file.ts";
+import { stateCodesOf } from "../src/reconciler/compile/state-codes.ts";
+import { foldMap } from "../src/steering/geo/build.ts";
+import { meansOf } from "../src/steering/geo/regions.ts";
+import type { WalkedDatabase } from "../src/steering/geo/types.ts";
+import { readMmdb } from "../src/steering/mmdb/mmdb.ts";
 
 function readDatabase(file: string): WalkedDatabase {
   const { value, faults } = readMmdb(file);

@@ -9,9 +9,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { continentOf } from "../src/base/countries.ts";
+import { continentOf } from "../src/base/common/countries.ts";
 import { searchKey } from "../src/features/resources/gazetteer.ts";
-import { stateName } from "../src/geo/states.ts";
+import { stateName } from "../src/steering/geo/states.ts";
 
 interface City {
   readonly name: string;

@@ -21,8 +21,8 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** What is started or imported by its path: the program, the threads, the loader of the addon. */
 const ENTRIES = [
-  "src/server/main.ts",
-  "src/dataplane/native.ts",
+  "src/app/server/main.ts",
+  "src/runtime/dataplane/native.ts",
   ...[
     "cluster",
     "control",
@@ -101,7 +101,7 @@ const deferForFastify = {
 
 /** By entry: its core, the module that it imports on demand and that has most of its program. */
 const CORES = {
-  "src/server/main.ts": "src/server/actions.ts",
+  "src/app/server/main.ts": "src/app/server/actions.ts",
   "workers/control/index.ts": "workers/control/run.ts",
 };
 

@@ -5,8 +5,24 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
-import { type Answerer, createAnswerer, type TimedAnswerer } from "../src/dataplane/answerer.ts";
-import { counterBlock, type Memory, mapMemory, planRowsOf } from "../src/dataplane/memory.ts";
+import {
+  CONTROL_BLOCK_SIZE,
+  CONTROL_BLOCK_STOP,
+  READER_SIZE,
+  READER_STATE,
+  READER_TURNS,
+} from "../src/base/layout/gen/control.ts";
+import {
+  type Answerer,
+  createAnswerer,
+  type TimedAnswerer,
+} from "../src/runtime/dataplane/answerer.ts";
+import {
+  counterBlock,
+  type Memory,
+  mapMemory,
+  planRowsOf,
+} from "../src/runtime/dataplane/memory.ts";
 import type {
   OpenSocket,
   ReaderData,
@@ -15,15 +31,8 @@ import type {
   ReadOrder,
   ReadReply,
   SlowNeeded,
-} from "../src/dataplane/threads.ts";
-import {
-  CONTROL_BLOCK_SIZE,
-  CONTROL_BLOCK_STOP,
-  READER_SIZE,
-  READER_STATE,
-  READER_TURNS,
-} from "../src/layout/gen/control.ts";
-import { currentRoot } from "../src/table/publish.ts";
+} from "../src/runtime/dataplane/threads.ts";
+import { currentRoot } from "../src/serving/table/publish.ts";
 
 export interface Reader {
   readonly data: ReaderData;
@@ -71,12 +80,12 @@ async function tapped(
 ): Promise<Answerer> {
   let outer: Answerer = answerer;
   if (otlp !== null && otlp.every > 0) {
-    const { timeAnswerer } = await import("../src/dataplane/timed-tap.ts");
-    const { sendQuerySpans } = await import("../src/dataplane/query-span.ts");
+    const { timeAnswerer } = await import("../src/runtime/dataplane/timed-tap.ts");
+    const { sendQuerySpans } = await import("../src/runtime/dataplane/query-span.ts");
     outer = timeAnswerer(answerer, otlp.every, sendQuerySpans(otlp));
   }
   if (dnstap !== null) {
-    const { sendDnstap, tapAnswerer } = await import("../src/dataplane/tap.ts");
+    const { sendDnstap, tapAnswerer } = await import("../src/runtime/dataplane/tap.ts");
     outer = tapAnswerer(outer, dnstap.every, sendDnstap(dnstap, counters));
   }
   return outer;
@@ -98,7 +107,7 @@ function dataToCome(): Promise<ReaderData> {
 }
 
 async function readSaved({ memory, folder }: ReadOrder): Promise<ReadReply> {
-  const { readTable } = await import("../src/dataplane/saved/read-table.ts");
+  const { readTable } = await import("../src/runtime/dataplane/saved/read-table.ts");
   return { kind: "read", read: readTable(mapMemory(memory), folder) };
 }
 

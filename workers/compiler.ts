@@ -9,22 +9,30 @@
 
 import { isMainThread, workerData } from "node:worker_threads";
 import { move, transferableSymbol, valueSymbol } from "piscina";
-import { fault } from "../src/base/faults.ts";
-import { compileMap, type MapJob, type MapResult } from "../src/compile/map.ts";
+import { fault } from "../src/base/common/faults.ts";
+import { FINGERPRINT } from "../src/base/layout/gen/enums.ts";
+import { collectGarbage } from "../src/base/system/garbage.ts";
+import { giveWay, NICE_COMPILE } from "../src/base/system/priority.ts";
+import type { RevisionTask } from "../src/features/cluster/revision-jobs.ts";
+import { compileMap, type MapJob, type MapResult } from "../src/reconciler/compile/map.ts";
 import {
   type PackedZones,
   type PackJob,
   packNothing,
   packZones,
-} from "../src/compile/pack-zones.ts";
-import type { CompilerData } from "../src/compile/pool.ts";
-import type { ReplacedRows, ReplacedRowsJob } from "../src/compile/replaced-rows.ts";
-import type { NextConfigJob } from "../src/compile/revision-files.ts";
-import type { RevisionZones, RevisionZonesJob } from "../src/compile/revision-zones.ts";
-import { editRowsVerified, type RowEdit, type RowsJob } from "../src/compile/row-edit.ts";
-import { assist, dismiss, type WorkLink } from "../src/compile/shared-work.ts";
-import type { SignAnswer, SignTask } from "../src/compile/sign-pool.ts";
-import type { StagedZone, StagedZoneJob } from "../src/compile/staged-zone.ts";
+} from "../src/reconciler/compile/pack-zones.ts";
+import type { CompilerData } from "../src/reconciler/compile/pool.ts";
+import type { ReplacedRows, ReplacedRowsJob } from "../src/reconciler/compile/replaced-rows.ts";
+import type { NextConfigJob } from "../src/reconciler/compile/revision-files.ts";
+import type { RevisionZones, RevisionZonesJob } from "../src/reconciler/compile/revision-zones.ts";
+import {
+  editRowsVerified,
+  type RowEdit,
+  type RowsJob,
+} from "../src/reconciler/compile/row-edit.ts";
+import { assist, dismiss, type WorkLink } from "../src/reconciler/compile/shared-work.ts";
+import type { SignAnswer, SignTask } from "../src/reconciler/compile/sign-pool.ts";
+import type { StagedZone, StagedZoneJob } from "../src/reconciler/compile/staged-zone.ts";
 import {
   compileZone,
   stampOf,
@@ -32,15 +40,11 @@ import {
   type ZoneBatch,
   type ZoneJob,
   type ZoneResult,
-} from "../src/compile/zone.ts";
-import { doZonePart } from "../src/compile/zone-parts.ts";
-import { withSteered } from "../src/compile/zone-source.ts";
-import type { RevisionTask } from "../src/features/cluster/revision-jobs.ts";
-import { FINGERPRINT } from "../src/layout/gen/enums.ts";
-import { collectGarbage } from "../src/system/garbage.ts";
-import { giveWay, NICE_COMPILE } from "../src/system/priority.ts";
-import { currentRoot } from "../src/table/publish.ts";
-import { guardThread } from "../src/telemetry/guard.ts";
+} from "../src/reconciler/compile/zone.ts";
+import { doZonePart } from "../src/reconciler/compile/zone-parts.ts";
+import { withSteered } from "../src/reconciler/compile/zone-source.ts";
+import { guardThread } from "../src/runtime/telemetry/guard.ts";
+import { currentRoot } from "../src/serving/table/publish.ts";
 
 // Imported by a test it is no thread.
 const data = isMainThread ? null : (workerData as CompilerData);
@@ -130,7 +134,7 @@ export function rows(job: RowsJob): RowEdit | null {
 export async function sign({ job, link, progress }: SignTask): Promise<SignAnswer> {
   try {
     if (isOther) throw new Error(OTHER);
-    const { runSignJob } = await import("../src/compile/sign-job.ts");
+    const { runSignJob } = await import("../src/reconciler/compile/sign-job.ts");
     const { value, faults } = runSignJob(job, link, progress);
     if (value?.signing === undefined) return { zone: value, faults };
     const { signing, ...zone } = value;
@@ -146,7 +150,7 @@ export async function sign({ job, link, progress }: SignTask): Promise<SignAnswe
 
 /** Helps the thread at the other end of the line to sign one large zone. */
 export async function signHelper(link: WorkLink): Promise<void> {
-  const { doSignPart } = await import("../src/compile/sign-job.ts");
+  const { doSignPart } = await import("../src/reconciler/compile/sign-job.ts");
   leave(link, (own) => assist(own, doSignPart));
   collectGarbage();
 }
@@ -154,19 +158,19 @@ export async function signHelper(link: WorkLink): Promise<void> {
 /** For the preview of a revision. */
 export async function revisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
   if (isOther) throw new Error(OTHER);
-  return (await import("../src/compile/revision-zones.ts")).reviewRevisionZones(job);
+  return (await import("../src/reconciler/compile/revision-zones.ts")).reviewRevisionZones(job);
 }
 
 /** For the changes that are made during a rollout. */
 export async function stagedZone(job: StagedZoneJob): Promise<StagedZone> {
   if (isOther) throw new Error(OTHER);
-  return (await import("../src/compile/staged-zone.ts")).compareStagedZone(job);
+  return (await import("../src/reconciler/compile/staged-zone.ts")).compareStagedZone(job);
 }
 
 /** Reads the configuration of a revision that is not made yet. */
 export async function nextConfig(job: NextConfigJob): Promise<unknown> {
   if (isOther) throw new Error(OTHER);
-  return (await import("../src/compile/revision-files.ts")).readNextConfig(job);
+  return (await import("../src/reconciler/compile/revision-files.ts")).readNextConfig(job);
 }
 
 /** Compares two revisions of a cluster. */
@@ -185,10 +189,10 @@ export async function exportReply(configFile: string): Promise<unknown> {
 /** For a server that joins a cluster. */
 export async function replacedRows(job: ReplacedRowsJob): Promise<ReplacedRows> {
   if (isOther) throw new Error(OTHER);
-  return (await import("../src/compile/replaced-rows.ts")).findReplacedRows(job);
+  return (await import("../src/reconciler/compile/replaced-rows.ts")).findReplacedRows(job);
 }
 
-/** See src/compile/pool.ts. */
+/** See src/reconciler/compile/pool.ts. */
 export function nothing(): void {}
 
 /**

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The failover thread: health, drains, load and plans (src/failover). It runs at the priority of the
+ * The failover thread: health, drains, load and plans (src/runtime/failover). It runs at the priority of the
  * threads that answer, and reads no file.
  */
 import { parentPort } from "node:worker_threads";
-import { openSession, type Session } from "../src/failover/thread.ts";
-import { collectAfterStartIfIdle } from "../src/system/garbage.ts";
-import { guardThread } from "../src/telemetry/guard.ts";
-import type { FailoverCommand, FailoverReport } from "../src/threads/messages.ts";
+import { collectAfterStartIfIdle } from "../src/base/system/garbage.ts";
+import { openSession, type Session } from "../src/runtime/failover/thread.ts";
+import { guardThread } from "../src/runtime/telemetry/guard.ts";
+import type { FailoverCommand, FailoverReport } from "../src/runtime/threads/messages.ts";
 
 guardThread("failover");
 const port = parentPort!;

@@ -6,7 +6,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import type { ImpactJob } from "../src/features/impact/job.ts";
 import { predict } from "../src/features/impact/predict.ts";
-import { guardThread } from "../src/telemetry/guard.ts";
+import { guardThread } from "../src/runtime/telemetry/guard.ts";
 
 guardThread("impact");
 

@@ -6,11 +6,11 @@
  * Such sockets are closed only if there are many, as with temporary IPv6 addresses.
  */
 import { parentPort } from "node:worker_threads";
-import { reasonOf } from "../src/base/reason.ts";
-import type { OpenSocket, ReaderSockets, SocketRole } from "../src/dataplane/threads.ts";
-import type { ListenAddress } from "../src/system/address.ts";
-import { includesAddress } from "../src/system/address.ts";
-import { logLine, writeStderr } from "../src/telemetry/stderr.ts";
+import { reasonOf } from "../src/base/common/reason.ts";
+import type { ListenAddress } from "../src/base/system/address.ts";
+import { includesAddress } from "../src/base/system/address.ts";
+import type { OpenSocket, ReaderSockets, SocketRole } from "../src/runtime/dataplane/threads.ts";
+import { logLine, writeStderr } from "../src/runtime/telemetry/stderr.ts";
 
 /** Of each role. */
 const UNUSED_MAX = 32;

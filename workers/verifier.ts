@@ -3,10 +3,10 @@
  * Thread verifier: verifies the saved table, which is already in service, reports errors, and ends.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { mapMemory } from "../src/dataplane/memory.ts";
-import { verifyTable } from "../src/dataplane/saved/verify-table.ts";
-import type { VerifierData } from "../src/dataplane/threads.ts";
-import { giveWay, NICE_CONTROL } from "../src/system/priority.ts";
+import { giveWay, NICE_CONTROL } from "../src/base/system/priority.ts";
+import { mapMemory } from "../src/runtime/dataplane/memory.ts";
+import { verifyTable } from "../src/runtime/dataplane/saved/verify-table.ts";
+import type { VerifierData } from "../src/runtime/dataplane/threads.ts";
 
 giveWay(NICE_CONTROL);
 const { memory, header } = workerData as VerifierData;

@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Reader } from "maxmind";
-import { countries } from "../../src/base/countries.ts";
+import { countries } from "../../src/base/common/countries.ts";
 import { double, encode, type MmdbValue, uint16 } from "../../test/support/steering/mmdb-writer.ts";
 import { ROOT } from "../kit.ts";
 

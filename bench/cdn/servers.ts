@@ -6,8 +6,8 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Type } from "../../src/dns/iana.ts";
-import { rdatasFromText } from "../../src/dns/rdata-text.ts";
+import { Type } from "../../src/dns/protocol/iana.ts";
+import { rdatasFromText } from "../../src/dns/protocol/rdata-text.ts";
 import { queryOf, writeQuestions } from "../load/questions.ts";
 import type { PeerServer, Site } from "../peers/kinds.ts";
 import type { Prepares } from "../peers/life.ts";

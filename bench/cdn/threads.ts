@@ -10,22 +10,22 @@
  */
 import { once } from "node:events";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
-import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
-import { mixHash } from "../../src/base/hash.ts";
+import { mixHash } from "../../src/base/common/hash.ts";
+import { LIMIT_MODE_DRY } from "../../src/base/layout/gen/enums.ts";
+import * as slot from "../../src/base/layout/gen/slab.ts";
+import { BATCH_MAX } from "../../src/base/layout/limits.ts";
 import {
   counterBlock,
   mapMemory,
   planRowsOf,
   type SharedMemory,
-} from "../../src/dataplane/memory.ts";
-import { loadNative } from "../../src/dataplane/native.ts";
-import { createNativeKernel } from "../../src/dataplane/native-kernel.ts";
-import { createSampler } from "../../src/dataplane/overload.ts";
-import { limitsOff, settingsOff, writeSettings } from "../../src/dataplane/settings.ts";
-import { LIMIT_MODE_DRY } from "../../src/layout/gen/enums.ts";
-import * as slot from "../../src/layout/gen/slab.ts";
-import { BATCH_MAX } from "../../src/layout/limits.ts";
-import { currentRoot } from "../../src/table/publish.ts";
+} from "../../src/runtime/dataplane/memory.ts";
+import { loadNative } from "../../src/runtime/dataplane/native.ts";
+import { createNativeKernel } from "../../src/runtime/dataplane/native-kernel.ts";
+import { createSampler } from "../../src/runtime/dataplane/overload.ts";
+import { limitsOff, settingsOff, writeSettings } from "../../src/runtime/dataplane/settings.ts";
+import { UDP_SLOT_STRIDE } from "../../src/serving/answer/kernel.ts";
+import { currentRoot } from "../../src/serving/table/publish.ts";
 import { createSlab } from "../../test/support/kernel/traffic.ts";
 import { cdnWorld, SMALL_CDN_NAMES } from "../../test/support/steering/cdn-world.ts";
 import { compareRounds, intervalText } from "../compare/ratio.ts";

@@ -18,11 +18,11 @@ const KINDS = ["static hit", "NXDOMAIN", "CNAME chain", "rendezvous, ECS", "wrr,
 
 /** Parts of the modules of a tree that are needed here; other days may have had others. */
 interface Modules {
-  readonly kernel: typeof import("../../src/answer/kernel.ts");
+  readonly kernel: typeof import("../../src/serving/answer/kernel.ts");
   readonly bench: typeof import("../kernel.ts");
   readonly traffic: typeof import("../../test/support/kernel/traffic.ts");
-  readonly limits: typeof import("../../src/layout/limits.ts");
-  readonly slab: typeof import("../../src/layout/gen/slab.ts");
+  readonly limits: typeof import("../../src/base/layout/limits.ts");
+  readonly slab: typeof import("../../src/base/layout/gen/slab.ts");
 }
 
 type Batch = () => void;
@@ -30,11 +30,11 @@ type Batch = () => void;
 async function load(tree: string): Promise<Modules> {
   const from = (path: string): Promise<unknown> => import(pathToFileURL(join(tree, path)).href);
   const paths = {
-    kernel: "src/answer/kernel.ts",
+    kernel: "src/serving/answer/kernel.ts",
     bench: "bench/kernel.ts",
     traffic: "test/support/kernel/traffic.ts",
-    limits: "src/layout/limits.ts",
-    slab: "src/layout/gen/slab.ts",
+    limits: "src/base/layout/limits.ts",
+    slab: "src/base/layout/gen/slab.ts",
   };
   const entries = Object.entries(paths).map(async ([key, path]) => [key, await from(path)]);
   return Object.fromEntries(await Promise.all(entries)) as Modules;
@@ -50,11 +50,11 @@ async function nativeBatch(
   const from = (path: string): Promise<unknown> => import(pathToFileURL(join(tree, path)).href);
   try {
     const { loadNative } = (await from(
-      "src/dataplane/native.ts",
-    )) as typeof import("../../src/dataplane/native.ts");
+      "src/runtime/dataplane/native.ts",
+    )) as typeof import("../../src/runtime/dataplane/native.ts");
     const { createNativeKernel } = (await from(
-      "src/dataplane/native-kernel.ts",
-    )) as typeof import("../../src/dataplane/native-kernel.ts");
+      "src/runtime/dataplane/native-kernel.ts",
+    )) as typeof import("../../src/runtime/dataplane/native-kernel.ts");
     const { addon } = loadNative();
     if (addon === null) return null;
     const { table, plans, settings } = world.memory;

@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeSelfSigned } from "../../src/net/self-signed.ts";
+import { makeSelfSigned } from "../../src/runtime/net/self-signed.ts";
 import { freePort } from "../../test/support/ports.ts";
 import { RESOURCES, STEERED } from "../served.ts";
 import { compileProgram, pinned, startAzimuth } from "../server.ts";

@@ -5,14 +5,14 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { findBucket } from "../../src/answer/pick.ts";
-import { mixHash } from "../../src/base/hash.ts";
+import { mixHash } from "../../src/base/common/hash.ts";
+import { TRIAL_BUCKETS } from "../../src/base/layout/limits.ts";
 import { createEstimator } from "../../src/features/latency/estimator.ts";
 import { TAGS } from "../../src/features/latency/users.ts";
-import { TRIAL_BUCKETS } from "../../src/layout/limits.ts";
-import { compileAll } from "../../src/offline/compiled.ts";
-import { chooseBrowserTargets } from "../../src/planning/browser-targets.ts";
-import { findTrialBucket, TRIAL_ROUND_MS } from "../../src/steer/trials.ts";
+import { compileAll } from "../../src/reconciler/offline/compiled.ts";
+import { findBucket } from "../../src/serving/answer/pick.ts";
+import { chooseBrowserTargets } from "../../src/steering/planning/browser-targets.ts";
+import { findTrialBucket, TRIAL_ROUND_MS } from "../../src/steering/rules/trials.ts";
 import { createPrng, nextRandom } from "../../test/support/prng.ts";
 import type { Place, RoundTrips } from "../round-trips.ts";
 

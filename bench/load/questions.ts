@@ -12,8 +12,8 @@
  * The reader is question_file.cc. Chance comes from a seed, so a file is always the same one.
  */
 import { closeSync, openSync, writeSync } from "node:fs";
-import { assert } from "../../src/base/assert.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
+import { assert } from "../../src/base/common/assert.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { createChance } from "../zones.ts";
 
 /** Whatever RCODE comes is right. */

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Parts of the kernel that work on names: hashing, reading a request, finding its node. */
-import { lookup, NODATA, NXDOMAIN } from "../../src/answer/lookup.ts";
-import { parse } from "../../src/answer/parse.ts";
-import { createName, type NameScratch } from "../../src/answer/scratch.ts";
-import { mixHash, NAME_HASH_ROOT, nameHash } from "../../src/base/hash.ts";
-import { composeQuery, type QueryOptions } from "../../src/dns/compose.ts";
-import { nameFromText } from "../../src/dns/names.ts";
+
+import { mixHash, NAME_HASH_ROOT, nameHash } from "../../src/base/common/hash.ts";
+import { composeQuery, type QueryOptions } from "../../src/dns/protocol/compose.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { lookup, NODATA, NXDOMAIN } from "../../src/serving/answer/lookup.ts";
+import { parse } from "../../src/serving/answer/parse.ts";
+import { createName, type NameScratch } from "../../src/serving/answer/scratch.ts";
 import { subnetOf } from "../../test/support/kernel/traffic.ts";
 import type { World } from "../../test/support/world.ts";
 import { INPUTS, type Part } from "./part.ts";

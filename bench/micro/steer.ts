@@ -5,19 +5,15 @@
  * The expected results come from the folded map and from the formulas of the pickers in floating
  * point, not from the table and its integers.
  */
-import { choose, clientKey } from "../../src/answer/choose.ts";
-import { locate, setClient } from "../../src/answer/locate.ts";
-import { ROW_MASK } from "../../src/answer/members.ts";
-import { mixHash } from "../../src/base/hash.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import type { FoldedMap } from "../../src/geo/types.ts";
+
+import { mixHash } from "../../src/base/common/hash.ts";
 import {
   PICKER_ALL,
   PICKER_INDEPENDENT,
   PICKER_RANDOM,
   PICKER_RENDEZVOUS,
   PICKER_WRR,
-} from "../../src/layout/gen/enums.ts";
+} from "../../src/base/layout/gen/enums.ts";
 import {
   DIRECTORY_MAPS,
   DIRECTORY_STEERING,
@@ -25,9 +21,14 @@ import {
   ENDPOINT_SIZE,
   SEGMENT_SIZE,
   STEERING_ENDPOINTS,
-} from "../../src/layout/gen/table.ts";
-import { readGroup } from "../../src/table/groups.ts";
-import { PLAN_ROW_WORDS } from "../../src/table/plans.ts";
+} from "../../src/base/layout/gen/table.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { choose, clientKey } from "../../src/serving/answer/choose.ts";
+import { locate, setClient } from "../../src/serving/answer/locate.ts";
+import { ROW_MASK } from "../../src/serving/answer/members.ts";
+import { readGroup } from "../../src/serving/table/groups.ts";
+import { PLAN_ROW_WORDS } from "../../src/serving/table/plans.ts";
+import type { FoldedMap } from "../../src/steering/geo/types.ts";
 import { ask, type World } from "../../test/support/world.ts";
 import { createChance } from "../zones.ts";
 import { INPUTS, type Part } from "./part.ts";

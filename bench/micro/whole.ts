@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writing an answer, and whole answers by each kernel that there is. */
-import { answer } from "../../src/answer/answer.ts";
-import { answerBatch, UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
-import { answerStatic, answerSteered } from "../../src/answer/respond.ts";
-import { begin, finish, writeOpt } from "../../src/answer/writer.ts";
-import { loadNative } from "../../src/dataplane/native.ts";
-import { createNativeKernel } from "../../src/dataplane/native-kernel.ts";
-import { composeQuery, type QueryOptions } from "../../src/dns/compose.ts";
-import { COUNTER_BLOCK_WORDS } from "../../src/layout/gen/counters.ts";
-import { PACKET_SLOT_SIZE, PACKET_SLOT_SIZE_OUT } from "../../src/layout/gen/slab.ts";
-import { BATCH_MAX } from "../../src/layout/limits.ts";
-import { PLAN_ROW_WORDS } from "../../src/table/plans.ts";
+
+import { COUNTER_BLOCK_WORDS } from "../../src/base/layout/gen/counters.ts";
+import { PACKET_SLOT_SIZE, PACKET_SLOT_SIZE_OUT } from "../../src/base/layout/gen/slab.ts";
+import { BATCH_MAX } from "../../src/base/layout/limits.ts";
+import { composeQuery, type QueryOptions } from "../../src/dns/protocol/compose.ts";
+import { loadNative } from "../../src/runtime/dataplane/native.ts";
+import { createNativeKernel } from "../../src/runtime/dataplane/native-kernel.ts";
+import { answer } from "../../src/serving/answer/answer.ts";
+import { answerBatch, UDP_SLOT_STRIDE } from "../../src/serving/answer/kernel.ts";
+import { answerStatic, answerSteered } from "../../src/serving/answer/respond.ts";
+import { begin, finish, writeOpt } from "../../src/serving/answer/writer.ts";
+import { PLAN_ROW_WORDS } from "../../src/serving/table/plans.ts";
 import {
   createSlab,
   createTraffic,

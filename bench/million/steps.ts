@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steps of a large zone's way into the table, timed in a fresh process; JSON on stdout. */
 import { readFileSync } from "node:fs";
-import { nameFromText } from "../../src/dns/names.ts";
-import { sha256 } from "../../src/system/digest.ts";
-import { createArena } from "../../src/table/arena.ts";
-import { buildZone } from "../../src/table/build/build-zone.ts";
-import { applyChange } from "../../src/table/patch.ts";
-import { createImage } from "../../src/table/table-image.ts";
-import { checkZone } from "../../src/zone/check.ts";
-import { indexZone } from "../../src/zone/owner-index.ts";
-import { scanZone } from "../../src/zone/scan.ts";
+import { sha256 } from "../../src/base/system/digest.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { checkZone } from "../../src/dns/zone/check.ts";
+import { indexZone } from "../../src/dns/zone/owner-index.ts";
+import { scanZone } from "../../src/dns/zone/scan.ts";
+import { createArena } from "../../src/serving/table/arena.ts";
+import { buildZone } from "../../src/serving/table/build/build-zone.ts";
+import { applyChange } from "../../src/serving/table/patch.ts";
+import { createImage } from "../../src/serving/table/table-image.ts";
 import type { Steps } from "../million.ts";
 import { APEX } from "../zones.ts";
 

@@ -6,9 +6,9 @@
  * The signed forms have real NSEC or NSEC3 chains, and placeholders of the size of ECDSA P-256 signatures.
  * No server verifies a signature that it serves, and real ones would take minutes to make.
  */
-import { Rcode } from "../../src/dns/iana.ts";
-import { isMessage, readMessage } from "../../src/dns/message.ts";
-import { recordToText } from "../../src/dns/text.ts";
+import { Rcode } from "../../src/dns/protocol/iana.ts";
+import { isMessage, readMessage } from "../../src/dns/protocol/message.ts";
+import { recordToText } from "../../src/dns/protocol/text.ts";
 import { signUnsoundly } from "../../test/support/dnssec/unsound-sign.ts";
 import type { QuestionSpec } from "../load/questions.ts";
 import { createChance } from "../zones.ts";

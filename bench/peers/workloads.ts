@@ -13,7 +13,7 @@
  * ask for the fallback and measure nothing; hence not `questionsW2` of ../load. Prefixes may lie
  * inside each other and are all known to the servers; the longest wins, as each of them promises.
  */
-import { type Prefix, parsePrefix, printPrefix } from "../../src/geo/prefix.ts";
+import { type Prefix, parsePrefix, printPrefix } from "../../src/steering/geo/prefix.ts";
 import {
   hostName,
   type QuestionSpec,

@@ -11,7 +11,7 @@ import { type CallFrame, type CpuProfile, sampleTimes } from "./merge.ts";
 /** A function at one place of the call tree. */
 export interface Frame {
   readonly name: string;
-  /** `src/answer/lookup.ts:84`, `node:dgram:621`; empty for what is not JavaScript. */
+  /** `src/serving/answer/lookup.ts:84`, `node:dgram:621`; empty for what is not JavaScript. */
   readonly place: string;
   /** Microseconds in the function itself. */
   selfUs: number;

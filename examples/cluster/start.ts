@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 import { askCluster } from "../../src/cluster/client.ts";
-import { makeSelfSigned } from "../../src/net/self-signed.ts";
-import type { ClusterDocument } from "../../src/revision/documents.ts";
+import { makeSelfSigned } from "../../src/runtime/net/self-signed.ts";
+import type { ClusterDocument } from "../../src/state/revision/documents.ts";
 
 const HERE = import.meta.dirname;
 const AZIMUTH = join(HERE, "../../bin/azimuth.mjs");

@@ -4,7 +4,7 @@
  * it names. What the machines report is the sum of the clients that they have.
  */
 import { createSocket, type Socket } from "node:dgram";
-import { composeQuery } from "../../src/dns/compose.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 
 /** Client networks of each country, and how many requests per second one of them sends. */
 const COUNTRIES = {

@@ -3,9 +3,9 @@
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { loadConfig } from "../../src/config/load.ts";
-import { start } from "../../src/server/main.ts";
-import { defaultCountryFile } from "../../src/system/default-country.ts";
+import { start } from "../../src/app/server/main.ts";
+import { defaultCountryFile } from "../../src/base/system/default-country.ts";
+import { loadConfig } from "../../src/state/config/load.ts";
 import { startClients } from "./clients.ts";
 
 const CONFIG = join(import.meta.dirname, "azimuth.yaml");

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Generated from src/layout by scripts/gen.ts. Not edited.
+// Generated from src/base/layout by scripts/gen.ts. Not edited.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -12,7 +12,7 @@ namespace azimuth {
 struct Segment {
   uint32_t kind;  // One of segmentKinds.
   uint32_t length;  // Octets of the whole segment, a multiple of 4.
-  uint8_t digest[16];  // First 16 octets of SHA-256 over the canonical content, see src/table/digest.ts.
+  uint8_t digest[16];  // First 16 octets of SHA-256 over the canonical content, see src/serving/table/digest.ts.
 };
 static_assert(sizeof(Segment) == 24);
 static_assert(offsetof(Segment, kind) == 0);
@@ -65,7 +65,7 @@ static_assert(offsetof(IndexShard, probe_max) == 4);
 
 // One place of a hash. Empty if `target` is null.
 struct Slot {
-  uint32_t hash;  // Name hash of the apex or owner (src/base/hash.ts), unmixed.
+  uint32_t hash;  // Name hash of the apex or owner (src/base/common/hash.ts), unmixed.
   uint32_t target;  // Zone (absolute) in an IndexShard; Node in a ZoneShard.
 };
 static_assert(sizeof(Slot) == 8);
@@ -111,7 +111,7 @@ static_assert(offsetof(Zone, nsec3_iterations) == 44);
 static_assert(offsetof(Zone, nsec3_salt_size) == 46);
 static_assert(offsetof(Zone, nsec3_salt) == 48);
 
-// What a zone was signed from, and how. No kernel reads it. Follows a Zone with the flag SOURCE; factsSize octets of JSON follow (src/table/signed-facts.ts).
+// What a zone was signed from, and how. No kernel reads it. Follows a Zone with the flag SOURCE; factsSize octets of JSON follow (src/serving/table/signed-facts.ts).
 struct Signing {
   uint32_t source;  // Absolute ref of the unsigned Zone, which no index names.
   uint32_t facts_size;  // Octets of the facts.
@@ -166,14 +166,14 @@ static_assert(offsetof(RRset, length) == 2);
 static_assert(offsetof(RRset, fixup_count) == 4);
 static_assert(offsetof(RRset, target_at) == 6);
 
-// The signatures of all RRsets that one name can give for one type. keyCount VariantKeys follow, then bucketMask + 1 u32 pilots, then count VariantEntries (src/table/variant-key.ts).
+// The signatures of all RRsets that one name can give for one type. keyCount VariantKeys follow, then bucketMask + 1 u32 pilots, then count VariantEntries (src/serving/table/variant-key.ts).
 struct Variants {
   uint32_t length;  // Octets of the whole block, a multiple of 4.
   uint32_t count;  // Variants; there may be none.
   uint32_t seed;  // Of the hash of records.
   uint32_t bucket_mask;  // Pilots, a power of two, less one.
   uint32_t nodata;  // From the start of the block: the hash in the owner of an NSEC3, or zeros; the RRset of the name's NSEC or NSEC3 without this type; its signatures. Null for hints.
-  uint32_t flattened;  // From the start of the block: the RRset that transfers have instead, with its signatures, up to the end (src/table/flattened.ts). Null if there is none.
+  uint32_t flattened;  // From the start of the block: the RRset that transfers have instead, with its signatures, up to the end (src/serving/table/flattened.ts). Null if there is none.
   uint16_t stride;  // Octets of a VariantEntry with its signatures.
   uint16_t key_count;  // Keys that sign each variant.
 };
@@ -212,7 +212,7 @@ struct Denial {
 static_assert(sizeof(Denial) == 4);
 static_assert(offsetof(Denial, entry_count) == 0);
 
-// One NSEC or NSEC3. The key of an NSEC is its owner, made so that octets compare in canonical order (src/table/denial-key.ts); that of an NSEC3 is the hash in its owner.
+// One NSEC or NSEC3. The key of an NSEC is its owner, made so that octets compare in canonical order (src/serving/table/denial-key.ts); that of an NSEC3 is the hash in its owner.
 struct DenialEntry {
   uint16_t key_size;  // Octets of the key.
   uint16_t flags;  // rrsetFlags of `data`: SIGNED or nothing.
@@ -373,7 +373,7 @@ struct Plan {
   uint32_t ttl;  // TTL in wire order: stored so that its octets in memory are those on the wire.
   uint32_t settings;  // picker | answers << 8 | allDown << 16 | withheld << PLAN_WITHHELD_SHIFT | entries in use << 24. Withheld are the families (endpointFlags) that clients of this row may be denied while other clients of the policy get them.
   uint32_t state;  // Why it is as it is: planStates. ALL_DOWN has its rule applied. | share << 8 | policy << 16: so many 256ths of the clients are answered by that policy instead.
-  uint32_t tally;  // Counter word of the first POP, for answers by policy and POP (src/dataplane/tallies.ts); 0 counts nothing. | stride << TALLY_WORD_BITS: in a shared row, each policy counts its number times so many words further on.
+  uint32_t tally;  // Counter word of the first POP, for answers by policy and POP (src/runtime/dataplane/tallies.ts); 0 counts nothing. | stride << TALLY_WORD_BITS: in a shared row, each policy counts its number times so many words further on.
 };
 static_assert(sizeof(Plan) == 16);
 static_assert(offsetof(Plan, ttl) == 0);

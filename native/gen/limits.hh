@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Generated from src/layout by scripts/gen.ts. Not edited.
+// Generated from src/base/layout by scripts/gen.ts. Not edited.
 #pragma once
 #include <cstdint>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/codes.ts: numbers of the protocol that the kernel branches on.
+// Twin of src/serving/answer/codes.ts: numbers of the protocol that the kernel branches on.
 #pragma once
 
 #include <cstdint>

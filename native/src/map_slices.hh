@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/table/map-slices.ts, which describes the second index of a map's IPv6 networks.
+// Twin of src/serving/table/map-slices.ts, which describes the second index of a map's IPv6 networks.
 #pragma once
 #include "gen/layout.hh"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Places in overload memory (src/layout/overload.ts), for the pump and for the program at XDP, which
-// cannot have the C++ library. Twin: src/dataplane/overload.ts.
+// Places in overload memory (src/base/layout/overload.ts), for the pump and for the program at XDP, which
+// cannot have the C++ library. Twin: src/runtime/dataplane/overload.ts.
 #pragma once
 #include <cstdint>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The hash by which a variant is found. Twin of src/table/variant-key.ts, which has the reasons.
+// The hash by which a variant is found. Twin of src/serving/table/variant-key.ts, which has the reasons.
 // It needs no C++ library, so that the program at XDP can use it too.
 #pragma once
 #include <cstdint>

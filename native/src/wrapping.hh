@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Times in shared memory, for the kernel and the program at XDP. They have 32 bits and wrap, so they
-// have no operators: only their own functions calculate. Twin: src/base/wrapping.ts.
+// have no operators: only their own functions calculate. Twin: src/base/common/wrapping.ts.
 #pragma once
 #include <cstdint>
 

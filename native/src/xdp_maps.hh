@@ -4,7 +4,7 @@
 // are, and what stands in those that nobody else reads.
 //
 // Table, plans, control block, settings, the limiter's buckets and overload memory are not copied: the
-// pages of their maps lie under the memories of the server (src/dataplane/mapped.ts), so that the
+// pages of their maps lie under the memories of the server (src/runtime/dataplane/mapped.ts), so that the
 // program sees what is published at the same moment as every other reader.
 #pragma once
 #include <cstddef>
@@ -58,7 +58,7 @@ struct Constants {
   uint64_t clock_ns;
 };
 
-// src/dataplane/xdp/entries.ts writes the next four types.
+// src/runtime/dataplane/xdp/entries.ts writes the next four types.
 constexpr uint32_t entries_max = 1u << 17;
 
 // A listen address as frames on one interface have it. In whole words, because a processor waits where it

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Saved tables for native tests, in memories of exactly their size, so that a sanitizer sees every
-// read beside them. What is loaded was made by src/table/image.ts; who mistrusts it calls open_image.
+// read beside them. What is loaded was made by src/serving/table/image.ts; who mistrusts it calls open_image.
 #pragma once
 #include <cstdint>
 #include <cstdio>

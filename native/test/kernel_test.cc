@@ -187,7 +187,7 @@ void hashes_alike() {
   }
 }
 
-// As src/answer/choose.ts gives it: test/parity/numbers.test.ts.
+// As src/serving/answer/choose.ts gives it: test/parity/numbers.test.ts.
 constexpr uint32_t numbers_fold = 0x7e0026d6;
 
 // A slot that says more than it holds is not touched (kernel.hh K4).

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The picker `name`: src/answer/affinity.ts. Groups that are too large to compare their members are passed.
+// The picker `name`: src/serving/answer/affinity.ts. Groups that are too large to compare their members are passed.
 #pragma once
 #include "xdp/choose.hh"
 

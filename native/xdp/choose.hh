@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who answers, of the groups that serve: src/answer/choose.ts and draw.ts. A group that is too large to
+// Who answers, of the groups that serve: src/serving/answer/choose.ts and draw.ts. A group that is too large to
 // compare its members is drawn from; where the draws find too few, all are compared, up to a limit.
 #pragma once
 #include "xdp/pick.hh"
@@ -12,7 +12,7 @@ constexpr uint32_t group_salt = 0x67726f75;
 
 constexpr uint32_t member_words = sizeof(GroupMember) / 4;
 
-// A rendezvous compares up to so many members (src/answer/members.ts).
+// A rendezvous compares up to so many members (src/serving/answer/members.ts).
 constexpr uint32_t compared_max = 8 * group_scan_max;
 
 // Slot bits of a group, which has none if its members are compared.
@@ -207,7 +207,7 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t number, uint32_t answers, uint32_t key)
         lane->choices = 2;
         draw_members(lane, picker == Picker::Wrr ? 1 : 0, wanted, key);
         if (lane->picked_count < wanted && count_members(lane) > compared_max) return passed_steering;
-        // What is missing is compared by whole weights (V3 of src/answer/draw.ts).
+        // What is missing is compared by whole weights (V3 of src/serving/answer/draw.ts).
         lane->groups[0] |= plan_part_all << part_shift;
       }
       return compare_members(lane, wanted, key);
@@ -267,7 +267,7 @@ AZIMUTH_STEP gather_bundle(Lane* lane, uint32_t start) {
   return 0;
 }
 
-// Picks the rest of an answer from the bundle of its first endpoint (R5 of src/answer/choose.ts).
+// Picks the rest of an answer from the bundle of its first endpoint (R5 of src/serving/answer/choose.ts).
 AZIMUTH_STEP choose_in_bundle(Lane* lane, uint32_t number, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return 0;
   const auto picker = static_cast<Picker>(number);

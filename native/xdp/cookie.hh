@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Server cookies (RFC 7873, RFC 9018), as src/answer/cookie.ts has them. Resolvers of BIND send one with
+// Server cookies (RFC 7873, RFC 9018), as src/serving/answer/cookie.ts has them. Resolvers of BIND send one with
 // each query as they are shipped, so without this most of them would be left to the sockets.
 #pragma once
 #include "xdp/bpf.hh"

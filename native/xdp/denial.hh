@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The NSEC records that prove an absence: src/answer/denial.ts and denial-search.ts.
+// The NSEC records that prove an absence: src/serving/answer/denial.ts and denial-search.ts.
 //
 //   cover ► put_key ► search_segments ► search_entries ► find_owner ► write_nsec
 //
@@ -51,7 +51,7 @@ AZIMUTH_STEP put_key_label(Lane* lane, uint32_t pos) {
   return go_on;
 }
 
-// The key of the suffix at `label`, or with `stars` 1 of the wildcard below it (src/table/denial-key.ts).
+// The key of the suffix at `label`, or with `stars` 1 of the wildcard below it (src/serving/table/denial-key.ts).
 AZIMUTH_STEP put_key(Lane* lane, uint32_t label, uint32_t stars) {
   if (lane == nullptr) return passed_signed;
   const uint32_t apex = lane->apex_label;
@@ -179,7 +179,7 @@ AZIMUTH_STEP is_proved_by(Lane* lane, uint32_t rrset) {
   return 0;
 }
 
-// A proof lives no longer than a negative answer (DE3 of src/answer/denial.ts).
+// A proof lives no longer than a negative answer (DE3 of src/serving/answer/denial.ts).
 AZIMUTH_STEP cap_proof(Lane* lane, uint32_t from) {
   if (lane == nullptr) return 0;
   const uint32_t soa = lane->zone + segment_at<Zone>(lane->zone).negative_soa;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// SVCB and HTTPS whose hints are filled in: src/answer/hints.ts. An RRset that does not fit is passed.
+// SVCB and HTTPS whose hints are filled in: src/serving/answer/hints.ts. An RRset that does not fit is passed.
 //
 // Writing stops wherever a hint needs a pick, and goes on behind it. So `pick` is called from as near
 // the top as for an address, and has as many calls left.

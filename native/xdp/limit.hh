@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Rate limits, as src/answer/limit.ts and throttle.ts have them, over the same buckets: a network that
+// Rate limits, as src/serving/answer/limit.ts and throttle.ts have them, over the same buckets: a network that
 // asks by both ways has one share.
 //
 // A query is looked at here only when its answer is made and has room, so that none is accounted to

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Client address → leaf of a map, as src/answer/locate.ts.
+// Client address → leaf of a map, as src/serving/answer/locate.ts.
 //
 // The search has no branch but its end: a program that branched at each of 28 steps would have 2^28
 // ways through it, and the verifier walks them all.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Zone, node and RRset of a name: src/answer/lookup.ts. DNAMEs are passed.
+// Zone, node and RRset of a name: src/serving/answer/lookup.ts. DNAMEs are passed.
 //
 // A name that is not there is looked for from the name upwards, and not from the apex down: whatever
 // lies below a cut or a DNAME is marked, so the closest encloser knows what is above it.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The end of an answer: OPT with client subnet, cookie and identity, as src/answer/edns.ts and identity.ts
+// The end of an answer: OPT with client subnet, cookie and identity, as src/serving/answer/edns.ts and identity.ts
 // have them, then the header. What OPT takes is known before the first record is written.
 #pragma once
 #include "xdp/respond.hh"

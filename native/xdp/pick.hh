@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The endpoints of the groups that serve a client, and the pickers: src/answer/members.ts and choose.ts.
+// The endpoints of the groups that serve a client, and the pickers: src/serving/answer/members.ts and choose.ts.
 #pragma once
 #include "src/codes.hh"
 #include "src/mix.hh"
@@ -147,7 +147,7 @@ AZIMUTH_STEP take_best(Lane* lane) {
   return 1;
 }
 
-// Hashes that are further apart than this never have the same cost (test/unit/answer/members.test.ts).
+// Hashes that are further apart than this never have the same cost (test/unit/serving/answer/members.test.ts).
 constexpr uint32_t hash_gap = 4096;
 
 // Among equal weights the highest hash has the least cost, so the logarithms are not needed. False if that is
@@ -273,7 +273,7 @@ AZIMUTH_INLINE uint32_t next_step(Lane* lane) {
   return lane->step;
 }
 
-// All hints of one answer share a step (H3 of src/answer/hints.ts).
+// All hints of one answer share a step (H3 of src/serving/answer/hints.ts).
 AZIMUTH_INLINE uint32_t first_step(Lane* lane) {
   return lane->stepped != 0 ? lane->step : next_step(lane);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Steered names: client → region → stage → branch → plan → groups, as src/answer/pick.ts. The rule
+// Steered names: client → region → stage → branch → plan → groups, as src/serving/answer/pick.ts. The rule
 // SERVFAIL is passed.
 #pragma once
 #include "xdp/locate.hh"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The request as it lies in the lane: what src/answer/parse.ts and options.ts make of it, for those
+// The request as it lies in the lane: what src/serving/answer/parse.ts and options.ts make of it, for those
 // that are a plain question. Everything else is passed, so no error is worded here.
 #pragma once
 #include "src/codes.hh"

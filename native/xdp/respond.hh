@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// From the question to the whole answer, in the lane: src/answer/answer.ts and respond.ts.
+// From the question to the whole answer, in the lane: src/serving/answer/answer.ts and respond.ts.
 //
 //   resolve ► answer_name: find_answer, then steer or answer_static ► answer_hinted, write_servers or write_soa
 //      ▲ load_name ◄──┘ once more for each alias                      ► proofs ► add_addresses
@@ -162,7 +162,7 @@ AZIMUTH_INLINE Reason take_referral(Lane* lane) {
   return go_on;
 }
 
-// The other kernels answer for such a node (src/answer/reflect.ts). Types ascend and few are higher, so the
+// The other kernels answer for such a node (src/serving/answer/reflect.ts). Types ascend and few are higher, so the
 // last one rules out nearly all nodes.
 AZIMUTH_INLINE bool has_reflect(uint32_t node) {
   const uint32_t count = table_at<Node>(node).rrset_count;

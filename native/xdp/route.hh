@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The way back to the client. The helper that reads the system's routes is for programs under the GPL
-// alone, so the server keeps a copy of them in a map (src/dataplane/xdp/routes.ts).
+// alone, so the server keeps a copy of them in a map (src/runtime/dataplane/xdp/routes.ts).
 #pragma once
 #include "xdp/bpf.hh"
 

@@ -138,7 +138,7 @@ AZIMUTH_INLINE bool is_bundled(Lane* lane) {
   return has(flags, RRsetFlag::Steered) && has(flags, RRsetFlag::Variants);
 }
 
-// The hash of the name whose machines answer (N4 of src/answer/affinity.ts).
+// The hash of the name whose machines answer (N4 of src/serving/answer/affinity.ts).
 AZIMUTH_INLINE uint32_t name_of(Lane* lane, uint32_t number, uint32_t hash) {
   const auto& policy = table_at<Policy>(policy_ref(lane, number));
   if (!has(policy.flags, PolicyFlag::TargetHash)) return hash;

@@ -4,7 +4,7 @@
 // the network card has room for the others. Also takes samples, as native/src/udp/sampler.hh does.
 //
 // A program sees no queue and cannot put a frame aside. So each processor has a budget of queries per
-// second, which src/dataplane/xdp/budget.ts sets. All queries are charged to it. Unknown clients get what
+// second, which src/runtime/dataplane/xdp/budget.ts sets. All queries are charged to it. Unknown clients get what
 // is left, clients with a valid cookie may overdraw it further, and regular networks are never dropped.
 #pragma once
 #include "src/overload.hh"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The signatures of a steered answer, found by a hash of its records: src/answer/variants.ts. An answer
+// The signatures of a steered answer, found by a hash of its records: src/serving/answer/variants.ts. An answer
 // that has none is passed, so that the other kernels report it.
 #pragma once
 #include "src/variant_key.hh"
@@ -11,7 +11,7 @@ namespace azimuth::xdp {
 // Where the original TTL stands in the RDATA of an RRSIG (RFC 4034 §3.1).
 constexpr uint32_t original_ttl_at = 4;
 
-// The block of the steered RRset found (T10 of src/layout/table.ts); 0 for none.
+// The block of the steered RRset found (T10 of src/base/layout/table.ts); 0 for none.
 AZIMUTH_INLINE uint32_t find_variants(Lane* lane) {
   if (!has(table_at<RRsetRef>(lane->found).flags, RRsetFlag::Variants)) return 0;
   const auto& node = table_at<Node>(lane->node);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Records of the table, copied into the lane's message: src/answer/writer.ts.
+// Records of the table, copied into the lane's message: src/serving/answer/writer.ts.
 #pragma once
 #include "xdp/question.hh"
 
@@ -111,7 +111,7 @@ AZIMUTH_STEP copy_rrset(Lane* lane, uint32_t rrset, uint32_t owner, uint32_t ape
   return go_on;
 }
 
-// The RRset of signatures that follows an RRset (T5 of src/layout/table.ts).
+// The RRset of signatures that follows an RRset (T5 of src/base/layout/table.ts).
 AZIMUTH_INLINE uint32_t signatures_at(uint32_t rrset) {
   const auto& head = table_at<RRset>(rrset);
   const uint32_t size = head.length + (head.length & 1u) + head.fixup_count * 2u;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of the agent's options. */
-import { type AgentRow, agentRows } from "../../src/agent/options.ts";
+import { type AgentRow, agentRows } from "../../src/steering/agent/options.ts";
 
-const HEAD = `<!-- Generated from src/agent/options.ts by scripts/gen.ts. Not edited. -->
+const HEAD = `<!-- Generated from src/steering/agent/options.ts by scripts/gen.ts. Not edited. -->
 
 # Options of the agent
 

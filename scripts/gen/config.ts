@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Generated configuration: the JSON schema of editors, the reference page, a sample file in it. */
 import { z } from "zod";
-import { type OptionRow, optionRows } from "../../src/config/rows.ts";
-import { sample } from "../../src/config/sample.ts";
-import { fileFields } from "../../src/config/schema.ts";
+import { type OptionRow, optionRows } from "../../src/state/config/rows.ts";
+import { sample } from "../../src/state/config/sample.ts";
+import { fileFields } from "../../src/state/config/schema.ts";
 
 const PAGE =
-  "<!-- Generated from src/config and src/resource by scripts/gen.ts. Not edited. -->\n\n";
+  "<!-- Generated from src/state/config and src/steering/resource by scripts/gen.ts. Not edited. -->\n\n";
 
 const INTRODUCTION = `# Configuration
 
@@ -28,7 +28,7 @@ export function files(): Record<string, string> {
 function schema(): string {
   const json = z.toJSONSchema(fileFields, {
     io: "input",
-    // A list of one may be written without brackets (src/resource/issues.ts).
+    // A list of one may be written without brackets (src/steering/resource/issues.ts).
     override({ jsonSchema }) {
       if (jsonSchema.type !== "array") return;
       Object.assign(jsonSchema, { type: ["array", "string", "number"] });

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of faults: every code that a check can print, by the room that finds it. */
-import { type FaultRow, faults } from "../../src/base/faults.ts";
+import { type FaultRow, faults } from "../../src/base/common/faults.ts";
 
-const PAGE = "<!-- Generated from src/base/faults.ts by scripts/gen.ts. Not edited. -->\n\n";
+const PAGE = "<!-- Generated from src/base/common/faults.ts by scripts/gen.ts. Not edited. -->\n\n";
 
 const INTRODUCTION = `# Errors and warnings
 

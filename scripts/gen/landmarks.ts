@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the landmarks of src/geo/landmarks.ts from data/places.tsv.gz. A place becomes one if those chosen so far put it
+ * Chooses the landmarks of src/steering/geo/landmarks.ts from data/places.tsv.gz. A place becomes one if those chosen so far put it
  * into a wrong area (Hart's condensed nearest neighbours).
  */
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
-import { addLandmark, guessCountry, type Landmarks } from "../../src/geo/landmarks.ts";
-import { findArea } from "../../src/geo/routes.ts";
+import { addLandmark, guessCountry, type Landmarks } from "../../src/steering/geo/landmarks.ts";
+import { findArea } from "../../src/steering/geo/routes.ts";
 
 /** Smaller towns would add many landmarks along borders, and rarely have a POP. */
 const THOUSANDS_MIN = 20;
@@ -24,7 +24,7 @@ export function files(): Record<string, string> {
     ...lines.sort(),
     "`;\n",
   ];
-  return { "src/geo/gen/landmarks.ts": text.join("\n") };
+  return { "src/steering/geo/gen/landmarks.ts": text.join("\n") };
 }
 
 function chooseLandmarks() {

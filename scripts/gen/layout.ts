@@ -1,26 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Generated layout: TypeScript offsets, C++ structs, the memory and limits pages. */
-import { controlStructs, readerStates } from "../../src/layout/control.ts";
-import { counters, DURATION_BOUNDS_MICROS, histograms, typeCounters } from "../../src/layout/counters.ts";
-import { forwardFlags, forwardStructs } from "../../src/layout/forward.ts";
-import { limits } from "../../src/layout/limits.ts";
-import { overloadStructs } from "../../src/layout/overload.ts";
-import { allDownRules, pickers, planStates, planStructs } from "../../src/layout/plan.ts";
-import { constantCase, offsets, sizeOf, snakeCase, type Struct } from "../../src/layout/schema.ts";
+import { controlStructs, readerStates } from "../../src/base/layout/control.ts";
+import { counters, DURATION_BOUNDS_MICROS, histograms, typeCounters } from "../../src/base/layout/counters.ts";
+import { forwardFlags, forwardStructs } from "../../src/base/layout/forward.ts";
+import { limits } from "../../src/base/layout/limits.ts";
+import { overloadStructs } from "../../src/base/layout/overload.ts";
+import { allDownRules, pickers, planStates, planStructs } from "../../src/base/layout/plan.ts";
+import { constantCase, offsets, sizeOf, snakeCase, type Struct } from "../../src/base/layout/schema.ts";
 import {
   identityMarks,
   limitModes,
   requestActions,
   settingsFlags,
   settingsStructs,
-} from "../../src/layout/settings.ts";
+} from "../../src/base/layout/settings.ts";
 import {
   packetSlot,
   slabStructs,
   slotFlags,
   transports,
   verdicts,
-} from "../../src/layout/slab.ts";
+} from "../../src/base/layout/slab.ts";
 import {
   addedPolicyFlags,
   addedTableStructs,
@@ -33,10 +33,10 @@ import {
   segmentKinds,
   tableStructs,
   zoneFlags,
-} from "../../src/layout/table.ts";
-import { packStops, transferStructs } from "../../src/layout/transfer.ts";
+} from "../../src/base/layout/table.ts";
+import { packStops, transferStructs } from "../../src/base/layout/transfer.ts";
 
-const HEAD = "// SPDX-License-Identifier: Apache-2.0\n// Generated from src/layout by scripts/gen.ts. Not edited.\n";
+const HEAD = "// SPDX-License-Identifier: Apache-2.0\n// Generated from src/base/layout by scripts/gen.ts. Not edited.\n";
 
 /** Constant sets that both languages name. */
 const enums: Record<string, Record<string, number>> = {
@@ -249,7 +249,7 @@ function cppCounters(): string {
   return out;
 }
 
-const PAGE = "<!-- Generated from src/layout by scripts/gen.ts. Not edited. -->\n\n";
+const PAGE = "<!-- Generated from src/base/layout by scripts/gen.ts. Not edited. -->\n\n";
 
 function memoryPage(): string {
   let out = `${PAGE}# Memory layout\n\nFingerprint \`0x${fingerprint().toString(16)}\`, of the saved table \`0x${tableFingerprint().toString(16)}\`. Integers are little-endian.\n`;
@@ -275,8 +275,8 @@ function limitsPage(): string {
 /** One line per metric of the data plane, with the labels that its samples carry. */
 export function layoutFiles(): Record<string, string> {
   const files: Record<string, string> = {
-    "src/layout/gen/enums.ts": typescriptEnums(),
-    "src/layout/gen/counters.ts": typescriptCounters(),
+    "src/base/layout/gen/enums.ts": typescriptEnums(),
+    "src/base/layout/gen/counters.ts": typescriptCounters(),
     "native/gen/layout.hh": cppOf(),
     "native/gen/limits.hh": cppLimits(),
     "native/gen/counters.hh": cppCounters(),
@@ -284,7 +284,7 @@ export function layoutFiles(): Record<string, string> {
     "docs/reference/gen/limits.md": limitsPage(),
   };
   for (const [group, structs] of Object.entries(groups)) {
-    files[`src/layout/gen/${group}.ts`] = typescriptOf(structs);
+    files[`src/base/layout/gen/${group}.ts`] = typescriptOf(structs);
   }
   return files;
 }

@@ -24,7 +24,7 @@ function lines(list: readonly number[]): string {
 export function files(): Record<string, string> {
   const list = values();
   return {
-    "src/layout/gen/log2.ts": `${HEAD}\n/** log2(1 + i / ${STEPS}) × 2^24 for i = 0..${STEPS}. */\nexport const LOG2 = new Int32Array([\n${lines(list)}]);\n`,
+    "src/base/layout/gen/log2.ts": `${HEAD}\n/** log2(1 + i / ${STEPS}) × 2^24 for i = 0..${STEPS}. */\nexport const LOG2 = new Int32Array([\n${lines(list)}]);\n`,
     "native/gen/log2.hh": `${HEAD}#pragma once\n#include <cstdint>\n\nnamespace azimuth {\n\n// log2(1 + i / ${STEPS}) * 2^24 for i = 0..${STEPS}.\nconstexpr int32_t log2_steps[${STEPS + 1}] = {\n${lines(list)}};\n\n}  // namespace azimuth\n`,
   };
 }

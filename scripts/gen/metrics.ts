@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of all metrics, from the rows that the server and the agent expose them by. */
-import { agentMetrics } from "../../src/agent/report.ts";
-import { counters, histograms } from "../../src/layout/counters.ts";
-import { baseUnitOf } from "../../src/layout/metric-units.ts";
-import { metricSections } from "../../src/telemetry/metric-rows/index.ts";
-import type { MetricRow } from "../../src/telemetry/metric-rows/row.ts";
+import { agentMetrics } from "../../src/steering/agent/report.ts";
+import { counters, histograms } from "../../src/base/layout/counters.ts";
+import { baseUnitOf } from "../../src/base/layout/metric-units.ts";
+import { metricSections } from "../../src/runtime/telemetry/metric-rows/index.ts";
+import type { MetricRow } from "../../src/runtime/telemetry/metric-rows/row.ts";
 
 type Rows = readonly (readonly [string, MetricRow])[];
 
-const HEAD = `<!-- Generated from src/telemetry/metric-rows and src/layout/counters.ts by scripts/gen.ts. Not edited. -->
+const HEAD = `<!-- Generated from src/runtime/telemetry/metric-rows and src/base/layout/counters.ts by scripts/gen.ts. Not edited. -->
 
 # Metrics
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { countryPaths } from "./world.ts";
 
-const FOLDER = join(import.meta.dirname, "../../src/console");
+const FOLDER = join(import.meta.dirname, "../../src/app/console");
 
 export function files(): Record<string, string> {
   const texts = {
@@ -20,8 +20,8 @@ export function files(): Record<string, string> {
     ([name, text]) => `export const ${name}: string =\n  ${JSON.stringify(text)};\n`,
   );
   const head =
-    "// SPDX-License-Identifier: Apache-2.0\n/** Generated from src/console by scripts/gen.ts. Not edited. */\n";
-  return { "src/api/gen/page.ts": `${head}${rows.join("")}` };
+    "// SPDX-License-Identifier: Apache-2.0\n/** Generated from src/app/console by scripts/gen.ts. Not edited. */\n";
+  return { "src/app/api/gen/page.ts": `${head}${rows.join("")}` };
 }
 
 /** A script or style sheet with all that it imports, and the map; as small as it gets. */

@@ -3,9 +3,9 @@
  * The API in Protocol Buffers: azimuth.proto, and the numbers of its fields. A field keeps the number
  * that it got first; new ones come last, and those that are gone keep their place.
  */
-import { protoFields } from "../../src/api/gen/proto-fields.ts";
-import { protoFile } from "../../src/api/grpc/proto.ts";
-import { protoText } from "../../src/api/grpc/proto-text.ts";
+import { protoFields } from "../../src/app/api/gen/proto-fields.ts";
+import { protoFile } from "../../src/app/api/grpc/proto.ts";
+import { protoText } from "../../src/app/api/grpc/proto-text.ts";
 
 export function files(): Record<string, string> {
   const kept: Record<string, readonly string[]> = { ...protoFields };
@@ -25,6 +25,6 @@ export function files(): Record<string, string> {
   ];
   return {
     "docs/reference/gen/azimuth.proto": protoText(file),
-    "src/api/gen/proto-fields.ts": `${head.join("\n")}\n${rows.join("")}};\n`,
+    "src/app/api/gen/proto-fields.ts": `${head.join("\n")}\n${rows.join("")}};\n`,
   };
 }

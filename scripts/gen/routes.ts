@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The table of API routes, from the OpenAPI document, so that it cannot miss one. */
-import { openApiDocument } from "../../src/api/openapi.ts";
+import { openApiDocument } from "../../src/app/api/openapi.ts";
 
 interface Operation {
   readonly summary: string;

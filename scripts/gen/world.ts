@@ -5,8 +5,8 @@
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { project } from "../../src/console/overview/projection.ts";
-import { countries } from "../../src/base/countries.ts";
+import { project } from "../../src/app/console/overview/projection.ts";
+import { countries } from "../../src/base/common/countries.ts";
 
 /** What is used of a TopoJSON file: arcs of differences, and rings made of arcs. */
 interface Topology {

@@ -17,7 +17,11 @@ import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
-import { isOutdated, STAMP_NAME, sourcesDigest } from "../../src/dataplane/native-sources.ts";
+import {
+  isOutdated,
+  STAMP_NAME,
+  sourcesDigest,
+} from "../../src/runtime/dataplane/native-sources.ts";
 import { BUILD, compilerName, configuring, inTurn, missingTool, ROOT } from "./cmake.ts";
 
 export const ADDON = join(BUILD, "azimuth.node");

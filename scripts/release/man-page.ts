@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page azimuth(1), from the table of commands. */
-import { exitRows, programExamples, verbs } from "../../src/cli/verbs.ts";
+import { exitRows, programExamples, verbs } from "../../src/app/cli/verbs.ts";
 import {
   argumentText,
   CONFIG_PLACES,
@@ -8,7 +8,7 @@ import {
   type OptionRow,
   ofServer,
   type VerbRow,
-} from "../../src/terminal/verb-rows.ts";
+} from "../../src/runtime/terminal/verb-rows.ts";
 
 const COMMON: readonly OptionRow[] = ofServer;
 

@@ -10,8 +10,8 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { isMessage, readMessage } from "../../src/dns/message.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { isMessage, readMessage } from "../../src/dns/protocol/message.ts";
 import { emulateOldestSystem, type Platform } from "./platforms.ts";
 import { run } from "./run.ts";
 

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FINGERPRINT } from "../../src/layout/gen/enums.ts";
+import { FINGERPRINT } from "../../src/base/layout/gen/enums.ts";
 import { ROOT } from "../native/cmake.ts";
 import { type ProgramParts, programParts } from "./object.ts";
 

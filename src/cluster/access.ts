@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The cluster as other services of the control thread see it. src/features/cluster/service.ts implements it. */
-import type { Survey, SurveyQuestion } from "../documents/survey.ts";
-import type { ControlView, ServiceKey } from "../http/view.ts";
-import type { ClusterQuestion, ClusterReply } from "../revision/documents.ts";
+
+import type { ControlView, ServiceKey } from "../runtime/http/view.ts";
+import type { Survey, SurveyQuestion } from "../state/documents/survey.ts";
+import type { ClusterQuestion, ClusterReply } from "../state/revision/documents.ts";
 import type { VaultQuestion } from "./keys/vault.ts";
 
 /** `leader`: also a single server. `alone`: it does not get the changes of its cluster at the moment. */

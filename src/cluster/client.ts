@@ -8,30 +8,35 @@ import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { dirname, isAbsolute, join, relative, resolve } from "node:path";
-import { reasonOf } from "../base/reason.ts";
-import { textOf } from "../base/text.ts";
-import { type Distrust, findCheckoutBounds, listKeyFiles } from "../config/bounds.ts";
-import { type FileBounds, findRealPath, isOutside, refuseFile } from "../config/file-bounds.ts";
-import { type Loaded, loadConfig } from "../config/load.ts";
-import { readConfig } from "../config/read-text.ts";
-import { withoutNode } from "../config/shared.ts";
-import { parseConfig } from "../config/steer-cut.ts";
-import { KEYS_FOLDER } from "../keys/key-folder.ts";
-import { receiveFrames, sendFrame } from "../net/frames.ts";
-import { CHANGE_SIZE_MAX } from "../revision/changes.ts";
-import type { ClusterQuestion, ClusterReply } from "../revision/documents.ts";
-import type { FileDigest } from "../revision/revision.ts";
+import { reasonOf } from "../base/common/reason.ts";
+import { textOf } from "../base/common/text.ts";
+import { defaultCountryFile } from "../base/system/default-country.ts";
+import { readRegular } from "../base/system/file.ts";
+import { lookAhead } from "../dns/zone/ahead.ts";
+import { KEYS_FOLDER } from "../runtime/keys/key-folder.ts";
+import { receiveFrames, sendFrame } from "../runtime/net/frames.ts";
+import type { Refusal } from "../runtime/terminal/actions.ts";
+import { serverIn } from "../runtime/threads/claim.ts";
+import { type Distrust, findCheckoutBounds, listKeyFiles } from "../state/config/bounds.ts";
+import {
+  type FileBounds,
+  findRealPath,
+  isOutside,
+  refuseFile,
+} from "../state/config/file-bounds.ts";
+import { type Loaded, loadConfig } from "../state/config/load.ts";
+import { readConfig } from "../state/config/read-text.ts";
+import { withoutNode } from "../state/config/shared.ts";
+import { parseConfig } from "../state/config/steer-cut.ts";
+import { CHANGE_SIZE_MAX } from "../state/revision/changes.ts";
+import type { ClusterQuestion, ClusterReply } from "../state/revision/documents.ts";
+import type { FileDigest } from "../state/revision/revision.ts";
 import {
   CLUSTER_FAILURE_NAME,
   CLUSTER_SOCKET_NAME,
   isInside,
   SHARED_CONFIG_NAME,
-} from "../revision/revision.ts";
-import { defaultCountryFile } from "../system/default-country.ts";
-import { readRegular } from "../system/file.ts";
-import type { Refusal } from "../terminal/actions.ts";
-import { serverIn } from "../threads/claim.ts";
-import { lookAhead } from "../zone/ahead.ts";
+} from "../state/revision/revision.ts";
 import { IDENTITY_FOLDER } from "./identity/files.ts";
 import type { InviteQuestion } from "./identity/invitations.ts";
 import type { VaultQuestion } from "./keys/vault.ts";

@@ -8,9 +8,11 @@
  */
 import { mkdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { reasonOf } from "../base/reason.ts";
-import { textOf } from "../base/text.ts";
-import { octetsDigest } from "../config/text-digest.ts";
+import { reasonOf } from "../base/common/reason.ts";
+import { textOf } from "../base/common/text.ts";
+import { readRegular } from "../base/system/file.ts";
+import { octetsDigest } from "../state/config/text-digest.ts";
+import { writePieces } from "../state/files/write-file.ts";
 import {
   FILES_FOLDER,
   loadedTree,
@@ -19,9 +21,7 @@ import {
   SHARED_LOADED,
   STAGED_FOLDER,
   STAGED_LOADED,
-} from "../revision/revision.ts";
-import { writePieces } from "../state-files/write-file.ts";
-import { readRegular } from "../system/file.ts";
+} from "../state/revision/revision.ts";
 
 /** Gives a line for the log about each damaged file. Does nothing in a folder without a revision. */
 export function repairShared(stateFolder: string): readonly string[] {

@@ -4,9 +4,14 @@ import { existsSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { decode } from "@msgpack/msgpack";
-import { textOf } from "../base/text.ts";
-import type { SavedCluster } from "../revision/changes.ts";
-import { FILES_FOLDER, type FileDigest, parseTree, UPGRADED_FILE } from "../revision/revision.ts";
+import { textOf } from "../base/common/text.ts";
+import type { SavedCluster } from "../state/revision/changes.ts";
+import {
+  FILES_FOLDER,
+  type FileDigest,
+  parseTree,
+  UPGRADED_FILE,
+} from "../state/revision/revision.ts";
 import { digestOf } from "./thread/files.ts";
 import { openStore } from "./thread/store.ts";
 

@@ -5,10 +5,10 @@
  */
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
-import { receiveFrames, sendFrame } from "../net/frames.ts";
-import { createPending, Disconnected, type Reply } from "../net/pending.ts";
-import { CLUSTER_SOCKET_NAME } from "../revision/revision.ts";
-import { type StoreBackend, TooLarge } from "../threads/transfer/store-log.ts";
+import { receiveFrames, sendFrame } from "../runtime/net/frames.ts";
+import { createPending, Disconnected, type Reply } from "../runtime/net/pending.ts";
+import { type StoreBackend, TooLarge } from "../runtime/threads/transfer/store-log.ts";
+import { CLUSTER_SOCKET_NAME } from "../state/revision/revision.ts";
 import { BATCH_SIZE_MAX, encodeBatch } from "./store/batch.ts";
 import type { ReplicaCall, ReplicaQuestion } from "./store/replica.ts";
 import { coalesce, MAY_BE_MADE } from "./store/waiting.ts";

@@ -6,7 +6,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext } from "node:test";
-import type { StagesRequest } from "../../src/revision/documents.ts";
+import type { StagesRequest } from "../../src/state/revision/documents.ts";
 import { NASTY } from "../support/browser.ts";
 import { makeSubscriber } from "../support/cluster/follow.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An explanation that has every field of the API. No server gives all of them in one answer. */
-import type { ExplainDocument, SteeringExplanation } from "../../src/documents/documents.ts";
+import type { ExplainDocument, SteeringExplanation } from "../../src/state/documents/documents.ts";
 
 const site = { pool: "www", standby: false, otherRow: false, endpoints: 3, living: 3 };
 const candidate = { pop: "iad", rank: 1, weight: 100, kept: true, why: "picked", notes: ["up"] };

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import * as z from "zod";
-import { explainText } from "../../src/cli/explain-text.ts";
-import { explainShape } from "../../src/documents/schemas.ts";
+import { explainText } from "../../src/app/cli/explain-text.ts";
+import { explainShape } from "../../src/state/documents/schemas.ts";
 import {
   assertSoundEverywhere,
   NASTY,

@@ -4,12 +4,12 @@
  * rhythm in each POP, a drain of lhr, an outage of gru, a flood of random names, and a stop of the server.
  */
 import { mkdirSync } from "node:fs";
-import type { TransitionDocument } from "../../src/documents/documents.ts";
+import { DURATION_BOUNDS_MICROS } from "../../src/base/layout/counters.ts";
 import { writeRecent } from "../../src/features/overview/file.ts";
 import { pointsOf } from "../../src/features/overview/saved-history.ts";
 import { SAVED_POPS_MAX, writeTraffic } from "../../src/features/overview/traffic-file.ts";
-import { DURATION_BOUNDS_MICROS } from "../../src/layout/counters.ts";
-import { createHistory } from "../../src/telemetry/history.ts";
+import { createHistory } from "../../src/runtime/telemetry/history.ts";
+import type { TransitionDocument } from "../../src/state/documents/documents.ts";
 
 /** Share of the steered answers now, and longitude. */
 const POPS = {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Configurations with many POPs and regions. */
-import { countries } from "../../src/base/countries.ts";
+import { countries } from "../../src/base/common/countries.ts";
 import type { Sections } from "../support/daemon.ts";
 import { writeMmdb } from "../support/steering/mmdb-writer.ts";
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
-import { FORCED_FILE_NAME } from "../../src/state-files/forced-file.ts";
+import { FORCED_FILE_NAME } from "../../src/state/files/forced-file.ts";
 import {
   assertSoundEverywhere,
   NASTY,

@@ -114,13 +114,13 @@ export function installPrograms(checkout: string, dist: string, folder: string):
       canJoin,
       canMove: existsSync(join(checkout, "src/features/setup/move.ts")),
       canSteer,
-      canStoreSockets: [addon, "src/server/restart"].every((one) =>
+      canStoreSockets: [addon, "src/app/server/restart"].every((one) =>
         existsSync(join(checkout, one)),
       ),
       canInviteOnce: existsSync(join(checkout, "src/features/setup/invitations.ts")),
       canExportByApi: existsSync(join(checkout, "src/features/export/routes.ts")),
-      canConfine: existsSync(join(checkout, "src/config/file-bounds.ts")),
-      canDrainSecondaries: existsSync(join(checkout, "src/steer/orders.ts")),
+      canConfine: existsSync(join(checkout, "src/state/config/file-bounds.ts")),
+      canDrainSecondaries: existsSync(join(checkout, "src/steering/rules/orders.ts")),
       canReplace: existsSync(join(checkout, "src/features/resources/machine-plan.ts")),
     };
   });

@@ -49,7 +49,7 @@ if (!isInstalled("nsupdate")) console.log("Without nsupdate, UPDATE is left out.
 if (!canShiftClock) console.log("Without libfaketime, wrong clocks are left out.");
 if (!hasKnot) console.log("Without knotd, the secondary of a week is left out.");
 if (!hasDelv) console.log("Without delv, the validator of a week is left out.");
-const canDiscover = existsSync(join(options.program, "src/discovery"));
+const canDiscover = existsSync(join(options.program, "src/steering/discovery"));
 if (!canDiscover) console.log("The program has no discovery, so outside.example is left out.");
 const draw = (seed: number): Plan =>
   createDice(seed ^ 0x5555_5555).chance(options.weeks)

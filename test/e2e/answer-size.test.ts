@@ -5,8 +5,8 @@
  */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { isMessage, readMessage } from "../../src/dns/message.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { isMessage, readMessage } from "../../src/dns/protocol/message.ts";
 import { withServers } from "../support/differential/servers.ts";
 import { nativeForTests } from "../support/native.ts";
 import { PEER_KINDS } from "../support/peers/peer-configs.ts";

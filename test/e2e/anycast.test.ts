@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { LAST_GOOD_NAME } from "../../src/reload/last-good.ts";
+import { LAST_GOOD_NAME } from "../../src/reconciler/reload/last-good.ts";
 import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { createNet } from "../support/netns.ts";
 import {

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { networkInterfaces, release } from "node:os";
 import { type TestContext, test } from "node:test";
-import { NICE_COMPILE, NICE_CONTROL, NICE_TRANSFER } from "../../src/system/priority.ts";
+import { NICE_COMPILE, NICE_CONTROL, NICE_TRANSFER } from "../../src/base/system/priority.ts";
 import { createSite, startProcess, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, frame, openStream, rdataOf, startLoad } from "../support/daemon-client.ts";
 import { nativeForTests } from "../support/native.ts";

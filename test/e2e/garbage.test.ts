@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 /** Rests until the engine has collected its idle heap once, and then asks for a collection. */
 const SCRIPT = `
 import { constants, PerformanceObserver } from "node:perf_hooks";
-import { collectGarbage } from "${new URL("../../src/system/garbage.ts", import.meta.url)}";
+import { collectGarbage } from "${new URL("../../src/base/system/garbage.ts", import.meta.url)}";
 globalThis.kept = Array.from({ length: 300_000 }, (_, i) => ({ i }));
 const awake = setInterval(() => {}, 100);
 const isMajor = ({ detail, startTime }) =>

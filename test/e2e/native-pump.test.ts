@@ -9,10 +9,6 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { counterBlock } from "../../src/dataplane/memory.ts";
-import { publish } from "../../src/dataplane/publisher.ts";
-import type { ReaderData, ReaderReady } from "../../src/dataplane/threads.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
 import {
   COUNTER_BLOCK_WORDS,
   COUNTER_COUNT,
@@ -21,9 +17,13 @@ import {
   COUNTER_QUERIES_UDP,
   HISTOGRAM_ANSWER_TIME,
   HISTOGRAM_WORDS,
-} from "../../src/layout/gen/counters.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
-import { minObserved, OFFLINE, observedBy } from "../../src/table/publish.ts";
+} from "../../src/base/layout/gen/counters.ts";
+import type { BoundAddress } from "../../src/base/system/address.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { counterBlock } from "../../src/runtime/dataplane/memory.ts";
+import { publish } from "../../src/runtime/dataplane/publisher.ts";
+import type { ReaderData, ReaderReady } from "../../src/runtime/dataplane/threads.ts";
+import { minObserved, OFFLINE, observedBy } from "../../src/serving/table/publish.ts";
 import { until } from "../support/daemon.ts";
 import { ask, askUdp, exchange, rdataOf, startLoad } from "../support/daemon-client.ts";
 import { readerData } from "../support/kernel/readers.ts";

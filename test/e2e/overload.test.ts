@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { test } from "node:test";
-import { composeQuery } from "../../src/dns/compose.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { createSite, startProcess, until, zoneText } from "../support/daemon.ts";
 import { askUdp, parse } from "../support/daemon-client.ts";
 import { freeze } from "../support/freeze.ts";

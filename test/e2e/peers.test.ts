@@ -11,7 +11,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "node:test";
-import { NAME_SIZE_MAX } from "../../src/layout/limits.ts";
+import { NAME_SIZE_MAX } from "../../src/base/layout/limits.ts";
 import { differences } from "../support/differential/differences.ts";
 import { rawDifferences } from "../support/differential/differences-raw.ts";
 import { runDifferential } from "../support/differential/differential.ts";

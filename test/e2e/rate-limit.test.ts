@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { isMessage, type Message, readMessage } from "../../src/dns/message.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { signRequest } from "../../src/dns/tsig.ts";
-import { tsigCrypto } from "../../src/net/tsig.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { isMessage, type Message, readMessage } from "../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { signRequest } from "../../src/dns/protocol/tsig.ts";
+import { tsigCrypto } from "../../src/runtime/net/tsig.ts";
 import {
   createSite,
   startTestDaemon,

@@ -7,14 +7,14 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { parse as parseYaml } from "yaml";
-import { createMemory } from "../../src/dataplane/memory.ts";
-import { readTable } from "../../src/dataplane/saved/read-table.ts";
-import { composeMessage } from "../../src/dns/compose.ts";
-import { Class, Type } from "../../src/dns/iana.ts";
-import { nameFromText, nameToText } from "../../src/dns/names.ts";
-import { rdataFromText } from "../../src/dns/rdata-text.ts";
-import { makeSelfSigned } from "../../src/net/self-signed.ts";
-import { verifyImage } from "../../src/table/open/open-image.ts";
+import { composeMessage } from "../../src/dns/protocol/compose.ts";
+import { Class, Type } from "../../src/dns/protocol/iana.ts";
+import { nameFromText, nameToText } from "../../src/dns/protocol/names.ts";
+import { rdataFromText } from "../../src/dns/protocol/rdata-text.ts";
+import { createMemory } from "../../src/runtime/dataplane/memory.ts";
+import { readTable } from "../../src/runtime/dataplane/saved/read-table.ts";
+import { makeSelfSigned } from "../../src/runtime/net/self-signed.ts";
+import { verifyImage } from "../../src/serving/table/open/open-image.ts";
 import {
   createSite,
   type Sections,

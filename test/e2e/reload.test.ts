@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { appendFileSync, readdirSync, readFileSync, rmSync, utimesSync } from "node:fs";
 import { test } from "node:test";
-import { SAVED_TABLE_NAME } from "../../src/dataplane/saved/saved-name.ts";
-import { readLastGood } from "../../src/reload/last-good.ts";
+import { readLastGood } from "../../src/reconciler/reload/last-good.ts";
+import { SAVED_TABLE_NAME } from "../../src/runtime/dataplane/saved/saved-name.ts";
 import {
   countryMmdb,
   createSite,

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { LAST_GOOD_NAME } from "../../src/reload/last-good.ts";
+import { LAST_GOOD_NAME } from "../../src/reconciler/reload/last-good.ts";
 import {
   createSite,
   runAzimuth,

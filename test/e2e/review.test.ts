@@ -5,7 +5,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
 import { parseDocument } from "yaml";
-import { Rcode } from "../../src/dns/iana.ts";
+import { Rcode } from "../../src/dns/protocol/iana.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { requesterOf, tokensOf } from "../support/limited.ts";

@@ -2,16 +2,16 @@
 /** Tokens and keys with rights, on a loopback address where requests without a token may operate. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { routes } from "../../src/api/routes.ts";
-import { Rcode } from "../../src/dns/iana.ts";
-import { nameFromText } from "../../src/dns/names.ts";
+import { routes } from "../../src/app/api/routes.ts";
+import { Rcode } from "../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
 import { dialectRows } from "../../src/features/powerdns/rows.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { type Requester, requesterOf, tokensOf } from "../support/limited.ts";
 import { dynamicContent, poolOf, replace } from "../support/migration/powerdns-client.ts";
 import { updatedZone } from "../support/zones/dynamic-zone.ts";
-import { serveHttp } from "../unit/plugins/servers.ts";
+import { serveHttp } from "../unit/steering/plugins/servers.ts";
 
 const ACME = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["TXT"] }];
 const RECORDS = "/api/v1/zones/example.org/records";

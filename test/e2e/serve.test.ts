@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { composeQuery } from "../../src/dns/compose.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, askUdp, exchange, frame, openStream, rdataOf } from "../support/daemon-client.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { connect } from "node:tls";
-import { type BoundAddress } from "../../src/system/address.ts";
+import { type BoundAddress } from "../../src/base/system/address.ts";
 import { newCertificate, skipTls as skip } from "../support/certificates.ts";
 import {
   createSite,

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "node:tls";
-import { composeQuery } from "../../src/dns/compose.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { newCertificate, type Pem, skipTls as skip } from "../support/certificates.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { collect, exchange, frame, parse } from "../support/daemon-client.ts";

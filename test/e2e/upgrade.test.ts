@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import type { UpgradeStatus } from "../../src/documents/documents.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
+import type { BoundAddress } from "../../src/base/system/address.ts";
+import type { UpgradeStatus } from "../../src/state/documents/documents.ts";
 import {
   createSite,
   httpRequest,

@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
-import type { QueryOptions } from "../../src/dns/compose.ts";
+import type { QueryOptions } from "../../src/dns/protocol/compose.ts";
 import {
   createSite,
   httpRequest,

@@ -2,18 +2,18 @@
 /** Whatever fails, reports or lies: shares stay shares, and plans name groups that live. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { HealthStatus } from "../../src/health/types.ts";
-import { PLAN_PART_ALL } from "../../src/layout/limits.ts";
-import type { Policy } from "../../src/resource/types.ts";
-import { type Balance, balanceClients } from "../../src/steer/balance.ts";
-import { indexEndpoints } from "../../src/steer/endpoints.ts";
-import { createGroups } from "../../src/steer/groups.ts";
-import { structureOf } from "../../src/steer/lines.ts";
-import { overlayShares } from "../../src/steer/overlay.ts";
-import { createPlanner } from "../../src/steer/planner.ts";
-import { strengthOf } from "../../src/steer/strength.ts";
+import { PLAN_PART_ALL } from "../../src/base/layout/limits.ts";
+import type { HealthStatus } from "../../src/steering/health/types.ts";
+import type { Policy } from "../../src/steering/resource/types.ts";
+import { type Balance, balanceClients } from "../../src/steering/rules/balance.ts";
+import { indexEndpoints } from "../../src/steering/rules/endpoints.ts";
+import { createGroups } from "../../src/steering/rules/groups.ts";
+import { structureOf } from "../../src/steering/rules/lines.ts";
+import { overlayShares } from "../../src/steering/rules/overlay.ts";
+import { createPlanner } from "../../src/steering/rules/planner.ts";
+import { strengthOf } from "../../src/steering/rules/strength.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
-import { endpoint, policy, pool, pop, region, UP } from "../unit/steer/world.ts";
+import { endpoint, policy, pool, pop, region, UP } from "../unit/steering/rules/world.ts";
 
 const prng = createPrng(20_261_220);
 const pick = <T>(list: readonly T[]): T => list[nextRandom(prng) % list.length]!;

@@ -2,20 +2,25 @@
 /** The binary formats that we parse ourselves, for parsers.test.ts. */
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
-import { protoFile } from "../../src/api/grpc/proto.ts";
-import { decodeMessage, encodeMessage } from "../../src/api/grpc/protobuf.ts";
-import { isHelloWhole } from "../../src/dataplane/stream/client-hello.ts";
-import { readProxyHeader } from "../../src/dataplane/stream/proxy-header.ts";
-import { Type } from "../../src/dns/iana.ts";
-import { readMessage } from "../../src/dns/message.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { rdatasFromText } from "../../src/dns/rdata-text.ts";
+import { protoFile } from "../../src/app/api/grpc/proto.ts";
+import { decodeMessage, encodeMessage } from "../../src/app/api/grpc/protobuf.ts";
+import { Type } from "../../src/dns/protocol/iana.ts";
+import { readMessage } from "../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { rdatasFromText } from "../../src/dns/protocol/rdata-text.ts";
 import { capturedClients, isCapture } from "../../src/features/what-if/capture.ts";
-import { encodeFrame, receiveFrames } from "../../src/net/frames.ts";
-import { decodeResponse } from "../../src/plugins/probe-grpc/message.ts";
-import { controlOf } from "../../src/telemetry/frame-stream.ts";
-import { decodeEntry, encodeEntry, JOURNAL_HEAD, readJournal } from "../../src/transfer/journal.ts";
-import { encodeUpdatesHead, readUpdates } from "../../src/transfer/updates.ts";
+import { isHelloWhole } from "../../src/runtime/dataplane/stream/client-hello.ts";
+import { readProxyHeader } from "../../src/runtime/dataplane/stream/proxy-header.ts";
+import { encodeFrame, receiveFrames } from "../../src/runtime/net/frames.ts";
+import { controlOf } from "../../src/runtime/telemetry/frame-stream.ts";
+import {
+  decodeEntry,
+  encodeEntry,
+  JOURNAL_HEAD,
+  readJournal,
+} from "../../src/serving/transfer/journal.ts";
+import { encodeUpdatesHead, readUpdates } from "../../src/serving/transfer/updates.ts";
+import { decodeResponse } from "../../src/steering/plugins/probe-grpc/message.ts";
 import type { FuzzCase } from "../support/fuzz.ts";
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");

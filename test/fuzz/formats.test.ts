@@ -2,8 +2,8 @@
 /** Spoiled exports of providers: each is converted, or refused in one line, in bounded time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convert, zoneNameOf } from "../../src/formats/convert.ts";
-import { Unreadable } from "../../src/formats/records.ts";
+import { convert, zoneNameOf } from "../../src/dns/formats/convert.ts";
+import { Unreadable } from "../../src/dns/formats/records.ts";
 import { fuzz } from "../support/fuzz.ts";
 import { EXPORTS } from "../support/migration/exports.ts";
 

@@ -10,17 +10,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
-import { loadConfig, loadConfigText } from "../../src/config/load.ts";
 import type { ReadText } from "../../src/features/import/draft.ts";
 import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";
 import { importConfig } from "../../src/features/import/offline.ts";
-import { foldMap } from "../../src/geo/build.ts";
-import { distanceKm } from "../../src/geo/distance.ts";
-import { matchLocation } from "../../src/geo/location.ts";
-import { keyHigh, keyLow, parseAddress } from "../../src/geo/prefix.ts";
-import type { FoldedMap, Region } from "../../src/geo/types.ts";
-import { readMmdb } from "../../src/mmdb/mmdb.ts";
-import type { Policy, Pop } from "../../src/resource/types.ts";
+import { loadConfig, loadConfigText } from "../../src/state/config/load.ts";
+import { foldMap } from "../../src/steering/geo/build.ts";
+import { distanceKm } from "../../src/steering/geo/distance.ts";
+import { matchLocation } from "../../src/steering/geo/location.ts";
+import { keyHigh, keyLow, parseAddress } from "../../src/steering/geo/prefix.ts";
+import type { FoldedMap, Region } from "../../src/steering/geo/types.ts";
+import { readMmdb } from "../../src/steering/mmdb/mmdb.ts";
+import type { Policy, Pop } from "../../src/steering/resource/types.ts";
 import { assertBounded } from "../support/fuzz.ts";
 import {
   GDNSD_CENTERS,

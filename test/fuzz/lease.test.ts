@@ -5,18 +5,18 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createRowSharer } from "../../src/planning/balanced-rows.ts";
-import type { PlannedWith } from "../../src/planning/state.ts";
-import type { Policy } from "../../src/resource/types.ts";
-import { type Balance, balanceClients } from "../../src/steer/balance.ts";
-import { indexEndpoints } from "../../src/steer/endpoints.ts";
-import { createGroups } from "../../src/steer/groups.ts";
-import { structureOf } from "../../src/steer/lines.ts";
-import { createPlanner } from "../../src/steer/planner.ts";
-import type { RegionPlan } from "../../src/steer/region-plan.ts";
-import { type EndpointFact, strengthOf } from "../../src/steer/strength.ts";
+import { createRowSharer } from "../../src/steering/planning/balanced-rows.ts";
+import type { PlannedWith } from "../../src/steering/planning/state.ts";
+import type { Policy } from "../../src/steering/resource/types.ts";
+import { type Balance, balanceClients } from "../../src/steering/rules/balance.ts";
+import { indexEndpoints } from "../../src/steering/rules/endpoints.ts";
+import { createGroups } from "../../src/steering/rules/groups.ts";
+import { structureOf } from "../../src/steering/rules/lines.ts";
+import { createPlanner } from "../../src/steering/rules/planner.ts";
+import type { RegionPlan } from "../../src/steering/rules/region-plan.ts";
+import { type EndpointFact, strengthOf } from "../../src/steering/rules/strength.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
-import { DOWN, endpoint, policy, pool, pop, region, UP } from "../unit/steer/world.ts";
+import { DOWN, endpoint, policy, pool, pop, region, UP } from "../unit/steering/rules/world.ts";
 
 const prng = createPrng(20_261_220);
 const pick = <T>(list: readonly T[]): T => list[nextRandom(prng) % list.length]!;

@@ -7,9 +7,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { ipv4Text } from "../../src/base/address.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import type { Policy } from "../../src/resource/types.ts";
+import { ipv4Text } from "../../src/base/common/address.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import type { Policy } from "../../src/steering/resource/types.ts";
 import { rounds } from "../support/long.ts";
 import { createWorld, type Facts, replyOf, setFacts, type World } from "../support/world.ts";
 import "../support/seeded.ts";

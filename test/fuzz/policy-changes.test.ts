@@ -2,11 +2,11 @@
 /** A change of policies reads few of the others, and has the same result as a start. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createSteeringCore, stepSteering } from "../../src/planning/core.ts";
-import { NOTHING_DESIRED } from "../../src/planning/state.ts";
-import { checkChanged, keepPassed } from "../../src/resource/check/check.ts";
-import { placeNowhere } from "../../src/resource/place.ts";
-import { type BuiltSteering, buildSteering } from "../../src/table/build/build-steering.ts";
+import { type BuiltSteering, buildSteering } from "../../src/serving/table/build/build-steering.ts";
+import { createSteeringCore, stepSteering } from "../../src/steering/planning/core.ts";
+import { NOTHING_DESIRED } from "../../src/steering/planning/state.ts";
+import { checkChanged, keepPassed } from "../../src/steering/resource/check/check.ts";
+import { placeNowhere } from "../../src/steering/resource/place.ts";
 import { rounds } from "../support/long.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
 import { range } from "../support/steering/many-policies.ts";

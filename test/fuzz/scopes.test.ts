@@ -2,7 +2,7 @@
 /** A resolver gives a cached answer to every client in its scope. For drawn policies and failures, that must be right. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { composeQuery } from "../../src/dns/compose.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { rdataOf } from "../support/daemon-client.ts";
 import { clientSubnetOf } from "../support/kernel/client-subnet.ts";
 import { rounds } from "../support/long.ts";

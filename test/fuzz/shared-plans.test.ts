@@ -2,8 +2,10 @@
 /** Plans that are shared among policies, or kept across changes, equal those that are made from nothing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sameValue } from "../../src/base/same-value.ts";
-import { putPlans } from "../../src/dataplane/plan-writer.ts";
+import { sameValue } from "../../src/base/common/same-value.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { compileAll } from "../../src/reconciler/offline/compiled.ts";
+import { putPlans } from "../../src/runtime/dataplane/plan-writer.ts";
 import {
   lacksSpareRows,
   planRuns,
@@ -11,29 +13,27 @@ import {
   releaseHold,
   renewSharedRows,
   takeHold,
-} from "../../src/dataplane/publisher.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { compileAll } from "../../src/offline/compiled.ts";
-import { createQueryCounts } from "../../src/planning/answers.ts";
-import { estimateOf } from "../../src/planning/estimate.ts";
-import { plansOf } from "../../src/planning/plan-contents.ts";
-import { resourceOf } from "../../src/resource/changes.ts";
-import { describeOptions } from "../../src/resource/equal-policies.ts";
-import { structuresOf } from "../../src/steer/compose.ts";
-import { createGroups } from "../../src/steer/groups.ts";
-import { structureOf } from "../../src/steer/lines.ts";
-import { createPlanners } from "../../src/steer/planner.ts";
-import { planRegion } from "../../src/steer/plans.ts";
-import { strengthOf } from "../../src/steer/strength.ts";
-import { readPlan } from "../../src/table/plans.ts";
-import { tableViews } from "../../src/table/reader.ts";
-import { appendRow, findRow, findRowsInUse, isIndex } from "../../src/table/shared-rows.ts";
+} from "../../src/runtime/dataplane/publisher.ts";
+import { readPlan } from "../../src/serving/table/plans.ts";
+import { tableViews } from "../../src/serving/table/reader.ts";
+import { appendRow, findRow, findRowsInUse, isIndex } from "../../src/serving/table/shared-rows.ts";
+import { createQueryCounts } from "../../src/steering/planning/answers.ts";
+import { estimateOf } from "../../src/steering/planning/estimate.ts";
+import { plansOf } from "../../src/steering/planning/plan-contents.ts";
+import { resourceOf } from "../../src/steering/resource/changes.ts";
+import { describeOptions } from "../../src/steering/resource/equal-policies.ts";
+import { structuresOf } from "../../src/steering/rules/compose.ts";
+import { createGroups } from "../../src/steering/rules/groups.ts";
+import { structureOf } from "../../src/steering/rules/lines.ts";
+import { createPlanners } from "../../src/steering/rules/planner.ts";
+import { planRegion } from "../../src/steering/rules/plans.ts";
+import { strengthOf } from "../../src/steering/rules/strength.ts";
 import { createFolder, desiredState } from "../support/control.ts";
 import { rounds } from "../support/long.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
 import { createSections, drawPolicy, POPS, range } from "../support/steering/many-policies.ts";
 import { askOctets, createWorldKernel, hex } from "../support/world.ts";
-import { UP } from "../unit/steer/world.ts";
+import { UP } from "../unit/steering/rules/world.ts";
 
 const SEED = Number(process.env["SEED"] ?? 72);
 const DAY_MS = 86_400_000;

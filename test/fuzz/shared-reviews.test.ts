@@ -6,12 +6,12 @@ import { jobOf } from "../../src/features/impact/job.ts";
 import { predict } from "../../src/features/impact/predict.ts";
 import { createComparer } from "../../src/features/what-if/compare.ts";
 import { tryConfig } from "../../src/features/what-if/trial.ts";
-import { adviceOn } from "../../src/job-loop/advice.ts";
-import { decideForced } from "../../src/planning/forced-order.ts";
-import { previewForced } from "../../src/planning/preview.ts";
-import { CombineCache } from "../../src/resource/overlay/combine.ts";
-import { offersOf } from "../../src/sign/offers.ts";
-import { failoverFaults } from "../../src/steer/failover.ts";
+import { adviceOn } from "../../src/reconciler/jobs/advice.ts";
+import { offersOf } from "../../src/serving/sign/offers.ts";
+import { decideForced } from "../../src/steering/planning/forced-order.ts";
+import { previewForced } from "../../src/steering/planning/preview.ts";
+import { CombineCache } from "../../src/steering/resource/overlay/combine.ts";
+import { failoverFaults } from "../../src/steering/rules/failover.ts";
 import { createFolder } from "../support/control.ts";
 import { zoneText } from "../support/daemon.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";
@@ -22,7 +22,7 @@ import {
   POPS,
   range,
 } from "../support/steering/many-policies.ts";
-import { createWorld } from "../unit/resource/overlay/support.ts";
+import { createWorld } from "../unit/steering/resource/overlay/support.ts";
 
 const SEED = Number(process.env["SEED"] ?? 72);
 const REGIONS = 12;

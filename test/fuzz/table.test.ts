@@ -9,10 +9,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { DIRECTORY_REVISION_LOW, SEGMENT_SIZE, ZONE_TALLY } from "../../src/layout/gen/table.ts";
-import { openSegment, openTable } from "../../src/table/open/open.ts";
-import { type TableViews, viewsOf } from "../../src/table/reader.ts";
-import { allHeaders, liveExtents, restoreImage } from "../../src/table/table-image.ts";
+import {
+  DIRECTORY_REVISION_LOW,
+  SEGMENT_SIZE,
+  ZONE_TALLY,
+} from "../../src/base/layout/gen/table.ts";
+import { openSegment, openTable } from "../../src/serving/table/open/open.ts";
+import { type TableViews, viewsOf } from "../../src/serving/table/reader.ts";
+import { allHeaders, liveExtents, restoreImage } from "../../src/serving/table/table-image.ts";
 import { assertBounded } from "../support/fuzz.ts";
 import { soundTable } from "../support/table/broken.ts";
 import { dumpTable } from "../support/table/dump.ts";

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The text formats that we parse ourselves, for parsers.test.ts. */
-import { createReader } from "../../src/agent/latencies.ts";
-import { tokenOf } from "../../src/api/access.ts";
-import { parseSelector, sumSeries } from "../../src/base/prometheus.ts";
-import { parseListen } from "../../src/config/listen.ts";
-import { readHead } from "../../src/dataplane/stream/https-query.ts";
-import { Type } from "../../src/dns/iana.ts";
-import { nameFromText } from "../../src/dns/names.ts";
+
+import { tokenOf } from "../../src/app/api/access.ts";
+import { parseSelector, sumSeries } from "../../src/base/common/prometheus.ts";
+import { Type } from "../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
 import { readReply } from "../../src/features/anycast/bird.ts";
 import { importBind } from "../../src/features/import/bind/convert.ts";
 import type { ReadText } from "../../src/features/import/draft.ts";
@@ -15,15 +13,22 @@ import { importKnot } from "../../src/features/import/knot/convert.ts";
 import { importNsd } from "../../src/features/import/nsd/convert.ts";
 import { parseQueryList } from "../../src/features/what-if/query-list.ts";
 import { readRecordData } from "../../src/features/zones/records/record-data.ts";
-import { readLatencies } from "../../src/geo/latency.ts";
-import { parseLocation } from "../../src/geo/location.ts";
-import { parseLogged, parsePrefix } from "../../src/geo/prefix.ts";
-import { readResolvers } from "../../src/geo/resolvers.ts";
-import { parseDuration, parseRate, parseSubject } from "../../src/planning/forced-order.ts";
-import { parseMoment } from "../../src/resource/moment.ts";
-import { parseServer } from "../../src/resource/server-address.ts";
-import { parseWeekly } from "../../src/resource/weekly.ts";
-import { parseTree } from "../../src/revision/revision.ts";
+import { readHead } from "../../src/runtime/dataplane/stream/https-query.ts";
+import { parseListen } from "../../src/state/config/listen.ts";
+import { parseTree } from "../../src/state/revision/revision.ts";
+import { createReader } from "../../src/steering/agent/latencies.ts";
+import { readLatencies } from "../../src/steering/geo/latency.ts";
+import { parseLocation } from "../../src/steering/geo/location.ts";
+import { parseLogged, parsePrefix } from "../../src/steering/geo/prefix.ts";
+import { readResolvers } from "../../src/steering/geo/resolvers.ts";
+import {
+  parseDuration,
+  parseRate,
+  parseSubject,
+} from "../../src/steering/planning/forced-order.ts";
+import { parseMoment } from "../../src/steering/resource/moment.ts";
+import { parseServer } from "../../src/steering/resource/server-address.ts";
+import { parseWeekly } from "../../src/steering/resource/weekly.ts";
 import type { FuzzCase } from "../support/fuzz.ts";
 
 const asText =

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { isMessage, readMessage } from "../../src/dns/message.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { isMessage, readMessage } from "../../src/dns/protocol/message.ts";
 import { queryFrame, readFrame } from "../support/kernel/frames.ts";
 import { richWorld } from "../support/kernel/parity-worlds.ts";
 import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";

@@ -12,12 +12,17 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import test from "node:test";
 import fc from "fast-check";
-import { typeText } from "../../src/dns/iana.ts";
-import { isSubdomain, nameFromText, nameSize, nameToText } from "../../src/dns/names.ts";
-import { awaitsHints, rdataToText, validRdata } from "../../src/dns/rdata.ts";
-import { checkZone } from "../../src/zone/check.ts";
-import { recordOwner, recordRdata, recordTtl, recordType } from "../../src/zone/records.ts";
-import { createScanner, type ScanOptions, type ScanResult, scanZone } from "../../src/zone/scan.ts";
+import { typeText } from "../../src/dns/protocol/iana.ts";
+import { isSubdomain, nameFromText, nameSize, nameToText } from "../../src/dns/protocol/names.ts";
+import { awaitsHints, rdataToText, validRdata } from "../../src/dns/protocol/rdata.ts";
+import { checkZone } from "../../src/dns/zone/check.ts";
+import { recordOwner, recordRdata, recordTtl, recordType } from "../../src/dns/zone/records.ts";
+import {
+  createScanner,
+  type ScanOptions,
+  type ScanResult,
+  scanZone,
+} from "../../src/dns/zone/scan.ts";
 import { assertBounded } from "../support/fuzz.ts";
 import "../support/seeded.ts";
 

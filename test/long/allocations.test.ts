@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** E2 of src/answer/answer.ts: millions of answers, in a process with little room for garbage. */
+/** E2 of src/serving/answer/answer.ts: millions of answers, in a process with little room for garbage. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
-import { LARGE_FOLDER_FILES } from "../../src/reload/large-folders.ts";
+import { LARGE_FOLDER_FILES } from "../../src/reconciler/reload/large-folders.ts";
 import { createSite, runAzimuth, startProcess, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 

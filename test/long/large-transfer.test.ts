@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { test } from "node:test";
-import { HELPER_SIZE_MIN } from "../../src/compile/pool.ts";
-import { compileZone } from "../../src/compile/zone.ts";
-import { Opcode } from "../../src/dns/iana.ts";
-import { currentRoot } from "../../src/table/publish.ts";
-import { servedZone } from "../../src/table/zone-records.ts";
+import { Opcode } from "../../src/dns/protocol/iana.ts";
+import { HELPER_SIZE_MIN } from "../../src/reconciler/compile/pool.ts";
+import { compileZone } from "../../src/reconciler/compile/zone.ts";
+import { currentRoot } from "../../src/serving/table/publish.ts";
+import { servedZone } from "../../src/serving/table/zone-records.ts";
 import { createSite, startTestDaemon, until } from "../support/daemon.ts";
 import { askUdp } from "../support/daemon-client.ts";
 import { startSimplePrimary } from "../support/zones/simple-primary.ts";

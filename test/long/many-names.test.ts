@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { RELEASED_NAMES_MAX } from "../../src/resource/steered-names.ts";
+import { RELEASED_NAMES_MAX } from "../../src/steering/resource/steered-names.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * One verdict of two openers: the golden images, the bad ones, and golden ones with a few octets
- * changed are put to src/table/open and to native/src/image, which must find the same first
+ * changed are put to src/serving/table/open and to native/src/image, which must find the same first
  * fault at the same place. The native one runs under sanitizers.
  *
  * Each change is of a kind that is nearly right, because what is all wrong is refused by the first
@@ -16,15 +16,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { buildTargets, missingTool, ROOT } from "../../scripts/native/cmake.ts";
-import type { Fault } from "../../src/base/faults.ts";
-import type { Ref } from "../../src/base/units.ts";
-import { SEGMENT_KIND_ZONE_SHARD } from "../../src/layout/gen/enums.ts";
-import { IMAGE_HEADER_SIZE, readImageHeader } from "../../src/table/image.ts";
-import { openTable } from "../../src/table/open/open.ts";
-import { openPlans } from "../../src/table/open/open-plans.ts";
-import { PLAN_ROW_WORDS } from "../../src/table/plans.ts";
-import { type TableViews, viewsOf } from "../../src/table/reader.ts";
-import { liveExtents, restoreImage } from "../../src/table/table-image.ts";
+import type { Fault } from "../../src/base/common/faults.ts";
+import type { Ref } from "../../src/base/common/units.ts";
+import { SEGMENT_KIND_ZONE_SHARD } from "../../src/base/layout/gen/enums.ts";
+import { IMAGE_HEADER_SIZE, readImageHeader } from "../../src/serving/table/image.ts";
+import { openTable } from "../../src/serving/table/open/open.ts";
+import { openPlans } from "../../src/serving/table/open/open-plans.ts";
+import { PLAN_ROW_WORDS } from "../../src/serving/table/plans.ts";
+import { type TableViews, viewsOf } from "../../src/serving/table/reader.ts";
+import { liveExtents, restoreImage } from "../../src/serving/table/table-image.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createPrng, nextRandom, type Prng } from "../support/prng.ts";
 import { sitesOf, soundTable } from "../support/table/broken.ts";
@@ -223,7 +223,7 @@ const { addon, reason } = nativeForTests();
 const exported = addon as unknown as Readonly<Record<string, unknown>> | null;
 
 test("the addon opens images", { skip: reason }, (t) => {
-  // The names that src/dataplane/native.ts hands on may not hold it, so the file is asked.
+  // The names that src/runtime/dataplane/native.ts hands on may not hold it, so the file is asked.
   const file = process.env["AZIMUTH_NATIVE"] || join(ROOT, "native/build/azimuth.node");
   const verify = createRequire(import.meta.url)(file).verifyImage ?? exported?.["verifyImage"];
   if (typeof verify !== "function") {

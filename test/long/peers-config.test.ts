@@ -13,7 +13,7 @@ import { type PeerServer, WORKLOADS, type WorkloadName } from "../../bench/peers
 import { checkServer, makeReady, type Ready } from "../../bench/peers/life.ts";
 import { endAll } from "../../bench/peers/process.ts";
 import { allServers, whyNot } from "../../bench/peers/servers/all.ts";
-import { loadNative } from "../../src/dataplane/native.ts";
+import { loadNative } from "../../src/runtime/dataplane/native.ts";
 import { LAUNCHER } from "../support/program.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "azimuth-peers-config-"));

@@ -7,10 +7,10 @@ import { once } from "node:events";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { uptime } from "node:os";
 import { test } from "node:test";
-import { composeQuery } from "../../src/dns/compose.ts";
+import type { BoundAddress } from "../../src/base/system/address.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import type { Trouble } from "../../src/features/troubles/schemas.ts";
-import { makeSelfSigned } from "../../src/net/self-signed.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
+import { makeSelfSigned } from "../../src/runtime/net/self-signed.ts";
 import { canShiftClock, shiftedClock } from "../drill/system.ts";
 import {
   createSite,

@@ -8,9 +8,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { clientKey } from "../../src/answer/choose.ts";
-import { negativeLog2 } from "../../src/answer/members.ts";
-import { mixHash } from "../../src/base/hash.ts";
+import { mixHash } from "../../src/base/common/hash.ts";
+import { clientKey } from "../../src/serving/answer/choose.ts";
+import { negativeLog2 } from "../../src/serving/answer/members.ts";
 
 const OTHER = join(import.meta.dirname, "../../native/test/kernel_test.cc");
 

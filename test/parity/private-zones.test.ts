@@ -2,23 +2,23 @@
 /** Private zones: both kernels refuse the same clients with equal octets, and XDP leaves such zones to them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addressText } from "../../src/base/address.ts";
-import { publish } from "../../src/dataplane/publisher.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { Rcode } from "../../src/dns/iana.ts";
-import { readMessage } from "../../src/dns/message.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { contains, cut, printPrefix } from "../../src/geo/prefix.ts";
+import { addressText } from "../../src/base/common/address.ts";
 import {
   PACKET_SLOT_ROOM,
   PACKET_SLOT_SIZE,
   PACKET_SLOT_SIZE_OUT,
-} from "../../src/layout/gen/slab.ts";
-import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
-import { transports } from "../../src/layout/slab.ts";
-import { currentRoot } from "../../src/table/publish.ts";
-import { apexKey, headerOf } from "../../src/table/table-image.ts";
-import { decodeAccess, encodeAccess } from "../../src/table/zone-access.ts";
+} from "../../src/base/layout/gen/slab.ts";
+import { UDP_SIZE_MAX } from "../../src/base/layout/limits.ts";
+import { transports } from "../../src/base/layout/slab.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { Rcode } from "../../src/dns/protocol/iana.ts";
+import { readMessage } from "../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { publish } from "../../src/runtime/dataplane/publisher.ts";
+import { currentRoot } from "../../src/serving/table/publish.ts";
+import { apexKey, headerOf } from "../../src/serving/table/table-image.ts";
+import { decodeAccess, encodeAccess } from "../../src/serving/table/zone-access.ts";
+import { contains, cut, printPrefix } from "../../src/steering/geo/prefix.ts";
 import { zoneText } from "../support/daemon.ts";
 import { signWorld } from "../support/dnssec/signed-world.ts";
 import { askBoth, createPair } from "../support/kernel/parity.ts";

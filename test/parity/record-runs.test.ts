@@ -4,13 +4,17 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { readNativeRun } from "../../src/dataplane/native-runs.ts";
-import { Type } from "../../src/dns/iana.ts";
-import type { ReadRun } from "../../src/dns/message.ts";
-import { ROOT_NAME } from "../../src/dns/names.ts";
-import { createReceiver, type TransferRecord, takeMessage } from "../../src/transfer/receive.ts";
-import { createLineWriter } from "../../src/zone/line-writer.ts";
-import { collect, collectedValue, createCollector } from "../../src/zone/received.ts";
+import { Type } from "../../src/dns/protocol/iana.ts";
+import type { ReadRun } from "../../src/dns/protocol/message.ts";
+import { ROOT_NAME } from "../../src/dns/protocol/names.ts";
+import { createLineWriter } from "../../src/dns/zone/line-writer.ts";
+import { collect, collectedValue, createCollector } from "../../src/dns/zone/received.ts";
+import { readNativeRun } from "../../src/runtime/dataplane/native-runs.ts";
+import {
+  createReceiver,
+  type TransferRecord,
+  takeMessage,
+} from "../../src/serving/transfer/receive.ts";
 import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";
 import { createPrng, nextRandom } from "../support/prng.ts";

@@ -2,10 +2,10 @@
 /** Names with REFLECT records: both kernels give equal octets, and XDP leaves them to these. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addressText } from "../../src/base/address.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { PACKET_SLOT_SIZE } from "../../src/layout/gen/slab.ts";
-import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
+import { addressText } from "../../src/base/common/address.ts";
+import { PACKET_SLOT_SIZE } from "../../src/base/layout/gen/slab.ts";
+import { UDP_SIZE_MAX } from "../../src/base/layout/limits.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { signWorld } from "../support/dnssec/signed-world.ts";
 import { askBoth, createPair } from "../support/kernel/parity.ts";
 import { FAR_NAME, IDLE_NAMES, REFLECT_ZONE } from "../support/kernel/reflect.ts";

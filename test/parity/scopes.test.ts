@@ -2,8 +2,8 @@
 /** All three kernels give the same scopes, also to empty answers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mixHash } from "../../src/base/hash.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
+import { mixHash } from "../../src/base/common/hash.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 import { askXdp, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { rounds } from "../support/long.ts";
 import { nativeForTests } from "../support/native.ts";

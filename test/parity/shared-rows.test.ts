@@ -2,10 +2,10 @@
 /** Policies with the same rows of plan memory are counted apart, by all three kernels. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { answersByPop } from "../../src/dataplane/tallies.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { POLICY_TALLIES_AT } from "../../src/layout/gen/counters.ts";
-import { sharesRows } from "../../src/table/image.ts";
+import { POLICY_TALLIES_AT } from "../../src/base/layout/gen/counters.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { answersByPop } from "../../src/runtime/dataplane/tallies.ts";
+import { sharesRows } from "../../src/serving/table/image.ts";
 import { askXdp, compareXdpCounters, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { nativeForTests } from "../support/native.ts";
 import { range } from "../support/steering/many-policies.ts";

@@ -12,17 +12,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseArgs } from "node:util";
-import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
-import type { NativeAddon } from "../../src/dataplane/native.ts";
-import { counters } from "../../src/layout/counters.ts";
-import * as slot from "../../src/layout/gen/slab.ts";
+import { counters } from "../../src/base/layout/counters.ts";
+import * as slot from "../../src/base/layout/gen/slab.ts";
 import {
   BATCH_MAX,
   TCP_SIZE_MAX,
   UDP_PLAIN_SIZE_MAX,
   UDP_SIZE_MAX,
-} from "../../src/layout/limits.ts";
-import type { TableViews } from "../../src/table/reader.ts";
+} from "../../src/base/layout/limits.ts";
+import type { NativeAddon } from "../../src/runtime/dataplane/native.ts";
+import { UDP_SLOT_STRIDE } from "../../src/serving/answer/kernel.ts";
+import type { TableViews } from "../../src/serving/table/reader.ts";
 import { bend, createGrammar, writeRequest } from "../support/kernel/grammar.ts";
 import {
   askBoth,

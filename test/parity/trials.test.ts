@@ -2,8 +2,8 @@
 /** All three kernels send the same few networks to the POP that is tried. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { writePlans } from "../../src/dataplane/plan-writer.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { writePlans } from "../../src/runtime/dataplane/plan-writer.ts";
 import { askXdp, openXdpWorld, xdpReason } from "../support/kernel/xdp.ts";
 import { nativeForTests } from "../support/native.ts";
 import { range } from "../support/steering/many-policies.ts";

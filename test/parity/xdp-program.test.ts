@@ -10,7 +10,7 @@ import {
   programHeader,
 } from "../../scripts/xdp/compile.ts";
 import type { ProgramParts } from "../../scripts/xdp/object.ts";
-import { FINGERPRINT } from "../../src/layout/gen/enums.ts";
+import { FINGERPRINT } from "../../src/base/layout/gen/enums.ts";
 
 const kept = readFileSync(PROGRAM_FILE, "utf8");
 const [, version] = /program_compiler\[\] = "clang ([\d.]+)"/.exec(kept)!;

@@ -9,11 +9,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseArgs } from "node:util";
-import { limitsOff, settingsOff, writeSettings, writeStale } from "../../src/dataplane/settings.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { counters } from "../../src/layout/counters.ts";
-import * as slot from "../../src/layout/gen/slab.ts";
-import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
+import { counters } from "../../src/base/layout/counters.ts";
+import * as slot from "../../src/base/layout/gen/slab.ts";
+import { UDP_SIZE_MAX } from "../../src/base/layout/limits.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import {
+  limitsOff,
+  settingsOff,
+  writeSettings,
+  writeStale,
+} from "../../src/runtime/dataplane/settings.ts";
 import { bend, createGrammar, writeRequest } from "../support/kernel/grammar.ts";
 import { createSlots, Difference, plantedAddon } from "../support/kernel/parity.ts";
 import {

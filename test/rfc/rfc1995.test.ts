@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { Rcode } from "../../src/dns/iana.ts";
-import { TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
+import { TRANSPORT_UDP } from "../../src/base/layout/gen/enums.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { Rcode } from "../../src/dns/protocol/iana.ts";
 import { apexText, builtZone } from "../support/table/tables.ts";
 import {
   ANYBODY,

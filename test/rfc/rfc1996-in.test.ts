@@ -6,12 +6,12 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { composeMessage, composeQuery } from "../../src/dns/compose.ts";
-import { Opcode, Rcode } from "../../src/dns/iana.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { createVerifier, signRequest, type TsigKey } from "../../src/dns/tsig.ts";
-import { tsigCrypto } from "../../src/net/tsig.ts";
-import type { Remote } from "../../src/resource/types.ts";
+import { composeMessage, composeQuery } from "../../src/dns/protocol/compose.ts";
+import { Opcode, Rcode } from "../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { createVerifier, signRequest, type TsigKey } from "../../src/dns/protocol/tsig.ts";
+import { tsigCrypto } from "../../src/runtime/net/tsig.ts";
+import type { Remote } from "../../src/steering/resource/types.ts";
 import { parse } from "../support/daemon-client.ts";
 import { startTransferThread, wantedZone } from "../support/zones/transfer-thread.ts";
 import { recordOf, soaLine } from "../support/zones/transfers.ts";

@@ -4,14 +4,18 @@ import assert from "node:assert/strict";
 import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
-import { composeMessage } from "../../src/dns/compose.ts";
-import { Class, Opcode, Rcode, Type } from "../../src/dns/iana.ts";
-import { isMessage, type Message, readMessage } from "../../src/dns/message.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { createSigner, type TsigKey, verifyRequest } from "../../src/dns/tsig.ts";
-import { tsigCrypto } from "../../src/net/tsig.ts";
-import type { Remote } from "../../src/resource/types.ts";
-import { createNotifyPlan, NOTIFY_TRIES, NOTIFY_WAIT_MS } from "../../src/transfer/notify.ts";
+import { composeMessage } from "../../src/dns/protocol/compose.ts";
+import { Class, Opcode, Rcode, Type } from "../../src/dns/protocol/iana.ts";
+import { isMessage, type Message, readMessage } from "../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { createSigner, type TsigKey, verifyRequest } from "../../src/dns/protocol/tsig.ts";
+import { tsigCrypto } from "../../src/runtime/net/tsig.ts";
+import {
+  createNotifyPlan,
+  NOTIFY_TRIES,
+  NOTIFY_WAIT_MS,
+} from "../../src/serving/transfer/notify.ts";
+import type { Remote } from "../../src/steering/resource/types.ts";
 import { until } from "../support/daemon.ts";
 import { apexText, builtZone } from "../support/table/tables.ts";
 import { startTransferThread, wantedZone } from "../support/zones/transfer-thread.ts";

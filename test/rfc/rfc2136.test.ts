@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * RFC 2136, 3007: a zone is changed by nsupdate, by section. What an update makes of a zone, case by
- * case, is tried in test/unit/transfer/update.test.ts; here are the real client and a real server.
+ * case, is tried in test/unit/serving/transfer/update.test.ts; here are the real client and a real server.
  */
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { type Publication, publish } from "../../src/dataplane/publisher.ts";
-import { SAVED_TABLE_NAME } from "../../src/dataplane/saved/saved-name.ts";
-import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { composeMessage, composeQuery } from "../../src/dns/compose.ts";
-import { Opcode, Rcode } from "../../src/dns/iana.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { signRequest, type TsigKey } from "../../src/dns/tsig.ts";
-import { tsigCrypto } from "../../src/net/tsig.ts";
-import { openStoreReader } from "../../src/store/reader.ts";
-import { readRRsetRows, zoneScope } from "../../src/store/zone-rows.ts";
-import { linesOf } from "../../src/zone/master.ts";
+import { composeMessage, composeQuery } from "../../src/dns/protocol/compose.ts";
+import { Opcode, Rcode } from "../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { signRequest, type TsigKey } from "../../src/dns/protocol/tsig.ts";
+import { linesOf } from "../../src/dns/zone/master.ts";
+import { type Publication, publish } from "../../src/runtime/dataplane/publisher.ts";
+import { SAVED_TABLE_NAME } from "../../src/runtime/dataplane/saved/saved-name.ts";
+import type { WantedZone } from "../../src/runtime/dataplane/transfer-link.ts";
+import { tsigCrypto } from "../../src/runtime/net/tsig.ts";
+import { openStoreReader } from "../../src/state/store/reader.ts";
+import { readRRsetRows, zoneScope } from "../../src/state/store/zone-rows.ts";
 import {
   createSite,
   type Site,

@@ -3,10 +3,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Rcode, Type } from "../../src/dns/iana.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { TRANSPORT_TLS, TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
-import { createReceiver, takeMessage } from "../../src/transfer/receive.ts";
+import { TRANSPORT_TLS, TRANSPORT_UDP } from "../../src/base/layout/gen/enums.ts";
+import { Rcode, Type } from "../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { createReceiver, takeMessage } from "../../src/serving/transfer/receive.ts";
 import { parse } from "../support/daemon-client.ts";
 import { apexText, builtZone } from "../support/table/tables.ts";
 import { flattenedOf } from "../support/zones/flattened.ts";

@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { type Message } from "../../src/dns/message.ts";
-import { type BoundAddress } from "../../src/system/address.ts";
+import { type BoundAddress } from "../../src/base/system/address.ts";
+import { type Message } from "../../src/dns/protocol/message.ts";
 import {
   createSite,
   type Site,

@@ -2,7 +2,7 @@
 /** RFC 7766: DNS transport over TCP, over real sockets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { COUNTER_TCP_MALFORMED, COUNTER_TCP_STALLED } from "../../src/layout/gen/counters.ts";
+import { COUNTER_TCP_MALFORMED, COUNTER_TCP_STALLED } from "../../src/base/layout/gen/counters.ts";
 import { until } from "../support/daemon.ts";
 import { frame, framed, openStream } from "../support/daemon-client.ts";
 import { notify } from "../support/kernel/slow-end.ts";

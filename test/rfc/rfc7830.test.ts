@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { EdnsOption, Opcode, Rcode } from "../../src/dns/iana.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { signRequest, type TsigKey } from "../../src/dns/tsig.ts";
-import { TRANSPORT_TCP, TRANSPORT_TLS } from "../../src/layout/gen/enums.ts";
-import { tsigCrypto } from "../../src/net/tsig.ts";
+import { TRANSPORT_TCP, TRANSPORT_TLS } from "../../src/base/layout/gen/enums.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { EdnsOption, Opcode, Rcode } from "../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { signRequest, type TsigKey } from "../../src/dns/protocol/tsig.ts";
+import { tsigCrypto } from "../../src/runtime/net/tsig.ts";
 import { parse } from "../support/daemon-client.ts";
 import { runScript } from "../support/script.ts";
 import { apexText, builtZone } from "../support/table/tables.ts";

@@ -10,15 +10,15 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { promisify } from "node:util";
-import type { TcpLimits } from "../../src/dataplane/threads.ts";
-import { TICKET_KEYS_SIZE } from "../../src/dataplane/threads.ts";
 import {
   COUNTER_QUERIES_TCP,
   COUNTER_QUERIES_TLS,
   COUNTER_TLS_ACCEPTED,
   COUNTER_TLS_FAILED,
-} from "../../src/layout/gen/counters.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
+} from "../../src/base/layout/gen/counters.ts";
+import type { BoundAddress } from "../../src/base/system/address.ts";
+import type { TcpLimits } from "../../src/runtime/dataplane/threads.ts";
+import { TICKET_KEYS_SIZE } from "../../src/runtime/dataplane/threads.ts";
 import { newCertificate, type Pem, skipTls as skip } from "../support/certificates.ts";
 import { until } from "../support/daemon.ts";
 import { collect, frame, framed } from "../support/daemon-client.ts";

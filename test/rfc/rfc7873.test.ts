@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { Opcode, Rcode } from "../../src/dns/iana.ts";
-import { TRANSPORT_TCP, TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
+import { TRANSPORT_TCP, TRANSPORT_UDP } from "../../src/base/layout/gen/enums.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { Opcode, Rcode } from "../../src/dns/protocol/iana.ts";
 import { parse } from "../support/daemon-client.ts";
 import { ASKING, optionsTold, tellOptions } from "../support/kernel/slow-end.ts";
 import { runScript } from "../support/script.ts";

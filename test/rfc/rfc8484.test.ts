@@ -9,13 +9,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
-import type { TcpLimits } from "../../src/dataplane/threads.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { signRequest, type TsigKey } from "../../src/dns/tsig.ts";
-import { COUNTER_HTTPS_REFUSED, COUNTER_QUERIES_HTTPS } from "../../src/layout/gen/counters.ts";
-import { tsigCrypto } from "../../src/net/tsig.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
+import {
+  COUNTER_HTTPS_REFUSED,
+  COUNTER_QUERIES_HTTPS,
+} from "../../src/base/layout/gen/counters.ts";
+import type { BoundAddress } from "../../src/base/system/address.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { signRequest, type TsigKey } from "../../src/dns/protocol/tsig.ts";
+import type { TcpLimits } from "../../src/runtime/dataplane/threads.ts";
+import { tsigCrypto } from "../../src/runtime/net/tsig.ts";
 import { newCertificate, skipTls as skip } from "../support/certificates.ts";
 import { until } from "../support/daemon.ts";
 import { parse } from "../support/daemon-client.ts";

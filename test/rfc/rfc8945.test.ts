@@ -6,9 +6,9 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { composeMessage, composeQuery } from "../../src/dns/compose.ts";
-import { isMessage, readMessage } from "../../src/dns/message.ts";
-import { nameFromText } from "../../src/dns/names.ts";
+import { composeMessage, composeQuery } from "../../src/dns/protocol/compose.ts";
+import { isMessage, readMessage } from "../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
 import {
   createSigner,
   createVerifier,
@@ -22,9 +22,9 @@ import {
   tsigAlgorithms,
   tsigSize,
   verifyRequest,
-} from "../../src/dns/tsig.ts";
-import { tsigName } from "../../src/dns/tsig-record.ts";
-import { tsigCrypto } from "../../src/net/tsig.ts";
+} from "../../src/dns/protocol/tsig.ts";
+import { tsigName } from "../../src/dns/protocol/tsig-record.ts";
+import { tsigCrypto } from "../../src/runtime/net/tsig.ts";
 
 const NOW = 1_800_000_000;
 const secret = new Uint8Array(32).map((_, i) => i * 7);

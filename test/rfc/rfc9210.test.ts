@@ -7,7 +7,7 @@ import {
   COUNTER_TCP_EVICTED,
   COUNTER_TCP_REFUSED,
   COUNTER_TCP_TIMED_OUT,
-} from "../../src/layout/gen/counters.ts";
+} from "../../src/base/layout/gen/counters.ts";
 import { until } from "../support/daemon.ts";
 import { frame, openStream, type Stream } from "../support/daemon-client.ts";
 import { startStreamThread } from "../support/kernel/stream-thread.ts";

@@ -11,7 +11,7 @@ import {
   type Membership,
   readCatalog,
   settleCatalogs,
-} from "../../src/transfer/catalog.ts";
+} from "../../src/serving/transfer/catalog.ts";
 import { apexText, name, zoneValue } from "../support/table/tables.ts";
 import { rrsetsOf } from "../support/zones/transfers.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import fc from "fast-check";
-import { collectGarbage } from "../../src/system/garbage.ts";
+import { collectGarbage } from "../../src/base/system/garbage.ts";
 import { readProcessorSecs } from "./processor-time.mjs";
 import { TIME_MARK } from "./report.ts";
 

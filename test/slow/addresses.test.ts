@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { type TestContext, test } from "node:test";
 import { connect } from "node:tls";
-import { makeSelfSigned } from "../../src/net/self-signed.ts";
+import { makeSelfSigned } from "../../src/runtime/net/self-signed.ts";
 import {
   createSite,
   startTestDaemon,

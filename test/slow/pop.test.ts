@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { version } from "../../src/system/version.ts";
+import { version } from "../../src/base/system/version.ts";
 import { quoteBlock, quoteLine } from "../machine/manual.ts";
 import { bootGuest, type Guest, skipGuests } from "../machine/nspawn.ts";
 import { buildDebianPackage } from "../machine/packages.ts";

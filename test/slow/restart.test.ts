@@ -18,10 +18,14 @@ import {
 import { type AddressInfo, createServer } from "node:net";
 import { basename } from "node:path";
 import { type TestContext, test } from "node:test";
-import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../src/layout/gen/table.ts";
-import type { EarlierTarget } from "../../src/planning/earlier.ts";
-import { sha256 } from "../../src/system/digest.ts";
-import { buildImageHeader, IMAGE_HEADER_SIZE, readImageHeader } from "../../src/table/image.ts";
+import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../src/base/layout/gen/table.ts";
+import { sha256 } from "../../src/base/system/digest.ts";
+import {
+  buildImageHeader,
+  IMAGE_HEADER_SIZE,
+  readImageHeader,
+} from "../../src/serving/table/image.ts";
+import type { EarlierTarget } from "../../src/steering/planning/earlier.ts";
 import {
   createSite,
   runAzimuth,

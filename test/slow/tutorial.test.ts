@@ -7,7 +7,7 @@ import { chmodSync, chownSync, cpSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { serverIn } from "../../src/threads/claim.ts";
+import { serverIn } from "../../src/runtime/threads/claim.ts";
 import { createSite, until, untilPasses } from "../support/daemon.ts";
 import { createStar } from "../support/netns-star.ts";
 import { install, skipInstall } from "../support/packages/install.ts";

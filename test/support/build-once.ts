@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { isRunning } from "../../src/system/running.ts";
+import { isRunning } from "../../src/base/system/running.ts";
 
 const POLL_MS = 200;
 

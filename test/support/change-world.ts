@@ -3,17 +3,17 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { type Fault, fault } from "../../src/base/faults.ts";
-import { compileMap } from "../../src/compile/map.ts";
-import { runSignJob } from "../../src/compile/sign-job.ts";
-import { compileZone } from "../../src/compile/zone.ts";
-import { createMemory } from "../../src/dataplane/memory.ts";
-import { createPublisher } from "../../src/dataplane/publisher.ts";
-import { nameToText } from "../../src/dns/names.ts";
-import { createLoop } from "../../src/job-loop/loop.ts";
-import { signedTable } from "../../src/job-loop/table-zones.ts";
-import { createLog } from "../../src/telemetry/log.ts";
-import { createTransitionRing } from "../../src/telemetry/transitions.ts";
+import { type Fault, fault } from "../../src/base/common/faults.ts";
+import { nameToText } from "../../src/dns/protocol/names.ts";
+import { compileMap } from "../../src/reconciler/compile/map.ts";
+import { runSignJob } from "../../src/reconciler/compile/sign-job.ts";
+import { compileZone } from "../../src/reconciler/compile/zone.ts";
+import { createLoop } from "../../src/reconciler/jobs/loop.ts";
+import { signedTable } from "../../src/reconciler/jobs/table-zones.ts";
+import { createMemory } from "../../src/runtime/dataplane/memory.ts";
+import { createPublisher } from "../../src/runtime/dataplane/publisher.ts";
+import { createLog } from "../../src/runtime/telemetry/log.ts";
+import { createTransitionRing } from "../../src/runtime/telemetry/transitions.ts";
 import { desiredState } from "./control.ts";
 import { COMPILER, newKey, signOrder } from "./dnssec/signed-loops.ts";
 

@@ -7,12 +7,12 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { askCluster } from "../../src/cluster/client.ts";
-import { makeSelfSigned } from "../../src/net/self-signed.ts";
+import { makeSelfSigned } from "../../src/runtime/net/self-signed.ts";
 import type {
   ClusterAnswers,
   ClusterDocument,
   ClusterQuestion,
-} from "../../src/revision/documents.ts";
+} from "../../src/state/revision/documents.ts";
 import { ENGINE_FLAGS } from "./engine.ts";
 import { freePort } from "./ports.ts";
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The real compilers, with a promise for each build. */
 import type { TestContext } from "node:test";
-import { createCompilers } from "../../src/compile/compilers.ts";
-import type { ZoneResult } from "../../src/compile/zone.ts";
-import type { Zone } from "../../src/resource/types.ts";
+import { createCompilers } from "../../src/reconciler/compile/compilers.ts";
+import type { ZoneResult } from "../../src/reconciler/compile/zone.ts";
+import type { Zone } from "../../src/steering/resource/types.ts";
 
 export function openCompilers(t: TestContext, entry: URL, jobMs?: number) {
   const compilers = createCompilers(entry, jobMs);

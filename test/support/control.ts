@@ -5,14 +5,14 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
-import { compileMap } from "../../src/compile/map.ts";
-import { compileZone } from "../../src/compile/zone.ts";
-import { loadConfigText } from "../../src/config/load.ts";
-import { step } from "../../src/reconcile/core.ts";
-import type { ControlEffect } from "../../src/reconcile/effect.ts";
-import type { ControlEvent } from "../../src/reconcile/event.ts";
-import type { ControlCore } from "../../src/reconcile/state.ts";
-import type { DesiredState } from "../../src/resource/types.ts";
+import { compileMap } from "../../src/reconciler/compile/map.ts";
+import { compileZone } from "../../src/reconciler/compile/zone.ts";
+import { step } from "../../src/reconciler/core/core.ts";
+import type { ControlEffect } from "../../src/reconciler/core/effect.ts";
+import type { ControlEvent } from "../../src/reconciler/core/event.ts";
+import type { ControlCore } from "../../src/reconciler/core/state.ts";
+import { loadConfigText } from "../../src/state/config/load.ts";
+import type { DesiredState } from "../../src/steering/resource/types.ts";
 import { countryMmdb, zoneText } from "./daemon.ts";
 
 /** A folder with `example.org.zone`, `plain.example.zone` and `country.mmdb`. */

@@ -4,15 +4,15 @@ import assert from "node:assert/strict";
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { connect, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import { composeQuery, type QueryOptions } from "../../src/dns/compose.ts";
+import type { BoundAddress } from "../../src/base/system/address.ts";
+import { composeQuery, type QueryOptions } from "../../src/dns/protocol/compose.ts";
 import {
   isMessage,
   type Message,
   type ResourceRecord,
   readMessage,
-} from "../../src/dns/message.ts";
-import { recordToText } from "../../src/dns/text.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
+} from "../../src/dns/protocol/message.ts";
+import { recordToText } from "../../src/dns/protocol/text.ts";
 import { PATIENCE_MS } from "./daemon.ts";
 
 export interface Reply {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** All routes of the API, with paths that lead to something in the cluster of cluster/guarded.ts. */
 import assert from "node:assert/strict";
-import { routes } from "../../src/api/routes.ts";
+import { routes } from "../../src/app/api/routes.ts";
 import { dialectRows } from "../../src/features/powerdns/rows.ts";
-import type { RouteRow } from "../../src/http/route.ts";
+import type { RouteRow } from "../../src/runtime/http/route.ts";
 
 export const everyRoute: readonly RouteRow[] = [...routes, ...dialectRows];
 

@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { claimAddresses } from "../../src/threads/claim.ts";
+import { claimAddresses } from "../../src/runtime/threads/claim.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 

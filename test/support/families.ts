@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Metrics without a row, for tests of the formats. */
-import type { Family, Labels } from "../../src/telemetry/metrics.ts";
+import type { Family, Labels } from "../../src/runtime/telemetry/metrics.ts";
 
 const familyOf =
   (type: Family["type"]) =>

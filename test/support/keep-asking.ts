@@ -2,7 +2,7 @@
 /** Steady queries to one server, for tests of rates. */
 import { createSocket } from "node:dgram";
 import type { TestContext } from "node:test";
-import { composeQuery } from "../../src/dns/compose.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
 
 /** About fifty a second, until the test ends. */
 export function keepAsking(t: TestContext, port: number, name: string): void {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tokens with rights, and requests that send them. */
 import { createHash } from "node:crypto";
-import type { Rights } from "../../src/resource/types.ts";
+import type { Rights } from "../../src/steering/resource/types.ts";
 import type { ApiReply, TestDaemon } from "./daemon.ts";
 
 /** The section `apiAccess.tokens`. Each token is its own name. */

@@ -8,9 +8,9 @@
  * a fault too many is found as surely as one that is missing.
  */
 import assert from "node:assert/strict";
-import type { FaultKey } from "../../src/base/faults.ts";
-import type { Result } from "../../src/base/result.ts";
-import { type Loaded, type LoadOptions, loadConfigText } from "../../src/config/load.ts";
+import type { FaultKey } from "../../src/base/common/faults.ts";
+import type { Result } from "../../src/base/common/result.ts";
+import { type Loaded, type LoadOptions, loadConfigText } from "../../src/state/config/load.ts";
 
 export const FILE = "/etc/azimuth/azimuth.yaml";
 

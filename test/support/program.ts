@@ -19,9 +19,9 @@ import {
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { compileProgram } from "../../bench/server.ts";
-import type { runProgram as RunProgram } from "../../src/cli/program.ts";
-import type { createActions as CreateActions } from "../../src/server/actions.ts";
-import type { start as Start } from "../../src/server/main.ts";
+import type { runProgram as RunProgram } from "../../src/app/cli/program.ts";
+import type { createActions as CreateActions } from "../../src/app/server/actions.ts";
+import type { start as Start } from "../../src/app/server/main.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const PARENT = join(ROOT, "dist/tests");
@@ -36,7 +36,7 @@ function digestOfSources(): string {
     {
       cwd: ROOT,
       // The program has the console as a generated file.
-      exclude: ["src/console/**"],
+      exclude: ["src/app/console/**"],
     },
   );
   for (const file of files.sort()) {

@@ -21,15 +21,19 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { addressText } from "../../src/base/address.ts";
-import { limitsOff, writeSettings, writeStale } from "../../src/dataplane/settings.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { rcodeText, typeText } from "../../src/dns/iana.ts";
-import { type Message, type ResourceRecord, readClientSubnet } from "../../src/dns/message.ts";
-import { nameFromText, nameToText } from "../../src/dns/names.ts";
-import { rdataToText } from "../../src/dns/rdata.ts";
-import { settingsFlags } from "../../src/layout/settings.ts";
-import { transports } from "../../src/layout/slab.ts";
+import { addressText } from "../../src/base/common/address.ts";
+import { settingsFlags } from "../../src/base/layout/settings.ts";
+import { transports } from "../../src/base/layout/slab.ts";
+import { composeQuery } from "../../src/dns/protocol/compose.ts";
+import { rcodeText, typeText } from "../../src/dns/protocol/iana.ts";
+import {
+  type Message,
+  type ResourceRecord,
+  readClientSubnet,
+} from "../../src/dns/protocol/message.ts";
+import { nameFromText, nameToText } from "../../src/dns/protocol/names.ts";
+import { rdataToText } from "../../src/dns/protocol/rdata.ts";
+import { limitsOff, writeSettings, writeStale } from "../../src/runtime/dataplane/settings.ts";
 import { SIGNATURE, signUnsoundly } from "./dnssec/unsound-sign.ts";
 import {
   ask,

@@ -4,7 +4,7 @@
  * that the verb does. `test/e2e/cli.test.ts` runs the command itself.
  */
 import { existsSync } from "node:fs";
-import type { Terminal } from "../../src/terminal/terminal.ts";
+import type { Terminal } from "../../src/runtime/terminal/terminal.ts";
 import type { Site } from "./daemon.ts";
 import { commandLine } from "./program.ts";
 

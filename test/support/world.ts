@@ -7,52 +7,57 @@
  */
 
 import assert from "node:assert/strict";
-import { answer } from "../../src/answer/answer.ts";
-import { LIMIT_MEMORY_WORDS } from "../../src/answer/limit.ts";
-import { createKernel, type Kernel } from "../../src/answer/scratch.ts";
-import { observeSettings } from "../../src/answer/settings.ts";
-import { addressFromText } from "../../src/base/address.ts";
-import { type Fault, hasError } from "../../src/base/faults.ts";
-import { counterBlock, type Memory, mapMemory, READER_WORDS } from "../../src/dataplane/memory.ts";
-import { OVERLOAD_MEMORY_SIZE } from "../../src/dataplane/overload.ts";
-import { writePlans } from "../../src/dataplane/plan-writer.ts";
-import { createPublisher, type Publisher, publish } from "../../src/dataplane/publisher.ts";
-import { typeNumber } from "../../src/dns/iana.ts";
-import { isMessage, type Message, readMessage } from "../../src/dns/message.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { foldMap } from "../../src/geo/build.ts";
-import { readResolvers } from "../../src/geo/resolvers.ts";
-import type { FoldedMap, WalkedDatabase } from "../../src/geo/types.ts";
-import type { EndpointVerdict } from "../../src/health/verdict.ts";
-import { type CounterName, counters as counterRows } from "../../src/layout/counters.ts";
-import { COUNTER_BLOCK_WORDS } from "../../src/layout/gen/counters.ts";
-import { SETTINGS_SIZE } from "../../src/layout/gen/settings.ts";
-import * as slot from "../../src/layout/gen/slab.ts";
-import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../src/layout/limits.ts";
-import { transports } from "../../src/layout/slab.ts";
-import type { PlansChange } from "../../src/planning/effect.ts";
-import { groupContents, policyPlans } from "../../src/planning/plan-contents.ts";
-import type { Endpoint, GeoMap, Policy, Pool, Pop } from "../../src/resource/types.ts";
-import { withItsBranches } from "../../src/steer/branches.ts";
-import { structuresOf } from "../../src/steer/compose.ts";
-import { markWithheld } from "../../src/steer/denials.ts";
-import { indexEndpoints } from "../../src/steer/endpoints.ts";
-import { createGroups, type GroupTable } from "../../src/steer/groups.ts";
-import type { PolicyStructure } from "../../src/steer/lines.ts";
-import { createPlanner as plannerOf } from "../../src/steer/planner.ts";
-import { strengthOf } from "../../src/steer/strength.ts";
-import { sha256 } from "../../src/system/digest.ts";
-import { buildMap } from "../../src/table/build/build-map.ts";
-import { buildSteering } from "../../src/table/build/build-steering.ts";
-import { type BuiltZone, buildZone } from "../../src/table/build/build-zone.ts";
-import { FORWARD_MEMORY_SIZE } from "../../src/table/cache-entries.ts";
-import { PLAN_ROW_SIZE } from "../../src/table/plans.ts";
-import { CONTROL_MEMORY_SIZE, currentRoot, initControl } from "../../src/table/publish.ts";
-import { type TableViews, tableViews } from "../../src/table/reader.ts";
-import { checkZone } from "../../src/zone/check.ts";
-import { indexZone } from "../../src/zone/owner-index.ts";
-import { scanZone } from "../../src/zone/scan.ts";
-import type { ZoneValue } from "../../src/zone/value.ts";
+import { addressFromText } from "../../src/base/common/address.ts";
+import { type Fault, hasError } from "../../src/base/common/faults.ts";
+import { type CounterName, counters as counterRows } from "../../src/base/layout/counters.ts";
+import { COUNTER_BLOCK_WORDS } from "../../src/base/layout/gen/counters.ts";
+import { SETTINGS_SIZE } from "../../src/base/layout/gen/settings.ts";
+import * as slot from "../../src/base/layout/gen/slab.ts";
+import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../src/base/layout/limits.ts";
+import { transports } from "../../src/base/layout/slab.ts";
+import { sha256 } from "../../src/base/system/digest.ts";
+import { typeNumber } from "../../src/dns/protocol/iana.ts";
+import { isMessage, type Message, readMessage } from "../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../src/dns/protocol/names.ts";
+import { checkZone } from "../../src/dns/zone/check.ts";
+import { indexZone } from "../../src/dns/zone/owner-index.ts";
+import { scanZone } from "../../src/dns/zone/scan.ts";
+import type { ZoneValue } from "../../src/dns/zone/value.ts";
+import {
+  counterBlock,
+  type Memory,
+  mapMemory,
+  READER_WORDS,
+} from "../../src/runtime/dataplane/memory.ts";
+import { OVERLOAD_MEMORY_SIZE } from "../../src/runtime/dataplane/overload.ts";
+import { writePlans } from "../../src/runtime/dataplane/plan-writer.ts";
+import { createPublisher, type Publisher, publish } from "../../src/runtime/dataplane/publisher.ts";
+import { answer } from "../../src/serving/answer/answer.ts";
+import { LIMIT_MEMORY_WORDS } from "../../src/serving/answer/limit.ts";
+import { createKernel, type Kernel } from "../../src/serving/answer/scratch.ts";
+import { observeSettings } from "../../src/serving/answer/settings.ts";
+import { buildMap } from "../../src/serving/table/build/build-map.ts";
+import { buildSteering } from "../../src/serving/table/build/build-steering.ts";
+import { type BuiltZone, buildZone } from "../../src/serving/table/build/build-zone.ts";
+import { FORWARD_MEMORY_SIZE } from "../../src/serving/table/cache-entries.ts";
+import { PLAN_ROW_SIZE } from "../../src/serving/table/plans.ts";
+import { CONTROL_MEMORY_SIZE, currentRoot, initControl } from "../../src/serving/table/publish.ts";
+import { type TableViews, tableViews } from "../../src/serving/table/reader.ts";
+import { foldMap } from "../../src/steering/geo/build.ts";
+import { readResolvers } from "../../src/steering/geo/resolvers.ts";
+import type { FoldedMap, WalkedDatabase } from "../../src/steering/geo/types.ts";
+import type { EndpointVerdict } from "../../src/steering/health/verdict.ts";
+import type { PlansChange } from "../../src/steering/planning/effect.ts";
+import { groupContents, policyPlans } from "../../src/steering/planning/plan-contents.ts";
+import type { Endpoint, GeoMap, Policy, Pool, Pop } from "../../src/steering/resource/types.ts";
+import { withItsBranches } from "../../src/steering/rules/branches.ts";
+import { structuresOf } from "../../src/steering/rules/compose.ts";
+import { markWithheld } from "../../src/steering/rules/denials.ts";
+import { indexEndpoints } from "../../src/steering/rules/endpoints.ts";
+import { createGroups, type GroupTable } from "../../src/steering/rules/groups.ts";
+import type { PolicyStructure } from "../../src/steering/rules/lines.ts";
+import { createPlanner as plannerOf } from "../../src/steering/rules/planner.ts";
+import { strengthOf } from "../../src/steering/rules/strength.ts";
 
 /** `www A AAAA` of a zone takes its answers from a policy. */
 export interface SteeredText {

@@ -5,9 +5,9 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createProgram } from "../../src/cli/program.ts";
-import { verbGroups, verbs } from "../../src/cli/verbs.ts";
-import { fakeActions, fakeTerminal } from "../unit/cli/fake.ts";
+import { createProgram } from "../../src/app/cli/program.ts";
+import { verbGroups, verbs } from "../../src/app/cli/verbs.ts";
+import { fakeActions, fakeTerminal } from "../unit/app/cli/fake.ts";
 import { filesIn, read } from "./tree.ts";
 
 interface Written {

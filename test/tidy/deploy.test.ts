@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { parse } from "yaml";
 import { ignoredIn } from "../../scripts/docker/build.ts";
 import { readCommand, readCopy, readStages } from "../../scripts/docker/dockerfile.ts";
-import { PLATFORM_PACKAGE } from "../../src/dataplane/native.ts";
+import { PLATFORM_PACKAGE } from "../../src/runtime/dataplane/native.ts";
 import { createFolder } from "../support/control.ts";
 import { codeOf, exists, filesIn, ROOT, read } from "./tree.ts";
 
@@ -140,10 +140,10 @@ test("image, unit and pages start the server in the same way", () => {
   for (const path of ["deploy/azimuth.service", "README.md", "docs/run.md"]) {
     assert.ok(read(path).includes(START), `${path} does not say "${START}"`);
   }
-  const cli = filesIn("src/cli", ".ts").map((path) => codeOf(read(path), true));
+  const cli = filesIn("src/app/cli", ".ts").map((path) => codeOf(read(path), true));
   assert.ok(
     cli.some((code) => /["'`]serve\b/.test(code)),
-    "src/cli has no verb serve",
+    "src/app/cli has no verb serve",
   );
 });
 

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { dirname, join, normalize, relative } from "node:path";
 import { test } from "node:test";
-import { faults } from "../../src/base/faults.ts";
-import { loadConfigText } from "../../src/config/load.ts";
+import { faults } from "../../src/base/common/faults.ts";
+import { loadConfigText } from "../../src/state/config/load.ts";
 import { exists, filesIn, read } from "./tree.ts";
 
 const list = (lines: readonly string[]) => `\n  ${lines.join("\n  ")}`;
@@ -207,7 +207,7 @@ test("every fault is documented, raised somewhere and tested somewhere", () => {
   const textOf = (paths: readonly string[]) => paths.map(read).join("\n");
   const program = textOf(
     [...filesIn("src", ".ts"), ...filesIn("workers", ".ts")].filter(
-      (p) => p !== "src/base/faults.ts",
+      (p) => p !== "src/base/common/faults.ts",
     ),
   );
   const tests = textOf(filesIn("test", ".ts").filter((path) => !path.startsWith("test/tidy/")));

@@ -47,7 +47,7 @@ function tree(
   };
   put("package.json", '{ "type": "module" }');
   cpSync(join(ROOT, "bin"), join(folder, "bin"), { recursive: true });
-  if (parts.source) put("src/server/main.ts", mainOf("source"));
+  if (parts.source) put("src/app/server/main.ts", mainOf("source"));
   if (parts.dist) put("dist/src/server/main.js", mainOf("compiled"));
   if (parts.node) {
     mkdirSync(join(folder, "node_modules/node/bin"), { recursive: true });

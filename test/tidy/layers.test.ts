@@ -222,7 +222,7 @@ test("only one file uses a private module of Node.js, and none saves in V8's for
     sources().filter((path) => pattern.test(codeOf(read(path), true)));
 
   const privateUsers = findUsers(/"(node:)?_(http|tls|stream)_|process\.binding\b/);
-  assert.deepEqual(privateUsers, ["src/plugins/http-parser.ts"]);
+  assert.deepEqual(privateUsers, ["src/steering/plugins/http-parser.ts"]);
 
   const serializers = findUsers(/\b(serialize|Serializer)\b[^;]*"node:v8"/);
   const unportable = serializers.filter((path) => !read(path).includes("encodeValueFile("));

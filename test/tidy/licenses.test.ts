@@ -69,7 +69,7 @@ test("the installed packages of an image are credited", () => {
 test("the packages in the console and its map are credited", () => {
   const { metafile } = buildSync({
     absWorkingDir: ROOT,
-    entryPoints: globSync("src/console/**/{main.tsx,beacon.ts,page.css}", { cwd: ROOT }),
+    entryPoints: globSync("src/app/console/**/{main.tsx,beacon.ts,page.css}", { cwd: ROOT }),
     bundle: true,
     format: "esm",
     write: false,

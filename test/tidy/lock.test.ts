@@ -27,6 +27,6 @@ test("every optional package of the lock has an entry", () => {
 
 test("a package whose private parts are used is pinned", () => {
   const { dependencies } = JSON.parse(read("package.json"));
-  // By src/compile/pool.ts and src/api/grpc/service.ts; their tests fail when these parts change.
+  // By src/reconciler/compile/pool.ts and src/app/api/grpc/service.ts; their tests fail when these parts change.
   for (const name of ["piscina", "@grpc/grpc-js"]) assert.match(dependencies[name], /^[\d.]+$/);
 });

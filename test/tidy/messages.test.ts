@@ -9,15 +9,15 @@ import { codeOf, read, sources } from "./tree.ts";
 
 /** Files that may do so, and why. */
 const EXCEPTIONS: Readonly<Record<string, string>> = {
-  "src/base/reason.ts": "rmSync gives no code for a read-only file system",
+  "src/base/common/reason.ts": "rmSync gives no code for a read-only file system",
   "src/cluster/etcd/client.ts": "etcd gives one code to several errors",
   "src/cluster/etcd/state.ts": "etcd gives one code to several errors",
   "src/cluster/fixed-texts.ts": "released servers send these texts without a code",
-  "src/config/yaml-tree.ts": "the YAML library gives one code to several errors",
+  "src/state/config/yaml-tree.ts": "the YAML library gives one code to several errors",
   "src/features/discovery/sources/kubernetes/follow.ts":
     "Kubernetes names the user only in its text",
   "src/features/discovery/sources/shapes.ts": "JSON.parse gives the position only in its text",
-  "src/revision/revision.ts": "only the stored reason marks a return to revision 0",
+  "src/state/revision/revision.ts": "only the stored reason marks a return to revision 0",
 };
 
 const MESSAGE = String.raw`\b\w*(?:[mM]essage|[dD]etail|[rR]eason)`;

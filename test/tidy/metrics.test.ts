@@ -2,7 +2,7 @@
 /** The reference has every metric that the program can expose, and no other. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { metricRows } from "../../src/telemetry/metric-rows/index.ts";
+import { metricRows } from "../../src/runtime/telemetry/metric-rows/index.ts";
 import { filesIn, read } from "./tree.ts";
 
 const program = [...filesIn("src", ".ts"), ...filesIn("workers", ".ts")].filter(
@@ -24,9 +24,9 @@ test("every metric that the program names is in the reference", () => {
 test("no metric is described anywhere but in its row", () => {
   // These turn the rows of the data plane and of the agent into metrics.
   const allowed = [
-    "src/agent/report.ts",
+    "src/steering/agent/report.ts",
     "src/features/status/metrics.ts",
-    "src/telemetry/metrics.ts",
+    "src/runtime/telemetry/metrics.ts",
   ];
   const describing = program.filter((path) =>
     /type: "(counter|gauge|histogram)"|# HELP/.test(read(path)),

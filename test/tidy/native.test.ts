@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { FINGERPRINT } from "../../src/layout/gen/enums.ts";
+import { FINGERPRINT } from "../../src/base/layout/gen/enums.ts";
 import { ROOT } from "./tree.ts";
 
 const missing = ["cmake", "c++"].filter((name) => spawnSync(name, ["--version"]).status !== 0);

@@ -38,7 +38,7 @@ test("types are those of the oldest Node that is supported", () => {
 
 test("types are sound", () => {
   assertPasses(bin("tsc"), "-p", ".", "--noEmit");
-  assertPasses(bin("tsc"), "-p", "src/console", "--noEmit");
+  assertPasses(bin("tsc"), "-p", "src/app/console", "--noEmit");
 });
 
 test("lint and format have no complaint", () => {

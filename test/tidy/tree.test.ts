@@ -25,15 +25,17 @@ test("imports are found in all their forms", () => {
   assert.ok(imports.some((i) => i.to === "test/tidy/tree.ts" && i.local && !i.typeOnly));
   assert.ok(imports.some((i) => i.to === "node:test" && !i.local));
   assert.ok(
-    importsOf("src/base/result.ts").every((i) => i.typeOnly && i.to === "src/base/faults.ts"),
+    importsOf("src/base/common/result.ts").every(
+      (i) => i.typeOnly && i.to === "src/base/common/faults.ts",
+    ),
   );
 });
 
 test("rooms and layers", () => {
-  assert.equal(roomOf("src/dns/names.ts"), "dns");
+  assert.equal(roomOf("src/dns/protocol/names.ts"), "dns");
   assert.equal(roomOf("workers/udp/index.ts"), "workers");
   assert.equal(roomOf("scripts/gen.ts"), null);
   assert.equal(layerOf("base"), 0);
   assert.equal(layerOf("attic"), -1);
-  assert.ok(filesIn("src", ".ts").includes("src/base/assert.ts"));
+  assert.ok(filesIn("src", ".ts").includes("src/base/common/assert.ts"));
 });

@@ -43,7 +43,7 @@ export function layerOf(room: string): number {
   return LAYERS.findIndex((rooms) => rooms.includes(room.split("/")[0]!));
 }
 
-/** Room of a path: `src/dns/names.ts` → `dns`, `workers/udp/index.ts` → `workers`, else null. Each feature is a room. */
+/** Room of a path: `src/dns/protocol/names.ts` → `dns`, `workers/udp/index.ts` → `workers`, else null. Each feature is a room. */
 export function roomOf(path: string): string | null {
   if (path.startsWith("workers/")) return "workers";
   return /^src\/((?:features\/)?[^/]+)\//.exec(path)?.[1] ?? null;

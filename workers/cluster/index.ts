@@ -5,15 +5,15 @@
  */
 
 import { parentPort, workerData } from "node:worker_threads";
+import { collectOnDemand } from "../../src/base/system/budget/collect.ts";
+import { collectAfterStartIfIdle } from "../../src/base/system/garbage.ts";
 import { keepRenewed } from "../../src/cluster/identity/renewal.ts";
 import { withRoster } from "../../src/cluster/identity/roster.ts";
 import { runRaft } from "../../src/cluster/raft/run.ts";
-import { trimMemory } from "../../src/dataplane/spare-memory.ts";
-import { collectOnDemand } from "../../src/system/budget/collect.ts";
-import { collectAfterStartIfIdle } from "../../src/system/garbage.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
-import { createLog } from "../../src/telemetry/log.ts";
-import type { RaftCommand, RaftData, RaftReport } from "../../src/threads/messages.ts";
+import { trimMemory } from "../../src/runtime/dataplane/spare-memory.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
+import { createLog } from "../../src/runtime/telemetry/log.ts";
+import type { RaftCommand, RaftData, RaftReport } from "../../src/runtime/threads/messages.ts";
 
 guardThread("raft");
 

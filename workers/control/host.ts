@@ -9,53 +9,55 @@
  */
 
 import { join } from "node:path";
-import { findRevisionBounds } from "../../src/config/bounds.ts";
-import { SAVED_ZONES_FOLDER } from "../../src/config/load.ts";
-import { mapMemory } from "../../src/dataplane/memory.ts";
-import { createPublisher } from "../../src/dataplane/publisher.ts";
-import { nameFromText, nameToText } from "../../src/dns/names.ts";
-import type { ReloadResult } from "../../src/documents/documents.ts";
-import { eventOfReport } from "../../src/failover/runner.ts";
+import { ZONE_SERIAL } from "../../src/base/layout/gen/table.ts";
+import { nowMs as now } from "../../src/base/system/clock.ts";
+import { makeFolder } from "../../src/base/system/folder.ts";
+import { nameFromText, nameToText } from "../../src/dns/protocol/names.ts";
 import { retrySetbacks } from "../../src/features/memory/retry.ts";
 import { service as telemetryService } from "../../src/features/opentelemetry/service.ts";
 import { readHistory } from "../../src/features/overview/saved-history.ts";
 import { service as probeService } from "../../src/features/probes/service.ts";
-import type { ProberReport } from "../../src/health/types.ts";
-import { createKnownZones } from "../../src/job-loop/known-zones.ts";
-import { createLoop, type Loop } from "../../src/job-loop/loop.ts";
-import { findOtherAccess } from "../../src/job-loop/publish.ts";
-import { createSaver } from "../../src/job-loop/saver.ts";
-import { ZONE_SERIAL } from "../../src/layout/gen/table.ts";
-import { createEditReview } from "../../src/live-review/edits.ts";
-import { createRolloutReview } from "../../src/live-review/rollout.ts";
-import type { Restored } from "../../src/planning/event.ts";
-import { type ChangedFiles, createChangedFiles } from "../../src/reload/changed-files.ts";
+import { createCatalogs } from "../../src/reconciler/desired/catalogs.ts";
+import { createComposer } from "../../src/reconciler/desired/compose.ts";
+import { removeFormerCopies } from "../../src/reconciler/desired/former-copies.ts";
+import { createJoining } from "../../src/reconciler/desired/joining.ts";
+import { createControlStore, withoutPassingLags } from "../../src/reconciler/desired/store.ts";
+import { withStoredKeys } from "../../src/reconciler/desired/stored-keys.ts";
+import { createStoredZones, type StoredZones } from "../../src/reconciler/desired/stored-zones.ts";
+import {
+  createControlTransfer,
+  type TransferHandlers,
+} from "../../src/reconciler/desired/transfer.ts";
+import { createWants } from "../../src/reconciler/desired/wanted-transfers.ts";
+import { createKnownZones } from "../../src/reconciler/jobs/known-zones.ts";
+import { createLoop, type Loop } from "../../src/reconciler/jobs/loop.ts";
+import { findOtherAccess } from "../../src/reconciler/jobs/publish.ts";
+import { createSaver } from "../../src/reconciler/jobs/saver.ts";
+import { createEditReview } from "../../src/reconciler/live-review/edits.ts";
+import { createRolloutReview } from "../../src/reconciler/live-review/rollout.ts";
+import {
+  type ChangedFiles,
+  createChangedFiles,
+} from "../../src/reconciler/reload/changed-files.ts";
 import {
   type Configuration,
   type ConfigurationOptions,
   openConfiguration,
-} from "../../src/reload/configuration.ts";
-import { createKeyring } from "../../src/reload/keyring.ts";
-import { createReloads } from "../../src/reload/reloads.ts";
-import { plannedEnds } from "../../src/resource/periods.ts";
-import { createCatalogs } from "../../src/runtime-config/catalogs.ts";
-import { createComposer } from "../../src/runtime-config/compose.ts";
-import { removeFormerCopies } from "../../src/runtime-config/former-copies.ts";
-import { createJoining } from "../../src/runtime-config/joining.ts";
-import { createControlStore, withoutPassingLags } from "../../src/runtime-config/store.ts";
-import { withStoredKeys } from "../../src/runtime-config/stored-keys.ts";
-import { createStoredZones, type StoredZones } from "../../src/runtime-config/stored-zones.ts";
-import { createControlTransfer, type TransferHandlers } from "../../src/runtime-config/transfer.ts";
-import { createWants } from "../../src/runtime-config/wanted-transfers.ts";
-import { createExplainer, type Explainer } from "../../src/service-host/explainer.ts";
-import { createNodeSettings, createZoneKinds } from "../../src/service-host/node-settings.ts";
+} from "../../src/reconciler/reload/configuration.ts";
+import { createKeyring } from "../../src/reconciler/reload/keyring.ts";
+import { createReloads } from "../../src/reconciler/reload/reloads.ts";
+import { createExplainer, type Explainer } from "../../src/reconciler/service-host/explainer.ts";
+import {
+  createNodeSettings,
+  createZoneKinds,
+} from "../../src/reconciler/service-host/node-settings.ts";
 import {
   adoptSteering,
   createRulesKeeper,
   type RulesKeeper,
   savedRules,
   statesOf,
-} from "../../src/service-host/saved-steering.ts";
+} from "../../src/reconciler/service-host/saved-steering.ts";
 import {
   createServices,
   type Host,
@@ -63,20 +65,27 @@ import {
   type Services,
   type Sources,
   type Thread,
-} from "../../src/service-host/service.ts";
-import { reloadAll } from "../../src/service-host/settled.ts";
-import { createTransferHandlers } from "../../src/service-host/transfer-reports.ts";
-import { listOrders } from "../../src/steer/orders.ts";
-import { nowMs as now } from "../../src/system/clock.ts";
-import { makeFolder } from "../../src/system/folder.ts";
-import { apexAt, hasData, headerWord } from "../../src/table/find-zone.ts";
-import { currentRoot } from "../../src/table/publish.ts";
-import { allHeaders, headerOf, type TableImage } from "../../src/table/table-image.ts";
-import { decodeAccess } from "../../src/table/zone-access.ts";
-import { createLog, type Log } from "../../src/telemetry/log.ts";
-import { createTransitionLog } from "../../src/telemetry/transition-log.ts";
-import { createTransitionRing } from "../../src/telemetry/transitions.ts";
-import type { ControlData, KnownHealth } from "../../src/threads/messages.ts";
+} from "../../src/reconciler/service-host/service.ts";
+import { reloadAll } from "../../src/reconciler/service-host/settled.ts";
+import { createTransferHandlers } from "../../src/reconciler/service-host/transfer-reports.ts";
+import { mapMemory } from "../../src/runtime/dataplane/memory.ts";
+import { createPublisher } from "../../src/runtime/dataplane/publisher.ts";
+import { eventOfReport } from "../../src/runtime/failover/runner.ts";
+import { createLog, type Log } from "../../src/runtime/telemetry/log.ts";
+import { createTransitionLog } from "../../src/runtime/telemetry/transition-log.ts";
+import { createTransitionRing } from "../../src/runtime/telemetry/transitions.ts";
+import type { ControlData, KnownHealth } from "../../src/runtime/threads/messages.ts";
+import { apexAt, hasData, headerWord } from "../../src/serving/table/find-zone.ts";
+import { currentRoot } from "../../src/serving/table/publish.ts";
+import { allHeaders, headerOf, type TableImage } from "../../src/serving/table/table-image.ts";
+import { decodeAccess } from "../../src/serving/table/zone-access.ts";
+import { findRevisionBounds } from "../../src/state/config/bounds.ts";
+import { SAVED_ZONES_FOLDER } from "../../src/state/config/load.ts";
+import type { ReloadResult } from "../../src/state/documents/documents.ts";
+import type { ProberReport } from "../../src/steering/health/types.ts";
+import type { Restored } from "../../src/steering/planning/event.ts";
+import { plannedEnds } from "../../src/steering/resource/periods.ts";
+import { listOrders } from "../../src/steering/rules/orders.ts";
 
 /** The host, and the parts of it that only the thread itself uses. */
 export interface ControlHost extends Host {

@@ -9,18 +9,18 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
-import { isOneBatch } from "../../src/compile/batches.ts";
-import { isQuickMap } from "../../src/compile/folded-file.ts";
-import { beginPool, HELPER_SIZE_MIN } from "../../src/compile/pool.ts";
-import { KNOWN_ZONES_NAME } from "../../src/state-files/known-zones.ts";
-import { setKeepPriorities } from "../../src/system/priority.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
+import { setKeepPriorities } from "../../src/base/system/priority.ts";
+import { isOneBatch } from "../../src/reconciler/compile/batches.ts";
+import { isQuickMap } from "../../src/reconciler/compile/folded-file.ts";
+import { beginPool, HELPER_SIZE_MIN } from "../../src/reconciler/compile/pool.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 import type {
   ConfigurationOrder,
   ControlCommand,
   ControlData,
   LastGood,
-} from "../../src/threads/messages.ts";
+} from "../../src/runtime/threads/messages.ts";
+import { KNOWN_ZONES_NAME } from "../../src/state/files/known-zones.ts";
 
 guardThread("control");
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tells the main thread that the control thread lives, and whether it has made a table. */
 
-import { currentRoot } from "../../src/table/publish.ts";
-import type { ControlReport } from "../../src/threads/messages.ts";
+import type { ControlReport } from "../../src/runtime/threads/messages.ts";
+import { currentRoot } from "../../src/serving/table/publish.ts";
 
 /** The main thread waits for the next one for 30 s. Milliseconds. */
 const ALIVE_MS = 5000;

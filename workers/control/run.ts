@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The life of the control thread: start, ticks, commands, stop. host.ts connects its parts, and the
- * features add theirs as services (src/service-host/service.ts).
+ * features add theirs as services (src/reconciler/service-host/service.ts).
  *
  * A restart of this thread costs no query: it finds the table in memory and continues from it. It
  * compiles the configuration again, and equal segments keep their places.
@@ -10,21 +10,29 @@
 import { flushCompileCache } from "node:module";
 import { setTimeout as pause } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
-import { service as apiService, createControlView } from "../../src/api/service.ts";
-import { trimMemory } from "../../src/dataplane/spare-memory.ts";
-import { TICK_MS } from "../../src/failover/runner.ts";
+import { service as apiService, createControlView } from "../../src/app/api/service.ts";
+import { collectOnDemand } from "../../src/base/system/budget/collect.ts";
+import { collectAfterBursts, collectWhenCalm } from "../../src/base/system/garbage.ts";
+import { engineGivesWay, giveWay, NICE_CONTROL, ownTask } from "../../src/base/system/priority.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
-import { defineService, type Host, type ThreadEntries } from "../../src/service-host/service.ts";
-import { reloadAll } from "../../src/service-host/settled.ts";
-import { collectOnDemand } from "../../src/system/budget/collect.ts";
-import { collectAfterBursts, collectWhenCalm } from "../../src/system/garbage.ts";
-import { engineGivesWay, giveWay, NICE_CONTROL, ownTask } from "../../src/system/priority.ts";
-import type { ControlCommand, ControlData, KnownHealth } from "../../src/threads/messages.ts";
+import {
+  defineService,
+  type Host,
+  type ThreadEntries,
+} from "../../src/reconciler/service-host/service.ts";
+import { reloadAll } from "../../src/reconciler/service-host/settled.ts";
+import { trimMemory } from "../../src/runtime/dataplane/spare-memory.ts";
+import { TICK_MS } from "../../src/runtime/failover/runner.ts";
+import type {
+  ControlCommand,
+  ControlData,
+  KnownHealth,
+} from "../../src/runtime/threads/messages.ts";
 import { type ControlHost, openHost } from "./host.ts";
 import { createLifeSign } from "./life-sign.ts";
 import { createTicks } from "./ticks.ts";
 
-export { readFirst } from "../../src/reload/config-reader.ts";
+export { readFirst } from "../../src/reconciler/reload/config-reader.ts";
 
 /**
  * The longest time that the API waits for the first table. Loading its libraries blocks this thread for longer than

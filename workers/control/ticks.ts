@@ -3,9 +3,10 @@
  * The tick of the control thread. It also measures the load of the thread: how long the work of a
  * tick takes, and how late it begins because the thread was busy.
  */
-import { addDurations } from "../../src/dataplane/durations.ts";
-import { HISTOGRAM_WORDS } from "../../src/layout/gen/counters.ts";
-import { durationSamples, type Family, family } from "../../src/telemetry/metrics.ts";
+
+import { HISTOGRAM_WORDS } from "../../src/base/layout/gen/counters.ts";
+import { addDurations } from "../../src/runtime/dataplane/durations.ts";
+import { durationSamples, type Family, family } from "../../src/runtime/telemetry/metrics.ts";
 
 export interface Ticks {
   /** Calls `work` every `periodMs`, until `stop`. */

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Thread database: does one job with one geographic database, reports the result, and ends. */
 import { parentPort, workerData } from "node:worker_threads";
-import type { DatabaseOutcome } from "../../src/documents/databases.ts";
+import { readRegular } from "../../src/base/system/file.ts";
+import { giveWay, NICE_COMPILE } from "../../src/base/system/priority.ts";
 import {
   examineDatabase,
   putDatabase,
@@ -10,9 +11,8 @@ import {
   updateDatabase,
 } from "../../src/features/databases/install.ts";
 import type { DatabaseJob } from "../../src/features/databases/thread.ts";
-import { readRegular } from "../../src/system/file.ts";
-import { giveWay, NICE_COMPILE } from "../../src/system/priority.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
+import type { DatabaseOutcome } from "../../src/state/documents/databases.ts";
 
 guardThread("database");
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Thread discovery: looks up host names and watches the sources of endpoints. */
 import { parentPort } from "node:worker_threads";
+import { giveWay, NICE_CONTROL } from "../../src/base/system/priority.ts";
 import { sources } from "../../src/features/discovery/sources/index.ts";
 import { createWatcher } from "../../src/features/discovery/thread.ts";
-import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 
 guardThread("discovery");
 

@@ -2,7 +2,7 @@
 /**
  * The prober: sends the probes that are due, and reports the outcomes.
  *
- * It exchanges messages over the port in `workerData` with the thread that runs health and plans (src/failover).
+ * It exchanges messages over the port in `workerData` with the thread that runs health and plans (src/runtime/failover).
  * When that port closes the prober ends as well, because nobody would read the outcomes. If the prober
  * dies, endpoints become unknown, never down.
  *
@@ -12,19 +12,19 @@
 
 import { fileURLToPath } from "node:url";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
-import { hasTls, isOutside } from "../../src/base/probe.ts";
-import { findOwnKind } from "../../src/discovery/addresses.ts";
+import { hasTls, isOutside } from "../../src/base/common/probe.ts";
+import { nowMs } from "../../src/base/system/clock.ts";
+import { collectAfterStart } from "../../src/base/system/garbage.ts";
+import { listInterfaceAddresses } from "../../src/base/system/interfaces.ts";
 import { createProber, type ProberCommand } from "../../src/features/probes/rounds.ts";
 import { startOutsideProbes } from "../../src/features/verdicts/runner.ts";
-import type { ControlTarget, ProbeTarget } from "../../src/health/types.ts";
-import { createAuthorities } from "../../src/net/authorities.ts";
-import { createSecrets, createTokens } from "../../src/net/token-file.ts";
-import type { ProbeResult } from "../../src/plugins/probe.ts";
-import { startProbes } from "../../src/plugins/registry.ts";
-import { nowMs } from "../../src/system/clock.ts";
-import { collectAfterStart } from "../../src/system/garbage.ts";
-import { listInterfaceAddresses } from "../../src/system/interfaces.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
+import { createAuthorities } from "../../src/runtime/net/authorities.ts";
+import { createSecrets, createTokens } from "../../src/runtime/net/token-file.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
+import { findOwnKind } from "../../src/steering/discovery/addresses.ts";
+import type { ControlTarget, ProbeTarget } from "../../src/steering/health/types.ts";
+import type { ProbeResult } from "../../src/steering/plugins/probe.ts";
+import { startProbes } from "../../src/steering/plugins/registry.ts";
 
 /** What the thread is started with; `port` is also in the transfer list. */
 export interface ProberData {
@@ -44,7 +44,7 @@ const probes = startProbes({
   secureContext,
   tokenOf: createTokens(),
   secretOf: createSecrets(),
-  loadIcmp: async () => (await import("../../src/dataplane/icmp.ts")).createIcmp(),
+  loadIcmp: async () => (await import("../../src/runtime/dataplane/icmp.ts")).createIcmp(),
 });
 
 const launcher = `../launcher.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`;

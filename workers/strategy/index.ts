@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs the operator's own strategies (src/plugins/strategy.ts). The thread has no access to the
+ * Runs the operator's own strategies (src/steering/plugins/strategy.ts). The thread has no access to the
  * memory and the sockets of the server, and is ended if it does not answer in time.
  */
 import { basename, extname } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parentPort, workerData } from "node:worker_threads";
-import { reasonOf } from "../../src/base/reason.ts";
+import { reasonOf } from "../../src/base/common/reason.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
+import type { StrategyData, StrategyReport } from "../../src/runtime/threads/strategy-thread.ts";
 import {
   type Strategy,
   type StrategyInput,
   scoreInput,
   strategyIn,
-} from "../../src/plugins/strategy.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
-import type { StrategyData, StrategyReport } from "../../src/threads/strategy-thread.ts";
+} from "../../src/steering/plugins/strategy.ts";
 
 guardThread("strategy");
 

@@ -6,12 +6,12 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { resetSocket } from "../../src/base/reset.ts";
-import { STREAM_ROLES, type StreamRole } from "../../src/dataplane/stream/native-pump.ts";
-import type { StreamSettings, TlsReport } from "../../src/dataplane/threads.ts";
-import { COUNTER_HTTPS_ACCEPTED, COUNTER_TCP_LIMITED } from "../../src/layout/gen/counters.ts";
-import { TRANSPORT_HTTPS, TRANSPORT_TCP, TRANSPORT_TLS } from "../../src/layout/gen/enums.ts";
-import { writeAddress } from "../../src/system/address.ts";
+import { resetSocket } from "../../src/base/common/reset.ts";
+import { COUNTER_HTTPS_ACCEPTED, COUNTER_TCP_LIMITED } from "../../src/base/layout/gen/counters.ts";
+import { TRANSPORT_HTTPS, TRANSPORT_TCP, TRANSPORT_TLS } from "../../src/base/layout/gen/enums.ts";
+import { writeAddress } from "../../src/base/system/address.ts";
+import { STREAM_ROLES, type StreamRole } from "../../src/runtime/dataplane/stream/native-pump.ts";
+import type { StreamSettings, TlsReport } from "../../src/runtime/dataplane/threads.ts";
 import type { Connection } from "./connections.ts";
 import { type DnsContext, serveFrames } from "./dns.ts";
 import { createHttp1 } from "./http1.ts";

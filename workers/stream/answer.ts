@@ -7,14 +7,18 @@
  * `answer` is valid only until the next message.
  */
 
-import { createSampler } from "../../src/dataplane/overload.ts";
-import { putQuestion, questionOf, type SlowQuestion } from "../../src/dataplane/slow-link.ts";
-import { TRANSPORT_UDP, VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
-import * as slot from "../../src/layout/gen/slab.ts";
-import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../src/layout/limits.ts";
-import { monotonicMs } from "../../src/system/clock.ts";
-import { goOffline, observeRoot } from "../../src/table/publish.ts";
-import { type TableViews, tableViews } from "../../src/table/reader.ts";
+import { TRANSPORT_UDP, VERDICT_SLOW } from "../../src/base/layout/gen/enums.ts";
+import * as slot from "../../src/base/layout/gen/slab.ts";
+import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../src/base/layout/limits.ts";
+import { monotonicMs } from "../../src/base/system/clock.ts";
+import { createSampler } from "../../src/runtime/dataplane/overload.ts";
+import {
+  putQuestion,
+  questionOf,
+  type SlowQuestion,
+} from "../../src/runtime/dataplane/slow-link.ts";
+import { goOffline, observeRoot } from "../../src/serving/table/publish.ts";
+import { type TableViews, tableViews } from "../../src/serving/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";
 
 /** The client and its transport. */

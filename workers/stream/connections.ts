@@ -24,12 +24,8 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
-import { createOrder, type Order, type Place, placeOf } from "../../src/base/order.ts";
-import { resetSocket } from "../../src/base/reset.ts";
-import type { Admission } from "../../src/dataplane/stream/admission.ts";
-import type { StreamPump } from "../../src/dataplane/stream/native-pump.ts";
-import type { SendQueues } from "../../src/dataplane/stream/send-queue.ts";
-import type { TcpLimits } from "../../src/dataplane/threads.ts";
+import { createOrder, type Order, type Place, placeOf } from "../../src/base/common/order.ts";
+import { resetSocket } from "../../src/base/common/reset.ts";
 import {
   COUNTER_TCP_ACCEPTED,
   COUNTER_TCP_EVICTED,
@@ -37,7 +33,11 @@ import {
   COUNTER_TCP_REFUSED,
   COUNTER_TCP_STALLED,
   COUNTER_TCP_TIMED_OUT,
-} from "../../src/layout/gen/counters.ts";
+} from "../../src/base/layout/gen/counters.ts";
+import type { Admission } from "../../src/runtime/dataplane/stream/admission.ts";
+import type { StreamPump } from "../../src/runtime/dataplane/stream/native-pump.ts";
+import type { SendQueues } from "../../src/runtime/dataplane/stream/send-queue.ts";
+import type { TcpLimits } from "../../src/runtime/dataplane/threads.ts";
 import type { Asker } from "./answer.ts";
 
 export interface Connection extends Asker {

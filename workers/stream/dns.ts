@@ -17,14 +17,14 @@
 
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { createFramer, pushChunk } from "../../src/answer/stream.ts";
-import { resetSocket } from "../../src/base/reset.ts";
-import type { SlowLink } from "../../src/dataplane/slow-link.ts";
-import type { StreamPump } from "../../src/dataplane/stream/native-pump.ts";
-import type { StreamTime } from "../../src/dataplane/stream/time.ts";
-import type { TcpLimits } from "../../src/dataplane/threads.ts";
-import { COUNTER_TCP_MALFORMED } from "../../src/layout/gen/counters.ts";
-import { HEADER_SIZE, NAME_SIZE_MAX } from "../../src/layout/limits.ts";
+import { resetSocket } from "../../src/base/common/reset.ts";
+import { COUNTER_TCP_MALFORMED } from "../../src/base/layout/gen/counters.ts";
+import { HEADER_SIZE, NAME_SIZE_MAX } from "../../src/base/layout/limits.ts";
+import type { SlowLink } from "../../src/runtime/dataplane/slow-link.ts";
+import type { StreamPump } from "../../src/runtime/dataplane/stream/native-pump.ts";
+import type { StreamTime } from "../../src/runtime/dataplane/stream/time.ts";
+import type { TcpLimits } from "../../src/runtime/dataplane/threads.ts";
+import { createFramer, pushChunk } from "../../src/serving/answer/stream.ts";
 import type { StreamAnswerer } from "./answer.ts";
 import type { Connection, Connections } from "./connections.ts";
 import { readClientCertificate } from "./session.ts";

@@ -8,7 +8,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import { Duplex } from "node:stream";
-import { originForm, readHead } from "../../src/dataplane/stream/https-query.ts";
+import { originForm, readHead } from "../../src/runtime/dataplane/stream/https-query.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 import { respond, whole } from "./https-reply.ts";

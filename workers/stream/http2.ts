@@ -8,7 +8,7 @@
  */
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { Duplex } from "node:stream";
-import { readBody, readHead } from "../../src/dataplane/stream/https-query.ts";
+import { readBody, readHead } from "../../src/runtime/dataplane/stream/https-query.ts";
 import type { Connection } from "./connections.ts";
 import { type DnsContext, isFull } from "./dns.ts";
 import { type Reply, replyToSlow, respond, whole } from "./https-reply.ts";

@@ -8,16 +8,16 @@
  * servers do not send over HTTP.
  */
 import type { Readable } from "node:stream";
-import { TYPE_AXFR, TYPE_IXFR } from "../../src/answer/codes.ts";
-import { freshness } from "../../src/answer/freshness.ts";
+import { COUNTER_HTTPS_REFUSED } from "../../src/base/layout/gen/counters.ts";
+import { HEADER_SIZE, TCP_SIZE_MAX } from "../../src/base/layout/limits.ts";
+import { nameSize } from "../../src/dns/protocol/names.ts";
 import {
   DNS_MESSAGE_TYPE,
   type HttpHead,
   readBody,
-} from "../../src/dataplane/stream/https-query.ts";
-import { nameSize } from "../../src/dns/names.ts";
-import { COUNTER_HTTPS_REFUSED } from "../../src/layout/gen/counters.ts";
-import { HEADER_SIZE, TCP_SIZE_MAX } from "../../src/layout/limits.ts";
+} from "../../src/runtime/dataplane/stream/https-query.ts";
+import { TYPE_AXFR, TYPE_IXFR } from "../../src/serving/answer/codes.ts";
+import { freshness } from "../../src/serving/answer/freshness.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 

@@ -11,21 +11,24 @@
  * With the addon, connections begin in the native pump, and most of them never leave it (native.ts).
  */
 import { parentPort } from "node:worker_threads";
-import { addressText } from "../../src/base/address.ts";
-import { addDurations } from "../../src/dataplane/durations.ts";
-import { loadNative } from "../../src/dataplane/native.ts";
-import { createSettingsMirror, type SettingsMirror } from "../../src/dataplane/settings-mirror.ts";
-import { createSlowLink, SLOW_WAITING_MAX } from "../../src/dataplane/slow-link.ts";
-import { clearAdmitted, createAdmission } from "../../src/dataplane/stream/admission.ts";
-import { createSendQueues } from "../../src/dataplane/stream/send-queue.ts";
-import { createStreamTime } from "../../src/dataplane/stream/time.ts";
-import type { ReaderOrder } from "../../src/dataplane/threads.ts";
-import { nameSize, nameToText } from "../../src/dns/names.ts";
-import { HISTOGRAM_ANSWER_TIME } from "../../src/layout/gen/counters.ts";
-import { READER_STATE_STOPPED } from "../../src/layout/gen/enums.ts";
-import { collectAfterStart } from "../../src/system/garbage.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
-import { logLine, writeStderr } from "../../src/telemetry/stderr.ts";
+import { addressText } from "../../src/base/common/address.ts";
+import { HISTOGRAM_ANSWER_TIME } from "../../src/base/layout/gen/counters.ts";
+import { READER_STATE_STOPPED } from "../../src/base/layout/gen/enums.ts";
+import { collectAfterStart } from "../../src/base/system/garbage.ts";
+import { nameSize, nameToText } from "../../src/dns/protocol/names.ts";
+import { addDurations } from "../../src/runtime/dataplane/durations.ts";
+import { loadNative } from "../../src/runtime/dataplane/native.ts";
+import {
+  createSettingsMirror,
+  type SettingsMirror,
+} from "../../src/runtime/dataplane/settings-mirror.ts";
+import { createSlowLink, SLOW_WAITING_MAX } from "../../src/runtime/dataplane/slow-link.ts";
+import { clearAdmitted, createAdmission } from "../../src/runtime/dataplane/stream/admission.ts";
+import { createSendQueues } from "../../src/runtime/dataplane/stream/send-queue.ts";
+import { createStreamTime } from "../../src/runtime/dataplane/stream/time.ts";
+import type { ReaderOrder } from "../../src/runtime/dataplane/threads.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
+import { logLine, writeStderr } from "../../src/runtime/telemetry/stderr.ts";
 import { addCounts, askForTransfer, bootReader, setReaderState } from "../boot.ts";
 import { createAcceptors } from "./accept.ts";
 import { createStreamAnswerer } from "./answer.ts";

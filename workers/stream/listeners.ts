@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The listening sockets of a stream thread, one for each role and address. */
 import { createServer, type Server, type Socket } from "node:net";
-import { reservePorts } from "../../src/dataplane/reserve.ts";
-import { STREAM_ROLES } from "../../src/dataplane/stream/native-pump.ts";
-import type { StreamSettings } from "../../src/dataplane/threads.ts";
-import { READER_STATE_SERVING } from "../../src/layout/gen/enums.ts";
-import type { BoundAddress, ListenAddress } from "../../src/system/address.ts";
-import { datagramDescriptor, socketDescriptor } from "../../src/system/descriptors.ts";
+import { READER_STATE_SERVING } from "../../src/base/layout/gen/enums.ts";
+import type { BoundAddress, ListenAddress } from "../../src/base/system/address.ts";
+import { datagramDescriptor, socketDescriptor } from "../../src/base/system/descriptors.ts";
+import { reservePorts } from "../../src/runtime/dataplane/reserve.ts";
+import { STREAM_ROLES } from "../../src/runtime/dataplane/stream/native-pump.ts";
+import type { StreamSettings } from "../../src/runtime/dataplane/threads.ts";
 import type { Reader } from "../boot.ts";
 import { openSockets, setReaderState } from "../boot.ts";
 import { createSocketSet, type HeldSocket } from "../sockets.ts";

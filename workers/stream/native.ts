@@ -1,19 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects the native pump with the thread, and takes over the connections that it gives up. */
 import { Socket } from "node:net";
-import { loadNative } from "../../src/dataplane/native.ts";
-import { hasRoomAsSecondary, type SecondaryLimit } from "../../src/dataplane/stream/admission.ts";
-import {
-  openStreamPump,
-  STREAM_ROLES,
-  type StreamPump,
-} from "../../src/dataplane/stream/native-pump.ts";
 import {
   COUNTER_HTTPS_ACCEPTED,
   COUNTER_TLS_ACCEPTED,
   COUNTER_TLS_FAILED,
-} from "../../src/layout/gen/counters.ts";
-import { TRANSPORT_HTTPS } from "../../src/layout/gen/enums.ts";
+} from "../../src/base/layout/gen/counters.ts";
+import { TRANSPORT_HTTPS } from "../../src/base/layout/gen/enums.ts";
+import { loadNative } from "../../src/runtime/dataplane/native.ts";
+import {
+  hasRoomAsSecondary,
+  type SecondaryLimit,
+} from "../../src/runtime/dataplane/stream/admission.ts";
+import {
+  openStreamPump,
+  STREAM_ROLES,
+  type StreamPump,
+} from "../../src/runtime/dataplane/stream/native-pump.ts";
 import { countTurn, type Reader } from "../boot.ts";
 import { type Acceptors, transportOf } from "./accept.ts";
 import type { StreamAnswerer } from "./answer.ts";

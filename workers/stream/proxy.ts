@@ -12,24 +12,24 @@
 
 import type { RemoteInfo, Socket as UdpSocket } from "node:dgram";
 import type { Socket } from "node:net";
-import { resetSocket } from "../../src/base/reset.ts";
-import { replyWith } from "../../src/dataplane/slow-link.ts";
-import {
-  PROXY_HEADER_SIZE_MAX,
-  type ProxyClient,
-  readProxyHeader,
-} from "../../src/dataplane/stream/proxy-header.ts";
-import { contains, type Prefix } from "../../src/geo/prefix.ts";
+import { resetSocket } from "../../src/base/common/reset.ts";
 import {
   COUNTER_DROPPED_PORT,
   COUNTER_PROXY_ACCEPTED,
   COUNTER_PROXY_MALFORMED,
   COUNTER_PROXY_REFUSED,
-} from "../../src/layout/gen/counters.ts";
-import { TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
-import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
-import type { ListenAddress } from "../../src/system/address.ts";
-import { writeAddress } from "../../src/system/address.ts";
+} from "../../src/base/layout/gen/counters.ts";
+import { TRANSPORT_UDP } from "../../src/base/layout/gen/enums.ts";
+import { UDP_SIZE_MAX } from "../../src/base/layout/limits.ts";
+import type { ListenAddress } from "../../src/base/system/address.ts";
+import { writeAddress } from "../../src/base/system/address.ts";
+import { replyWith } from "../../src/runtime/dataplane/slow-link.ts";
+import {
+  PROXY_HEADER_SIZE_MAX,
+  type ProxyClient,
+  readProxyHeader,
+} from "../../src/runtime/dataplane/stream/proxy-header.ts";
+import { contains, type Prefix } from "../../src/steering/geo/prefix.ts";
 import { bind } from "../udp/dgram.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";

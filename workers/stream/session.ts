@@ -14,7 +14,7 @@ import {
   type Http2Request,
   PROTOCOLS,
   type Sessions,
-} from "../../src/dataplane/stream/native-sessions.ts";
+} from "../../src/runtime/dataplane/stream/native-sessions.ts";
 
 const NOTHING = new Uint8Array(0);
 

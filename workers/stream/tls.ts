@@ -6,11 +6,11 @@
  * certificate that cannot be used changes nothing.
  */
 import type { TLSSocket } from "node:tls";
-import { isHelloWhole } from "../../src/dataplane/stream/client-hello.ts";
-import { loadCertificate } from "../../src/dataplane/stream/native-sessions.ts";
-import { COUNTER_TLS_ACCEPTED, COUNTER_TLS_FAILED } from "../../src/layout/gen/counters.ts";
-import { TRANSPORT_TLS } from "../../src/layout/gen/enums.ts";
-import { type LoadedTls, loadTls, type TlsFiles, tls } from "../../src/net/tls-files.ts";
+import { COUNTER_TLS_ACCEPTED, COUNTER_TLS_FAILED } from "../../src/base/layout/gen/counters.ts";
+import { TRANSPORT_TLS } from "../../src/base/layout/gen/enums.ts";
+import { isHelloWhole } from "../../src/runtime/dataplane/stream/client-hello.ts";
+import { loadCertificate } from "../../src/runtime/dataplane/stream/native-sessions.ts";
+import { type LoadedTls, loadTls, type TlsFiles, tls } from "../../src/runtime/net/tls-files.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 

@@ -1,8 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Creates the handlers of the transfer thread, one for each kind of request, and their parts. */
-import { Type } from "../../src/dns/iana.ts";
-import { lowerName, nameToText } from "../../src/dns/names.ts";
-import { TsigError } from "../../src/dns/tsig.ts";
+
+import {
+  COUNTER_TSIG_BAD_KEY,
+  COUNTER_TSIG_BAD_SIG,
+  COUNTER_TSIG_BAD_TIME,
+  COUNTER_TSIG_BAD_TRUNC,
+  COUNTER_TSIG_MALFORMED,
+} from "../../src/base/layout/gen/counters.ts";
+import { Type } from "../../src/dns/protocol/iana.ts";
+import { lowerName, nameToText } from "../../src/dns/protocol/names.ts";
+import { TsigError } from "../../src/dns/protocol/tsig.ts";
 import { createForwarder } from "../../src/features/resolve/forwarder.ts";
 import { createNotifier } from "../../src/features/transfers/notifier.ts";
 import { createNotifyHandler } from "../../src/features/transfers/notify-in.ts";
@@ -13,24 +21,17 @@ import { createUpdateForwarding } from "../../src/features/transfers/update-forw
 import { createZoneVersions } from "../../src/features/transfers/zone-versions.ts";
 import { createUpdates } from "../../src/features/zones/changes/update-in.ts";
 import { createUncheckedUpdates } from "../../src/features/zones/changes/update-unchecked.ts";
-import {
-  COUNTER_TSIG_BAD_KEY,
-  COUNTER_TSIG_BAD_SIG,
-  COUNTER_TSIG_BAD_TIME,
-  COUNTER_TSIG_BAD_TRUNC,
-  COUNTER_TSIG_MALFORMED,
-} from "../../src/layout/gen/counters.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
-import { createReplyEdns } from "../../src/threads/transfer/reply-edns.ts";
+import type { TransferContext } from "../../src/runtime/threads/transfer/context.ts";
+import { createReplyEdns } from "../../src/runtime/threads/transfer/reply-edns.ts";
 import {
   type Asked,
   createRequestHandler,
   type Handler,
-} from "../../src/threads/transfer/requests.ts";
-import { createQueryHandler } from "../../src/threads/transfer/signed-query.ts";
-import { dropJob } from "../../src/threads/transfer/slow-jobs.ts";
-import type { WantedState } from "../../src/threads/transfer/wanted.ts";
-import type { Work } from "../../src/threads/transfer/work.ts";
+} from "../../src/runtime/threads/transfer/requests.ts";
+import { createQueryHandler } from "../../src/runtime/threads/transfer/signed-query.ts";
+import { dropJob } from "../../src/runtime/threads/transfer/slow-jobs.ts";
+import type { WantedState } from "../../src/runtime/threads/transfer/wanted.ts";
+import type { Work } from "../../src/runtime/threads/transfer/work.ts";
 
 const BAD_SIGNATURES: Readonly<Record<number, number>> = {
   [TsigError.BADKEY]: COUNTER_TSIG_BAD_KEY,
@@ -89,7 +90,7 @@ function reportingNames(context: TransferContext, handle: Handler): Handler {
   };
 }
 
-/** An unsigned query that is not for a SOA is for a name below the agent domain (src/answer/judge.ts). */
+/** An unsigned query that is not for a SOA is for a name below the agent domain (src/serving/answer/judge.ts). */
 function reportName({ report }: TransferContext, { key, message, job }: Asked): void {
   const [question] = message.questions;
   if (key !== null || question === undefined || question.type === Type.SOA) return;

@@ -5,12 +5,12 @@
  */
 
 import { parentPort, workerData } from "node:worker_threads";
-import { trimMemory } from "../../src/dataplane/spare-memory.ts";
-import { collectOnDemand } from "../../src/system/budget/collect.ts";
-import { collectAfterBursts, collectAfterStart } from "../../src/system/garbage.ts";
-import { giveWay, NICE_TRANSFER } from "../../src/system/priority.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
-import type { TransferData } from "../../src/threads/messages.ts";
+import { collectOnDemand } from "../../src/base/system/budget/collect.ts";
+import { collectAfterBursts, collectAfterStart } from "../../src/base/system/garbage.ts";
+import { giveWay, NICE_TRANSFER } from "../../src/base/system/priority.ts";
+import { trimMemory } from "../../src/runtime/dataplane/spare-memory.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
+import type { TransferData } from "../../src/runtime/threads/messages.ts";
 import { runTransfer } from "./run.ts";
 
 guardThread("transfer");

@@ -8,32 +8,39 @@
  * overwritten until it has computed the difference.
  */
 import type { MessagePort } from "node:worker_threads";
-import { Breach } from "../../src/base/assert.ts";
-import { reasonOf } from "../../src/base/reason.ts";
+import { Breach } from "../../src/base/common/assert.ts";
+import { reasonOf } from "../../src/base/common/reason.ts";
 import { openPassedUpdates } from "../../src/cluster/follow/passed-updates.ts";
 import { openLine } from "../../src/cluster/signed/line.ts";
 import { createClusterBackend } from "../../src/cluster/store-backend.ts";
-import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
+import { counterBlock, mapMemory } from "../../src/runtime/dataplane/memory.ts";
 import {
   COPY_LINE,
   type CopyQuestion,
   type TransferAction,
   type TransferOrder,
-} from "../../src/dataplane/transfer-link.ts";
-import type { ChangeResult } from "../../src/documents/documents.ts";
-import { openStoreReader } from "../../src/store/reader.ts";
-import { createLog, type Log } from "../../src/telemetry/log.ts";
-import type { TransferCommand, TransferData, TransferMessage } from "../../src/threads/messages.ts";
-import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
-import type { Questions } from "../../src/threads/transfer/questions.ts";
-import { createQuestions } from "../../src/threads/transfer/questions.ts";
-import type { Readers } from "../../src/threads/transfer/readers.ts";
-import { createReaders } from "../../src/threads/transfer/readers.ts";
-import type { SlowHandler } from "../../src/threads/transfer/slow-jobs.ts";
-import { createLocalBackend, createStoreLog } from "../../src/threads/transfer/store-log.ts";
-import { createTableWatch } from "../../src/threads/transfer/table-watch.ts";
-import { createWantedState, type WantedState } from "../../src/threads/transfer/wanted.ts";
-import { createWork, type Work, waitUntil } from "../../src/threads/transfer/work.ts";
+} from "../../src/runtime/dataplane/transfer-link.ts";
+import { createLog, type Log } from "../../src/runtime/telemetry/log.ts";
+import type {
+  TransferCommand,
+  TransferData,
+  TransferMessage,
+} from "../../src/runtime/threads/messages.ts";
+import type { TransferContext, WantedChanges } from "../../src/runtime/threads/transfer/context.ts";
+import type { Questions } from "../../src/runtime/threads/transfer/questions.ts";
+import { createQuestions } from "../../src/runtime/threads/transfer/questions.ts";
+import type { Readers } from "../../src/runtime/threads/transfer/readers.ts";
+import { createReaders } from "../../src/runtime/threads/transfer/readers.ts";
+import type { SlowHandler } from "../../src/runtime/threads/transfer/slow-jobs.ts";
+import {
+  createLocalBackend,
+  createStoreLog,
+} from "../../src/runtime/threads/transfer/store-log.ts";
+import { createTableWatch } from "../../src/runtime/threads/transfer/table-watch.ts";
+import { createWantedState, type WantedState } from "../../src/runtime/threads/transfer/wanted.ts";
+import { createWork, type Work, waitUntil } from "../../src/runtime/threads/transfer/work.ts";
+import type { ChangeResult } from "../../src/state/documents/documents.ts";
+import { openStoreReader } from "../../src/state/store/reader.ts";
 import { createHandlers, type Handlers } from "./handlers.ts";
 
 /**

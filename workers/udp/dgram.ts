@@ -13,24 +13,24 @@
  *       is used between two checks of the send queues. Further answers are dropped and counted.
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
-import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
-import { addDurations } from "../../src/dataplane/durations.ts";
-import { createSampler } from "../../src/dataplane/overload.ts";
-import { questionOf, replyWith, type SlowLink } from "../../src/dataplane/slow-link.ts";
 import {
   COUNTER_DROPPED_PORT,
   COUNTER_DROPPED_SEND,
   HISTOGRAM_ANSWER_TIME,
-} from "../../src/layout/gen/counters.ts";
-import { TRANSPORT_UDP, VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
-import * as slot from "../../src/layout/gen/slab.ts";
-import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
-import type { BoundAddress, ListenAddress } from "../../src/system/address.ts";
-import { writeAddress } from "../../src/system/address.ts";
-import { monotonicMs } from "../../src/system/clock.ts";
-import { datagramDescriptor } from "../../src/system/descriptors.ts";
-import { goOffline, observeRoot } from "../../src/table/publish.ts";
-import { type TableViews, tableViews } from "../../src/table/reader.ts";
+} from "../../src/base/layout/gen/counters.ts";
+import { TRANSPORT_UDP, VERDICT_SLOW } from "../../src/base/layout/gen/enums.ts";
+import * as slot from "../../src/base/layout/gen/slab.ts";
+import { UDP_SIZE_MAX } from "../../src/base/layout/limits.ts";
+import type { BoundAddress, ListenAddress } from "../../src/base/system/address.ts";
+import { writeAddress } from "../../src/base/system/address.ts";
+import { monotonicMs } from "../../src/base/system/clock.ts";
+import { datagramDescriptor } from "../../src/base/system/descriptors.ts";
+import { addDurations } from "../../src/runtime/dataplane/durations.ts";
+import { createSampler } from "../../src/runtime/dataplane/overload.ts";
+import { questionOf, replyWith, type SlowLink } from "../../src/runtime/dataplane/slow-link.ts";
+import { UDP_SLOT_STRIDE } from "../../src/serving/answer/kernel.ts";
+import { goOffline, observeRoot } from "../../src/serving/table/publish.ts";
+import { type TableViews, tableViews } from "../../src/serving/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";
 import type { HeldSocket } from "../sockets.ts";
 

@@ -5,13 +5,13 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parentPort } from "node:worker_threads";
-import { createSlowLink, SLOW_WAITING_MAX } from "../../src/dataplane/slow-link.ts";
-import type { ReaderOrder } from "../../src/dataplane/threads.ts";
-import { COUNTER_QUERIES_UDP } from "../../src/layout/gen/counters.ts";
-import { READER_STATE_STOPPED } from "../../src/layout/gen/enums.ts";
-import { collectAfterStart, collectInPause } from "../../src/system/garbage.ts";
-import { isMemoryTight } from "../../src/system/heap.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
+import { COUNTER_QUERIES_UDP } from "../../src/base/layout/gen/counters.ts";
+import { READER_STATE_STOPPED } from "../../src/base/layout/gen/enums.ts";
+import { collectAfterStart, collectInPause } from "../../src/base/system/garbage.ts";
+import { isMemoryTight } from "../../src/base/system/heap.ts";
+import { createSlowLink, SLOW_WAITING_MAX } from "../../src/runtime/dataplane/slow-link.ts";
+import type { ReaderOrder } from "../../src/runtime/dataplane/threads.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 import { addCounts, askForTransfer, bootReader, setReaderState } from "../boot.ts";
 import { startListeners } from "./listeners.ts";
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The sockets of a UDP thread, and the choice of the loop that serves each of them. */
 
-import type { SlowLink } from "../../src/dataplane/slow-link.ts";
-import type { ReaderReady } from "../../src/dataplane/threads.ts";
-import { READER_STATE_SERVING } from "../../src/layout/gen/enums.ts";
-import { hasInterface, type ListenAddress } from "../../src/system/address.ts";
+import { READER_STATE_SERVING } from "../../src/base/layout/gen/enums.ts";
+import { hasInterface, type ListenAddress } from "../../src/base/system/address.ts";
+import type { SlowLink } from "../../src/runtime/dataplane/slow-link.ts";
+import type { ReaderReady } from "../../src/runtime/dataplane/threads.ts";
 import { openSockets, type Reader, setReaderState } from "../boot.ts";
 import { createSocketSet, type HeldSocket } from "../sockets.ts";
 import { type Pump, startPump as startDgramPump } from "./dgram.ts";

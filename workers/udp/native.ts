@@ -15,7 +15,8 @@
  *       find out which processors the process may use.
  */
 import { getSystemErrorName } from "node:util";
-import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
+import { VERDICT_SLOW } from "../../src/base/layout/gen/enums.ts";
+import { PACKET_SLOT_SIZE, PACKET_SLOT_VERDICT } from "../../src/base/layout/gen/slab.ts";
 import {
   type AnswerSlots,
   loadNative,
@@ -23,11 +24,10 @@ import {
   type NativePump,
   type NativePumpOptions,
   openNativePump,
-} from "../../src/dataplane/native.ts";
-import { questionOf, replyWith, type SlowLink } from "../../src/dataplane/slow-link.ts";
-import { VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
-import { PACKET_SLOT_SIZE, PACKET_SLOT_VERDICT } from "../../src/layout/gen/slab.ts";
-import { type TableViews, tableViews } from "../../src/table/reader.ts";
+} from "../../src/runtime/dataplane/native.ts";
+import { questionOf, replyWith, type SlowLink } from "../../src/runtime/dataplane/slow-link.ts";
+import { UDP_SLOT_STRIDE } from "../../src/serving/answer/kernel.ts";
+import { type TableViews, tableViews } from "../../src/serving/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";
 import type { Pump } from "./dgram.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Loads the program at XDP and represents it among the readers of the table. The program itself
- * (src/dataplane/xdp) runs in the Linux kernel.
+ * (src/runtime/dataplane/xdp) runs in the Linux kernel.
  *
  * It needs a thread of its own, because the system takes a second or more to verify the program.
  * If this thread dies, the program passes all queries to the sockets. After a stop it goes on answering
@@ -11,20 +11,20 @@ import { existsSync, readFileSync } from "node:fs";
 import { version } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
-import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
-import { loadNative } from "../../src/dataplane/native.ts";
+import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../src/base/layout/gen/control.ts";
+import { counterBlock, mapMemory } from "../../src/runtime/dataplane/memory.ts";
+import { loadNative } from "../../src/runtime/dataplane/native.ts";
 import type {
   XdpData,
   XdpLink,
   XdpOrder,
   XdpReport,
   XdpStatus,
-} from "../../src/dataplane/threads.ts";
-import { isRealTime, loadXdp, type XdpProgram } from "../../src/dataplane/xdp/program.ts";
-import { startXdpReader, type XdpReader } from "../../src/dataplane/xdp/reader.ts";
-import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../src/layout/gen/control.ts";
-import { currentRoot } from "../../src/table/publish.ts";
-import { guardThread } from "../../src/telemetry/guard.ts";
+} from "../../src/runtime/dataplane/threads.ts";
+import { isRealTime, loadXdp, type XdpProgram } from "../../src/runtime/dataplane/xdp/program.ts";
+import { startXdpReader, type XdpReader } from "../../src/runtime/dataplane/xdp/reader.ts";
+import { guardThread } from "../../src/runtime/telemetry/guard.ts";
+import { currentRoot } from "../../src/serving/table/publish.ts";
 
 const REAL_TIME_FILE = "/sys/kernel/realtime";
 /** How long the program of the previous server may go on answering from its table. Milliseconds. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The Node-API surface and nothing else: unwrap, call, return a number. Arguments are checked in
-// src/dataplane/native.ts, where a wrong one can be explained. Here they are trusted.
+// src/runtime/dataplane/native.ts, where a wrong one can be explained. Here they are trusted.
 //
 // There is no state of the process: every worker thread loads the addon for itself, and what it
 // makes ends with its environment.

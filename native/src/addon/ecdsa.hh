@@ -3,7 +3,7 @@
 // ECDSA signatures that depend on key and message alone (RFC 6979), by the OpenSSL of Node.js.
 // node:crypto has no such option. OpenSSL before 3.2 ignores it, so the caller signs a known vector.
 //
-// Other side: src/keys/ecdsa.ts.
+// Other side: src/runtime/keys/ecdsa.ts.
 #pragma once
 #include <napi.h>
 

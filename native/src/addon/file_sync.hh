@@ -2,7 +2,7 @@
 //
 // Forces many files to disk at once. Node.js can only wait for each file by itself.
 //
-// Other side: src/dataplane/sync-files.ts.
+// Other side: src/runtime/dataplane/sync-files.ts.
 #pragma once
 #include <napi.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A socket for ICMP echo, which Node has none of. It only moves packets: src/plugins/probe-icmp writes
-// and reads them, and src/dataplane/icmp.ts has the methods.
+// A socket for ICMP echo, which Node has none of. It only moves packets: src/steering/plugins/probe-icmp writes
+// and reads them, and src/runtime/dataplane/icmp.ts has the methods.
 #pragma once
 #include <napi.h>
 

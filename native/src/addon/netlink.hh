@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Sockets of netlink(7), which Node.js cannot open. src/dataplane/xdp/netlink.ts writes and reads the
+// Sockets of netlink(7), which Node.js cannot open. src/runtime/dataplane/xdp/netlink.ts writes and reads the
 // messages.
 #pragma once
 #include <linux/rtnetlink.h>

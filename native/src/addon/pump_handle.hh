@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A Pump as JavaScript holds it. Arguments are checked in src/dataplane/native.ts and trusted here.
+// A Pump as JavaScript holds it. Arguments are checked in src/runtime/dataplane/native.ts and trusted here.
 #pragma once
 #include <napi.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // TLS of one thread as JavaScript holds it: the certificate in force, and the sessions that have left
-// the pump, by number. src/dataplane/stream/native-sessions.ts has the methods.
+// the pump, by number. src/runtime/dataplane/stream/native-sessions.ts has the methods.
 #pragma once
 #include <napi.h>
 

@@ -2,7 +2,7 @@
 //
 // A StreamPump as JavaScript holds it. The pump waits in place of the event loop of the thread, until
 // that has an event or a timer (docs/internals/decisions/0022-stream-pump.md).
-// src/dataplane/stream/native-pump.ts has the methods and hooks, and checks the arguments.
+// src/runtime/dataplane/stream/native-pump.ts has the methods and hooks, and checks the arguments.
 #pragma once
 #include <napi.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The program at XDP as JavaScript holds it. Arguments are checked in src/dataplane/xdp/program.ts and trusted here.
+// The program at XDP as JavaScript holds it. Arguments are checked in src/runtime/dataplane/xdp/program.ts and trusted here.
 #pragma once
 #include <napi.h>
 

@@ -2,13 +2,13 @@
 //
 // Zone files for JavaScript: their stamps, and small zones compiled (small_zone.hh).
 //
-// Other side: src/compile/native-zones.ts.
+// Other side: src/reconciler/compile/native-zones.ts.
 #pragma once
 #include <napi.h>
 
 namespace azimuth {
 
-// stampFiles(files: string[]): the stamp of each, as src/compile/stamps.ts makes it; "" if it is unknown.
+// stampFiles(files: string[]): the stamp of each, as src/reconciler/compile/stamps.ts makes it; "" if it is unknown.
 Napi::Value stamp_files(const Napi::CallbackInfo& info);
 
 // The class ZoneCompiler. Its methods write a zone to `octets` at place[0], where `zoneSizeMax` octets

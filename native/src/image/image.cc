@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/table/open/open.ts: the walk from the root, and what every segment says of itself. Ends at
+// Twin of src/serving/table/open/open.ts: the walk from the root, and what every segment says of itself. Ends at
 // the first fault, where the reference collects a hundred.
 #include "src/image/image.hh"
 
@@ -305,7 +305,7 @@ Part trusted_part(std::span<const uint8_t> table, Ref ref) noexcept {
 }
 
 Opened open_table(const ImageMemory& memory, Ref root, uint32_t plan_rows) noexcept {
-  // As viewsOf of src/table/reader.ts: words are read whole.
+  // As viewsOf of src/serving/table/reader.ts: words are read whole.
   const size_t size = memory.table.size() & ~size_t{3};
   Walk walk = {memory.table.first(size), memory.seen.first(seen_segment_words(size)), plan_rows, 0};
   std::ranges::fill(walk.seen, 0);

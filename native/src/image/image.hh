@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Verifies a table once, so that a kernel may trust it ever after: what src/table/open/open.ts does,
+// Verifies a table once, so that a kernel may trust it ever after: what src/serving/table/open/open.ts does,
 // check by check and in the same order, with the same verdict.
 //
 // What a second opener is for. A kernel looks at no bound of the table it reads; what it trusts is
@@ -12,11 +12,11 @@
 //   O1  No octets make it read outside of the table, loop or allocate; the answer is a verdict.
 //   O2  A table that it accepts answers every question without a read out of bounds.
 //   O3  Work is linear in the memory: a segment that is reached twice is a fault, not a second walk.
-//   O4  The verdict is the first fault of src/table/open/open.ts, at the same place: test/fuzz/native.
+//   O4  The verdict is the first fault of src/serving/table/open/open.ts, at the same place: test/fuzz/native.
 //
 // Digests are not looked at: SHA-256 is the caller's, as it is there.
 //
-// Twin: src/table/open*.ts; readImageHeader of src/table/image.ts.
+// Twin: src/serving/table/open*.ts; readImageHeader of src/serving/table/image.ts.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -27,7 +27,7 @@
 
 namespace azimuth {
 
-// What is wrong with a table: the fault of src/base/faults.ts that has this name.
+// What is wrong with a table: the fault of src/base/common/faults.ts that has this name.
 enum class TableFault : uint32_t {
   none,
   image,
@@ -86,7 +86,7 @@ struct ImageHeader {
   uint32_t plan_rows = 0;  // Rows of plan memory behind those.
 };
 
-// Octets of the head: IMAGE_HEADER_SIZE of src/table/image.ts.
+// Octets of the head: IMAGE_HEADER_SIZE of src/serving/table/image.ts.
 constexpr size_t image_header_size = 56;
 
 // Reads the head of a saved table; `file` is the whole of it. Increments after the image are not read.

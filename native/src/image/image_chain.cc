@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/table/open/open-chain.ts: every node's parent is there, up to the apex, and the flags that
+// Twin of src/serving/table/open/open-chain.ts: every node's parent is there, up to the apex, and the flags that
 // speak of others are true.
 #include <algorithm>
 

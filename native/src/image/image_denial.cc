@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/table/open/open-denial.ts: keys that ascend, within their bounds, and the records of NSEC3.
+// Twin of src/serving/table/open/open-denial.ts: keys that ascend, within their bounds, and the records of NSEC3.
 #include <algorithm>
 #include <cstring>
 

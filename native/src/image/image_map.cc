@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/table/open/open-map.ts: both address spaces are covered without gap or overlap, the buckets
+// Twin of src/serving/table/open/open-map.ts: both address spaces are covered without gap or overlap, the buckets
 // lead to the networks, and every leaf names a region.
 #include "src/image/image_part.hh"
 #include "src/map_slices.hh"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A segment under examination: reads that first ask whether what they read is there. Twin of
-// src/table/open/part.ts: its invariants E1 and E2 hold here too.
+// src/serving/table/open/part.ts: its invariants E1 and E2 hold here too.
 //
 // A Part holds a span of its own octets and no more, so that a build whose spans look at their
 // indices (_GLIBCXX_ASSERTIONS) ends at the first read that no check has allowed.

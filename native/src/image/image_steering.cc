@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/table/open/open-steering.ts and open-plans.ts: every row whole, every number inside its
+// Twin of src/serving/table/open/open-steering.ts and open-plans.ts: every row whole, every number inside its
 // list, every name a name.
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/table/open/open-variants.ts, and of checkNodata in open-zone.ts: a block of variants.
+// Twin of src/serving/table/open/open-variants.ts, and of checkNodata in open-zone.ts: a block of variants.
 #include "src/image/image_part.hh"
 #include "src/variant_key.hh"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/table/open/open-zone.ts and part.ts: shards, nodes, RRset templates, the header of a zone.
+// Twin of src/serving/table/open/open-zone.ts and part.ts: shards, nodes, RRset templates, the header of a zone.
 #include <algorithm>
 #include <array>
 
@@ -139,7 +139,7 @@ Opened check_records(const Part& part, size_t at, const Template& its) noexcept 
   return rr != its.end || fixup != its.fixup_count || ttl > 0x7fffffff ? bad : nothing;
 }
 
-// Twin of src/table/open/open-hints.ts: the kernels walk the parameters of a sound RRset with hints
+// Twin of src/serving/table/open/open-hints.ts: the kernels walk the parameters of a sound RRset with hints
 // without looking where they end.
 Opened check_hints(const Part& part, uint32_t at, uint32_t type) noexcept {
   constexpr uint32_t priority_size = 2;

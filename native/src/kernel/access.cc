@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Checks the client of a query against the list of a private zone. Twin: src/answer/access.ts.
+// Checks the client of a query against the list of a private zone. Twin: src/serving/answer/access.ts.
 #include "kernel.hh"
 
 namespace azimuth {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/affinity.ts: the picker `name`. Its invariants N1 to N5 hold here too.
+// Twin of src/serving/answer/affinity.ts: the picker `name`. Its invariants N1 to N5 hold here too.
 #include <algorithm>
 
 #include "src/hash.hh"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Read this first: one request in a slot, its answer in the same slot. Twin of
-// src/answer/answer.ts, whose invariants E1 to E3 hold here too, and of resolve.ts, alias.ts,
+// src/serving/answer/answer.ts, whose invariants E1 to E3 hold here too, and of resolve.ts, alias.ts,
 // conclude.ts and count.ts beside it. Callees come first, so start at `answer` at the end.
 //
 // The one difference in order: `accept` is called separately, so that a group of requests can be

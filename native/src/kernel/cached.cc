@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/cached.ts and src/table/cache-entries.ts: answers for forwarded zones from their
+// Twin of src/serving/answer/cached.ts and src/serving/table/cache-entries.ts: answers for forwarded zones from their
 // cache. An entry may be overwritten while it is read, so its head is copied once, and nothing of it
 // is used for an answer before is_intact.
 #include "src/kernel/cached.hh"

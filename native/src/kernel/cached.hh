@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The memory of the cache of forwarded zones. src/table/cache-entries.ts says how it is read while the
+// The memory of the cache of forwarded zones. src/serving/table/cache-entries.ts says how it is read while the
 // transfer thread writes it; its invariants C1 to C3 hold here too.
 #pragma once
 #include "src/kernel/kernel.hh"

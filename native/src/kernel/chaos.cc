@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/chaos.ts: names of class CH that tell which server answers (RFC 4892).
+// Twin of src/serving/answer/chaos.ts: names of class CH that tell which server answers (RFC 4892).
 #include <cstring>
 #include <string_view>
 

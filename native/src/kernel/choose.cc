@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/choose.ts: the pickers. Its invariants R1 to R3 hold here too: products below
+// Twin of src/serving/answer/choose.ts: the pickers. Its invariants R1 to R3 hold here too: products below
 // 2^53 are exact in a double there and in a u64 here.
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/cookie.ts: server cookies (RFC 7873, RFC 9018). Its invariants C1 to C3 hold
+// Twin of src/serving/answer/cookie.ts: server cookies (RFC 7873, RFC 9018). Its invariants C1 to C3 hold
 // here too.
 #include <bit>
 #include <cstring>

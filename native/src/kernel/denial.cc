@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/denial.ts and src/table/denial-key.ts: which NSEC or NSEC3 records prove an
+// Twin of src/serving/answer/denial.ts and src/serving/table/denial-key.ts: which NSEC or NSEC3 records prove an
 // absence, and how they are found. The invariants DE1 to DE4 hold here too.
 #include <algorithm>
 #include <cstring>

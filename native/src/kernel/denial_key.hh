@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of keyPrefix of src/table/denial-key.ts.
+// Twin of keyPrefix of src/serving/table/denial-key.ts.
 #pragma once
 #include <cstdint>
 #include <span>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/denial-search.ts: the search of what covers a name. Its invariants DS1 and DS2
+// Twin of src/serving/answer/denial-search.ts: the search of what covers a name. Its invariants DS1 and DS2
 // hold here too.
 #include <algorithm>
 #include <cstring>

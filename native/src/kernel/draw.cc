@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/draw.ts: picks from a group that is too large to compare its members one by one.
+// Twin of src/serving/answer/draw.ts: picks from a group that is too large to compare its members one by one.
 // Its invariants V1 to V3 hold here too.
 #include <algorithm>
 

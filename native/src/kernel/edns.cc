@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/edns.ts: what OPT of the answer says beside the client subnet. Its invariants
+// Twin of src/serving/answer/edns.ts: what OPT of the answer says beside the client subnet. Its invariants
 // E1 to E3 hold here too.
 #include <algorithm>
 #include <cstring>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/hints.ts: SVCB and HTTPS whose hints are filled in. Its invariants H1 to H4 hold
+// Twin of src/serving/answer/hints.ts: SVCB and HTTPS whose hints are filled in. Its invariants H1 to H4 hold
 // here too.
 #include <algorithm>
 #include <cstring>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/identity.ts: who answers, as NSID and `id.server` tell it. Its invariant ID1
+// Twin of src/serving/answer/identity.ts: who answers, as NSID and `id.server` tell it. Its invariant ID1
 // holds here too.
 #include <algorithm>
 

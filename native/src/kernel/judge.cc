@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/judge.ts: what a request is worth once transport and settings are known.
+// Twin of src/serving/answer/judge.ts: what a request is worth once transport and settings are known.
 #include "src/kernel/kernel.hh"
 
 namespace azimuth {

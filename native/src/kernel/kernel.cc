@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The kernel as the pumps see it: a batch of slots in, a batch of slots out. Twin of
-// src/answer/kernel.ts.
+// src/serving/answer/kernel.ts.
 //
 // Why in groups: a look-up in a large table misses the caches three or four times in a row, each
 // time waiting for the address of the next. Within a group the misses of all requests are under way

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The kernel: what it owns, and the functions that answer. The reference is src/answer/*.ts: each
+// The kernel: what it owns, and the functions that answer. The reference is src/serving/answer/*.ts: each
 // .cc file here mirrors the .ts file of its name, with the same checks in the same order.
 //
 //   answer_batch ──► parse ──► lookup ──► pick ──► respond ──► finish      read answer.cc first
 //                                └── again for every alias ──┘
 //
 // Why the functions are few lines of arithmetic on octets and not on objects: a table is read in
-// place, and what is read was verified once (src/table/open/open.ts O2), as was the plan memory
-// (src/table/open/open-plans.ts). A bound is checked here where what is followed comes from a packet or
+// place, and what is read was verified once (src/serving/table/open/open.ts O2), as was the plan memory
+// (src/serving/table/open/open-plans.ts). A bound is checked here where what is followed comes from a packet or
 // from words that somebody writes while we read.
 //
 // Invariants
@@ -17,7 +17,7 @@
 //   K3  Nothing allocates, throws or locks; every loop has a named bound.
 //   K4  Whatever a slot says, only its own `room` octets are read and written.
 //
-// Twin: src/answer/scratch.ts and src/answer/kernel.ts.
+// Twin: src/serving/answer/scratch.ts and src/serving/answer/kernel.ts.
 #pragma once
 #include <array>
 #include <atomic>
@@ -39,7 +39,7 @@ using Ref = uint32_t;
 // Where a segment's own fields begin.
 constexpr uint32_t segment_size = sizeof(Segment);
 
-// Table memory. What stands in it lies at a multiple of its width (src/layout/schema.ts S1), in the
+// Table memory. What stands in it lies at a multiple of its width (src/base/layout/schema.ts S1), in the
 // machine's order.
 struct Table {
   const uint8_t* octets = nullptr;
@@ -287,7 +287,7 @@ struct KernelMemory {
   std::span<uint8_t> forwarded = {};  // The cache of forwarded zones (cached.hh); may be empty.
 };
 
-// Stages that a kernel tells of: STAGE_FOUND and STAGE_PICKED of src/answer/scratch.ts.
+// Stages that a kernel tells of: STAGE_FOUND and STAGE_PICKED of src/serving/answer/scratch.ts.
 enum class Stage : uint32_t { found, picked };
 
 struct Kernel {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/limit.ts and limit-time.ts: their invariants hold here too. The buckets are
+// Twin of src/serving/answer/limit.ts and limit-time.ts: their invariants hold here too. The buckets are
 // shared by all readers, so each word is loaded and stored whole.
 #include <algorithm>
 
@@ -13,7 +13,7 @@ namespace {
 constexpr uint32_t class_address = 6;
 constexpr uint32_t class_network = 7;
 constexpr uint32_t class_stream = 8;
-// DEBT_MICROS_MAX of src/answer/limit-time.ts.
+// DEBT_MICROS_MAX of src/serving/answer/limit-time.ts.
 constexpr uint32_t debt_micros_max = 30'000'000;
 constexpr auto mode_off = static_cast<uint8_t>(LimitMode::Off);
 constexpr auto mode_dry = static_cast<uint8_t>(LimitMode::Dry);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/locate.ts: client address → leaf of a map. Its invariants C1 and C2 hold here
+// Twin of src/serving/answer/locate.ts: client address → leaf of a map. Its invariants C1 and C2 hold here
 // too. Words are unsigned here and signed there, which no result shows.
 #include "src/kernel/kernel.hh"
 #include "src/map_slices.hh"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/lookup.ts: zone, cut, node, closest encloser, wildcard. Its invariants L1 to
+// Twin of src/serving/answer/lookup.ts: zone, cut, node, closest encloser, wildcard. Its invariants L1 to
 // L4 hold here too. What the reference does not have is at the end: prefetching, which decides
 // nothing. The zone that it needs is kept, so that the lookup need not search for it again.
 #include <cstring>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/members.ts: the endpoints of the groups that serve a client.
+// Twin of src/serving/answer/members.ts: the endpoints of the groups that serve a client.
 //
 // Two bounds are checked here that need none there, where a read beside an array is no crash: a group
 // must lie in plan memory, and a member must be one of the endpoints. No plan that was shaped by
-// src/table comes near them.
+// src/serving/table comes near them.
 #include "src/kernel/members.hh"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/options.ts: reads the options of a request's OPT. Its invariant O1 holds here
+// Twin of src/serving/answer/options.ts: reads the options of a request's OPT. Its invariant O1 holds here
 // too.
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/parse.ts: reads a request where it lies. Same checks, same order, same
+// Twin of src/serving/answer/parse.ts: reads a request where it lies. Same checks, same order, same
 // verdicts; its invariants Q1 to Q4 hold here too.
 #include <algorithm>
 #include <cstring>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/pick.ts: client → region → plan → groups → pick. Its invariants D1 to D8 hold
+// Twin of src/serving/answer/pick.ts: client → region → plan → groups → pick. Its invariants D1 to D8 hold
 // here too. That the row lies in plan memory is checked here, where a read beside it is a crash.
 #include <algorithm>
 
@@ -16,7 +16,7 @@ constexpr uint32_t kind_other = 2;
 // Twin of STAGE_SALT.
 constexpr uint32_t stage_salt = 0x57a6ed00;
 
-// Twins of BRANCH_SALT, and of the parts of an entry in src/layout/plan.ts.
+// Twins of BRANCH_SALT, and of the parts of an entry in src/base/layout/plan.ts.
 constexpr uint32_t branch_salt = 0x6272616e;
 constexpr uint32_t branch_families_shift = 13;
 constexpr uint32_t branch_policy_shift = 16;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/records.ts: steered answers of all types that are neither addresses nor CNAME. Its
+// Twin of src/serving/answer/records.ts: steered answers of all types that are neither addresses nor CNAME. Its
 // invariant N1 holds here too.
 #include <cstring>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/reflect.ts: answers with the addresses of the query itself. Its invariants hold
+// Twin of src/serving/answer/reflect.ts: answers with the addresses of the query itself. Its invariants hold
 // here too.
 #include <algorithm>
 #include <cstring>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/respond.ts: what lookup and pick found, written into the sections. Its
+// Twin of src/serving/answer/respond.ts: what lookup and pick found, written into the sections. Its
 // invariants A1 and A2 hold here too.
 #include <cstring>
 

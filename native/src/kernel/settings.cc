@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/settings.ts: a copy of the settings that this kernel alone reads, renewed
+// Twin of src/serving/answer/settings.ts: a copy of the settings that this kernel alone reads, renewed
 // between batches. Its invariants S1 and S2 hold here too.
 #include <algorithm>
 #include <cstring>

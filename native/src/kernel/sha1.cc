@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/base/sha1.ts. FIPS 180-4 §6.1.
+// Twin of src/base/common/sha1.ts. FIPS 180-4 §6.1.
 //
 // On x86-64 the processor is asked at start whether it has instructions for SHA-1, which take a seventh
 // of the time: an NSEC3 answer makes three hashes, and there is little else that takes as long.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// SHA-1, for the owners of NSEC3 records alone. Twin of src/base/sha1.ts, where stands why.
+// SHA-1, for the owners of NSEC3 records alone. Twin of src/base/common/sha1.ts, where stands why.
 #pragma once
 #include <cstdint>
 #include <span>

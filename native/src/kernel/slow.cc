@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/slow.ts: what is said to a request that nobody behind the kernel takes.
+// Twin of src/serving/answer/slow.ts: what is said to a request that nobody behind the kernel takes.
 #include "src/kernel/kernel.hh"
 
 namespace azimuth {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/throttle.ts: what becomes of requests and answers that are over a rate limit.
+// Twin of src/serving/answer/throttle.ts: what becomes of requests and answers that are over a rate limit.
 #include "src/kernel/kernel.hh"
 
 namespace azimuth {

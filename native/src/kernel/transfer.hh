@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/transfer/pack-shard.ts: the static records of one shard of a zone in the messages of a
+// Twin of src/serving/transfer/pack-shard.ts: the static records of one shard of a zone in the messages of a
 // transfer. Its invariants S1 to S3 hold here too.
 #pragma once
 #include "src/kernel/kernel.hh"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/variants.ts: the signatures of an RRset that depends on the client. Its
+// Twin of src/serving/answer/variants.ts: the signatures of an RRset that depends on the client. Its
 // invariants VA1 and VA2 hold here too.
 #include <cstring>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/writer.ts: records copied from the table behind the question, then OPT. Its
+// Twin of src/serving/answer/writer.ts: records copied from the table behind the question, then OPT. Its
 // invariants W1 to W3 hold here too.
 #include <cstring>
 

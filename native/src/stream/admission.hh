@@ -6,7 +6,7 @@
 // thread could hold when it dies. Connections that arrive in several threads at the same moment may
 // exceed a limit by one for each further thread.
 //
-// Twin: src/dataplane/stream/admission.ts, with the same layout.
+// Twin: src/runtime/dataplane/stream/admission.ts, with the same layout.
 #pragma once
 #include <cstdint>
 #include <span>

@@ -127,7 +127,7 @@ size_t name_end_in(Bytes message, size_t at) noexcept {
   return at + (at < message.size() && message[at] != 0 ? 2 : 1);
 }
 
-// Twin of src/answer/freshness.ts, for answers of the kernel.
+// Twin of src/serving/answer/freshness.ts, for answers of the kernel.
 uint32_t freshness(Bytes message) noexcept {
   constexpr uint32_t ttl_max = 0x7fff'ffff;
   constexpr uint32_t nxdomain = 3;

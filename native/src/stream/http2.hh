@@ -4,7 +4,7 @@
 // responses to octets. Twin: workers/stream/http2.ts, with the same limits.
 //
 // Only the usual forms of a query are recognized here (RFC 8484 §4.1). All other requests are left
-// to src/dataplane/stream/https-query.ts.
+// to src/runtime/dataplane/stream/https-query.ts.
 #pragma once
 #include <string>
 #include <string_view>

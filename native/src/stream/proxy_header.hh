@@ -2,7 +2,7 @@
 //
 // Reads the header of the PROXY protocol, versions 1 and 2.
 //
-// Twin: src/dataplane/stream/proxy-header.ts. Only that one tells a malformed header from an
+// Twin: src/runtime/dataplane/stream/proxy-header.ts. Only that one tells a malformed header from an
 // incomplete one: the pump hands both over.
 #pragma once
 #include <cstdint>

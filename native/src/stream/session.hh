@@ -15,7 +15,7 @@ using Bytes = std::span<const uint8_t>;
 // Plain text of one record (RFC 8446 §5.1).
 constexpr uint32_t tls_record_max = 16 * 1024;
 
-// What is spoken in a session. Twin: PROTOCOLS of src/dataplane/stream/native-sessions.ts.
+// What is spoken in a session. Twin: PROTOCOLS of src/runtime/dataplane/stream/native-sessions.ts.
 enum class Protocol : uint8_t { Handshake, Frames, Http1, Http2 };
 
 class Session {

@@ -38,7 +38,7 @@ constexpr uint32_t chunk_max = 16 * 1024;
 constexpr uint32_t gathered_max = 16 * 1024;
 
 // Of a listener and its connections. The last three become the first three after a PROXY header.
-// Twin: STREAM_ROLES of src/dataplane/stream/native-pump.ts.
+// Twin: STREAM_ROLES of src/runtime/dataplane/stream/native-pump.ts.
 enum class Role : uint8_t { Tcp, Tls, Https, Proxy, ProxyTls, ProxyHttps };
 
 constexpr bool awaits_header(Role role) noexcept { return role >= Role::Proxy; }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // TLS for the pump, by the OpenSSL of Node.js (host_library.hh). Twin: workers/stream/tls.ts, with
-// the options of src/net/tls-files.ts.
+// the options of src/runtime/net/tls-files.ts.
 #pragma once
 #include <memory>
 #include <optional>

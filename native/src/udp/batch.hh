@@ -27,7 +27,7 @@
 
 namespace azimuth {
 
-// Octets from one UDP slot to the next: UDP_SLOT_STRIDE of src/answer/kernel.ts.
+// Octets from one UDP slot to the next: UDP_SLOT_STRIDE of src/serving/answer/kernel.ts.
 constexpr uint32_t slot_stride = (sizeof(PacketSlot) + udp_size_max + 63) / 64 * 64;
 constexpr size_t batch_size = size_t{batch_max} * slot_stride;
 
@@ -39,7 +39,7 @@ inline void add_count(CounterWords counters, size_t offset, double by) noexcept 
 }
 
 // Puts `count` equal durations into the histogram whose first word is at `offset` in Counters. Twin:
-// src/dataplane/durations.ts.
+// src/runtime/dataplane/durations.ts.
 inline void add_durations(CounterWords counters, size_t offset, uint64_t ns,
                           uint32_t count) noexcept {
   double* words = &counters[offset / sizeof(double)];

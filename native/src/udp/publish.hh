@@ -2,7 +2,7 @@
 //
 // The reader's half of publication: which epoch it is in, and that it is in none.
 //
-// Invariants P1 to P4 and their proof stand in src/table/publish.ts, the twin of this file. All
+// Invariants P1 to P4 and their proof stand in src/serving/table/publish.ts, the twin of this file. All
 // three words are read and written in one total order (seq_cst), as JavaScript's Atomics are: with
 // less, the store of `observed` could be seen after the load of `root`, and P2 would not hold.
 #pragma once

@@ -31,7 +31,7 @@
 //       a dozen clients, who would wait for it: it was a large part of the slowest hundredth.
 //   U2  Whenever the thread may sleep, and between turns, the reader is offline; the root is
 //       observed after the datagrams are there and before they are answered (P2, P4 in
-//       src/table/publish.ts).
+//       src/serving/table/publish.ts).
 //   U3  Nothing is allocated after the last `add`.
 //   U4  The pump reads and writes slots, never what a request means: that is for kernel and triage.
 //   U5  What is slow is copied out of its batch and answered later, by `send`. At most slow_max of a

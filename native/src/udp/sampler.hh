@@ -7,7 +7,7 @@
 //   Q1  Each query of a step is its sample with the same chance, and the sample has their number. So a
 //       client that sends bursts counts as much as one that sends evenly.
 //
-// Twins: createSampler of src/dataplane/overload.ts; at XDP native/xdp/triage.hh.
+// Twins: createSampler of src/runtime/dataplane/overload.ts; at XDP native/xdp/triage.hh.
 #pragma once
 #include <algorithm>
 #include <atomic>

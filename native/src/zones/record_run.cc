@@ -24,7 +24,7 @@ constexpr uint32_t highest_ttl = 0x7fff'ffff;
 
 enum class LastField : uint8_t { ipv4, ipv6, name, strings };
 
-// The RDATA of each is some 16-bit numbers and one more field, as in RDATA_ROWS of src/dns/rdata.ts.
+// The RDATA of each is some 16-bit numbers and one more field, as in RDATA_ROWS of src/dns/protocol/rdata.ts.
 struct TypeRow {
   uint32_t type;
   std::string_view text;
@@ -44,7 +44,7 @@ constexpr std::array<TypeRow, 8> type_rows = {{
     {33, " IN SRV ", 3, LastField::name},
 }};
 
-// The octets of a label that need no escape, as in octetText of src/dns/names.ts.
+// The octets of a label that need no escape, as in octetText of src/dns/protocol/names.ts.
 constexpr std::array<bool, 256> is_plain = [] {
   std::array<bool, 256> plain = {};
   for (size_t octet = 0x21; octet < 0x7f; octet += 1) plain[octet] = true;
@@ -145,7 +145,7 @@ void put_ipv4(Output& text, Octets address) noexcept {
   }
 }
 
-// RFC 5952, as ipv6Text of src/base/address.ts.
+// RFC 5952, as ipv6Text of src/base/common/address.ts.
 void put_ipv6(Output& text, Octets address) noexcept {
   constexpr size_t groups = 8;
   size_t gap_at = groups;
@@ -169,7 +169,7 @@ void put_ipv6(Output& text, Octets address) noexcept {
   }
 }
 
-// As quotedText of src/dns/fields.ts.
+// As quotedText of src/dns/protocol/fields.ts.
 void put_quoted(Output& text, Octets string) noexcept {
   text.put('"');
   for (const uint8_t octet : string) {

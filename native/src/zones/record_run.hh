@@ -3,8 +3,8 @@
 // Reads a run of usual records from a message of an AXFR, straight into the input of the compiler and into
 // the lines of the zone's file. It stops in front of any other record, which the reference then reads.
 //
-// The reference is src/dns/message.ts, src/transfer/receive.ts, and line-writer.ts and received.ts in src/zone.
-// Other side: src/dataplane/native-runs.ts.
+// The reference is src/dns/protocol/message.ts, src/serving/transfer/receive.ts, and line-writer.ts and received.ts in src/dns/zone.
+// Other side: src/runtime/dataplane/native-runs.ts.
 //
 // Invariants
 //   same-octets  A record is taken only if the reference accepts it without a finding, and then gives the
@@ -16,7 +16,7 @@
 
 namespace azimuth::run {
 
-// As in src/zone/value.ts.
+// As in src/dns/zone/value.ts.
 struct Record {
   uint32_t owner;
   uint32_t owner_size_and_type;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// SHA-256, for the digests of segments (src/table/digest.ts). Node-API does not offer that of Node.js.
+// SHA-256, for the digests of segments (src/serving/table/digest.ts). Node-API does not offer that of Node.js.
 #pragma once
 #include <array>
 #include <cstdint>

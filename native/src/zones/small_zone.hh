@@ -4,12 +4,12 @@
 //
 //   scan ──► gather_nodes ──► has_no_finding ──► build ──► verify         read small_zone.cc first
 //
-// The compiler in src/zone and src/table is the reference, and the only source of messages. It takes ten
+// The compiler in src/dns/zone and src/serving/table is the reference, and the only source of messages. It takes ten
 // times as long to set out as a zone of five records takes here.
 //
 // Invariants
 //   Z1  A text is compiled only if the reference has no finding for it, and then to the same octets
-//       (test/parity/small-zones.test.ts). So a new check in src/zone needs a reason to decline here.
+//       (test/parity/small-zones.test.ts). So a new check in src/dns/zone needs a reason to decline here.
 //   Z2  Any text may be declined. What is rare is not worth code in this place.
 //   Z3  Nothing allocates or throws. `size_bound` is checked after each record, and keeps all writes
 //       within the arrays of the Draft.
@@ -26,7 +26,7 @@ namespace azimuth::small {
 
 using Octets = std::span<const uint8_t>;
 
-// QUICK_SIZE_MAX of src/compile/zone.ts.
+// QUICK_SIZE_MAX of src/reconciler/compile/zone.ts.
 constexpr size_t text_size_max = 64 * 1024;
 // Octets that a zone may take, in the table and in the reference while it is read.
 constexpr size_t zone_size_max = 256 * 1024;
@@ -36,10 +36,10 @@ constexpr size_t record_room = 96;
 constexpr size_t zone_room = 4096;
 constexpr size_t records_max = zone_size_max / record_room;
 
-// As in src/dns/fields.ts.
+// As in src/dns/protocol/fields.ts.
 enum class Field : uint8_t { none, ipv4, ipv6, name, u8, u16, u32, period, strings, tag, rest, hex, params };
 
-// As RDATA_ROWS of src/dns/rdata.ts.
+// As RDATA_ROWS of src/dns/protocol/rdata.ts.
 struct TypeRow {
   std::string_view mnemonic;
   uint16_t type = 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Nodes to segments. Twin of rrset.ts, name-ends.ts, slots.ts, build-shard.ts and buildZoneHeader in
-// src/table, which say why the octets are as they are.
+// src/serving/table, which say why the octets are as they are.
 #include <cstring>
 #include <utility>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Rules out every finding of src/zone/check*.ts and fit.ts; the comments name them. A rule here may be
+// Rules out every finding of src/dns/zone/check*.ts and fit.ts; the comments name them. A rule here may be
 // stricter than the one there (Z2), and never laxer (Z1).
 #include "src/zones/small_zone_text.hh"
 

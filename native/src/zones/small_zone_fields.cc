@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tokens to names and RDATA. Twin of names.ts, fields.ts and rdata.ts in src/dns, and of
-// src/base/address.ts, for the usual types.
+// Tokens to names and RDATA. Twin of names.ts, fields.ts and rdata.ts in src/dns/protocol, and of
+// src/base/common/address.ts, for the usual types.
 #include "src/zones/small_zone_text.hh"
 
 namespace azimuth::small {

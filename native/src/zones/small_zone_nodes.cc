@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Records to nodes. Twin of src/zone/owner-index.ts and src/table/build/zone-nodes.ts. There is no hash table:
+// Records to nodes. Twin of src/dns/zone/owner-index.ts and src/serving/table/build/zone-nodes.ts. There is no hash table:
 // one sort gives the order of the table, in which a name is found by bisection.
 #include "src/hash.hh"
 #include "src/zones/small_zone.hh"

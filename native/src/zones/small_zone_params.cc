@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The parameters of SVCB and HTTPS (RFC 9460 §2). Twin of src/dns/svcb.ts for the usual keys, written by
+// The parameters of SVCB and HTTPS (RFC 9460 §2). Twin of src/dns/protocol/svcb.ts for the usual keys, written by
 // name and without escapes. Hints that are `auto` are declined like any other word that is no address.
 #include "src/zones/small_zone_text.hh"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Text to records. Twin of src/dns/tokens.ts, and of scan.ts, record.ts and directives.ts in src/zone.
+// Text to records. Twin of src/dns/protocol/tokens.ts, and of scan.ts, record.ts and directives.ts in src/dns/zone.
 #include <cstring>
 
 #include "src/mix.hh"
@@ -62,7 +62,7 @@ Token Tokens::take() noexcept {
     if (octet >= 0x80 || octet == '\n') return give_up();
   }
   if (is_quoted && at == text_.size()) return give_up();
-  // src/zone/ahead.ts takes it for a directive, also within parentheses.
+  // src/dns/zone/ahead.ts takes it for a directive, also within parentheses.
   if (!is_quoted && depth_ > 0 && text_[from] == '$') return give_up();
   at_ = at + (is_quoted ? 1 : 0);
   return {text_.subspan(from, at - from), is_quoted};
@@ -183,7 +183,7 @@ bool begins_with(Octets text, std::string_view start) noexcept {
   return text.size() >= start.size() && std::memcmp(text.data(), start.data(), start.size()) == 0;
 }
 
-// The other forms of src/zone/encoding.ts begin with a token that is declined.
+// The other forms of src/dns/zone/encoding.ts begin with a token that is declined.
 bool is_master_text(Octets text) noexcept {
   if (text.empty() || text.size() > text_size_max) return false;
   return std::memchr(text.data(), 0, text.size()) == nullptr && !begins_with(text, ";BIND LOG");

@@ -13,7 +13,7 @@ struct Token {
   bool is_quoted = false;
 };
 
-// Twin of src/dns/tokens.ts. What is malformed, or outside of ASCII, ends the text as broken.
+// Twin of src/dns/protocol/tokens.ts. What is malformed, or outside of ASCII, ends the text as broken.
 class Tokens {
  public:
   explicit Tokens(Octets text) noexcept : text_(text) {}

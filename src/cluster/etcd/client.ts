@@ -17,10 +17,10 @@
  *       a snapshot lets requests with a newer token wait.
  */
 import type { IncomingMessage } from "node:http";
-import { reasonOf } from "../../base/reason.ts";
-import { createAuthorities } from "../../net/authorities.ts";
-import { createConnectionPool, readBody, sendRequest } from "../../net/http-client.ts";
-import { readRegular } from "../../system/file.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { createConnectionPool, readBody, sendRequest } from "../../runtime/net/http-client.ts";
 
 /** As in `node.cluster.etcd`. */
 export interface EtcdSettings {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The backend of the cluster thread (../thread/run.ts) with `node.cluster.etcd`. */
 
-import type { EtcdCluster } from "../../config/node/cluster.ts";
-import { currentNumber } from "../../revision/changes.ts";
-import type { ClusterDocument, ServerOptions } from "../../revision/documents.ts";
-import type { RaftData } from "../../threads/messages.ts";
+import type { RaftData } from "../../runtime/threads/messages.ts";
+import type { EtcdCluster } from "../../state/config/node/cluster.ts";
+import { currentNumber } from "../../state/revision/changes.ts";
+import type { ClusterDocument, ServerOptions } from "../../state/revision/documents.ts";
 import { type EtcdVault, openEtcdVault } from "../keys/etcd-vault.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import { createFollowersForEtcd, publishByEtcd } from "../publish/publishing.ts";

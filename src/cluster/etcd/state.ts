@@ -14,12 +14,13 @@
  *   S2  Files are only removed in a transaction that replaces the state. So a change that relied on
  *       one of them fails, and begins again.
  *   S3  A server never returns to an older state. If etcd lacks changes that this server has, because
- *       it was restored or replaced, the server writes them back at once (src/revision/lineage.ts).
+ *       it was restored or replaced, the server writes them back at once (src/state/revision/lineage.ts).
  *   S4  No change is made while another server is known to have a later revision than etcd.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
+import type { Log } from "../../runtime/telemetry/log.ts";
 import {
   applyCommand,
   type ClusterState,
@@ -29,10 +30,9 @@ import {
   type Outcome,
   type SavedCluster,
   savedOf,
-} from "../../revision/changes.ts";
-import { laterState, marksAfter, mergeStates } from "../../revision/lineage.ts";
-import type { FileDigest, Revision } from "../../revision/revision.ts";
-import type { Log } from "../../telemetry/log.ts";
+} from "../../state/revision/changes.ts";
+import { laterState, marksAfter, mergeStates } from "../../state/revision/lineage.ts";
+import type { FileDigest, Revision } from "../../state/revision/revision.ts";
 import { fetchFilesOf, PIECE_SIZE } from "../raft/install.ts";
 import type { Agreement } from "../thread/agreement.ts";
 import { diskReason, isDiskError } from "../thread/disk.ts";

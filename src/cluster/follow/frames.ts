@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The messages between followers and the servers that they follow. */
 
-import type { Beliefs } from "../../health/beliefs.ts";
-import type { SavedCluster } from "../../revision/changes.ts";
-import type { FollowerStatus } from "../../revision/followers.ts";
-import type { Generation } from "../../revision/generation.ts";
-import type { Page } from "../../store/copy.ts";
-import type { Progress } from "../../store/progress.ts";
-import type { Cursor } from "../../store/reader.ts";
+import type { SavedCluster } from "../../state/revision/changes.ts";
+import type { FollowerStatus } from "../../state/revision/followers.ts";
+import type { Generation } from "../../state/revision/generation.ts";
+import type { Page } from "../../state/store/copy.ts";
+import type { Progress } from "../../state/store/progress.ts";
+import type { Cursor } from "../../state/store/reader.ts";
+import type { Beliefs } from "../../steering/health/beliefs.ts";
 import type { LoadNote } from "../load/notes.ts";
 import type { FollowersProgress } from "../publish/follower-progress.ts";
 import type { BranchSurvey, SurveyReply, WholeSurvey } from "../survey/messages.ts";

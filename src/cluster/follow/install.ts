@@ -3,8 +3,8 @@
  * Takes over a revision that a server of the cluster has signed. Its files come from whoever is
  * connected, which need not be trusted: the digest of each one is in the signed list.
  */
-import type { SavedCluster } from "../../revision/changes.ts";
-import type { FileDigest } from "../../revision/revision.ts";
+import type { SavedCluster } from "../../state/revision/changes.ts";
+import type { FileDigest } from "../../state/revision/revision.ts";
 import { fetchFile } from "../raft/install.ts";
 import { digestOf } from "../thread/files.ts";
 import { inTurn, type Store } from "../thread/store.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** One connection of a follower to a server that it follows. It ends once, and is not opened again. */
 import { connect, type SecureContext } from "node:tls";
-import type { NamedAddress } from "../../config/listen.ts";
-import { receiveFrames, sendFrame } from "../../net/frames.ts";
-import { createPending } from "../../net/pending.ts";
-import { checkMemberIdentity } from "../../net/tls-files.ts";
-import type { FollowerStatus } from "../../revision/followers.ts";
+import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
+import { createPending } from "../../runtime/net/pending.ts";
+import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
+import type { NamedAddress } from "../../state/config/listen.ts";
+import type { FollowerStatus } from "../../state/revision/followers.ts";
 import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
 import type { LoadNote } from "../load/notes.ts";
 import { certificateTrouble, FRAME_MAX, PROTOCOL, SILENCE_MS } from "../raft/link.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The transfer thread's part in passing UPDATE on (passed.ts). */
-import { addressFromText } from "../../base/address.ts";
-import { Opcode } from "../../dns/iana.ts";
-import { isMessage, readMessage } from "../../dns/message.ts";
-import { TRANSPORT_TLS } from "../../layout/gen/enums.ts";
-import { TCP_SIZE_MAX } from "../../layout/limits.ts";
-import type { SlowHandler } from "../../threads/transfer/slow-jobs.ts";
+import { addressFromText } from "../../base/common/address.ts";
+import { TRANSPORT_TLS } from "../../base/layout/gen/enums.ts";
+import { TCP_SIZE_MAX } from "../../base/layout/limits.ts";
+import { Opcode } from "../../dns/protocol/iana.ts";
+import { isMessage, readMessage } from "../../dns/protocol/message.ts";
+import type { SlowHandler } from "../../runtime/threads/transfer/slow-jobs.ts";
 import { type Arrived, openPassedLine, type PassedUpdate } from "./passed.ts";
 
 /** Gives the signed reply of the cluster; null if there is none. */

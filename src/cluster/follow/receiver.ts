@@ -7,18 +7,18 @@
  *   R2  Neither does one that is older than what was accepted before, also before a restart. The
  *       same one again is ignored: relays and servers send it, too.
  *   R3  A table is announced as it came. Which of its statuses are believed is decided where the
- *       pools are known (src/planning/following.ts).
+ *       pools are known (src/steering/planning/following.ts).
  *   R4  A new message is saved before it is marked as accepted: by R2, a server that was killed in between
  *       would not take it again.
  *   R5  A server that passes on health but not the revision, as one with a full disk does, counts as
  *       silent. So the follower turns to another one.
  */
 import { decode } from "@msgpack/msgpack";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { currentNumber } from "../../revision/changes.ts";
-import { compareGenerations, generationText } from "../../revision/generation.ts";
-import type { FollowedReport, LoadNews } from "../../threads/messages.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { FollowedReport, LoadNews } from "../../runtime/threads/messages.ts";
+import { currentNumber } from "../../state/revision/changes.ts";
+import { compareGenerations, generationText } from "../../state/revision/generation.ts";
 import { IS_OLDER } from "../fixed-texts.ts";
 import type { Published, PublisherFrame, Signed, StateTable } from "./frames.ts";
 import type { SavedState } from "./saved.ts";

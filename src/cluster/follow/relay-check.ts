@@ -6,7 +6,7 @@
  * relay that has just started sends what it has kept. So it works only when something comes that is newer than
  * what was here when the connection was opened.
  */
-import type { NamedAddress } from "../../config/listen.ts";
+import type { NamedAddress } from "../../state/config/listen.ts";
 import type { FollowLink, FollowLinkOptions } from "./link.ts";
 
 /**

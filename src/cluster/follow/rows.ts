@@ -2,8 +2,8 @@
 /** The store in the thread of a follower: connects it with the server above and the followers below. */
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
-import type { StoreStanding } from "../../revision/served.ts";
-import { NO_PROGRESS, type Progress, servedUpTo } from "../../store/progress.ts";
+import type { StoreStanding } from "../../state/revision/served.ts";
+import { NO_PROGRESS, type Progress, servedUpTo } from "../../state/store/progress.ts";
 import { narrowed, shortened } from "../publish/follower-progress.ts";
 import type { BoardOptions, FollowerBoard } from "../publish/followers.ts";
 import { paced } from "../publish/paced.ts";

@@ -8,15 +8,20 @@
  */
 
 import { join } from "node:path";
-import type { FollowCluster } from "../../config/node/follow.ts";
-import { currentNumber } from "../../revision/changes.ts";
-import type { ClusterDocument, ClusterQuestion } from "../../revision/documents.ts";
-import type { FollowerStatus } from "../../revision/followers.ts";
-import { generationText } from "../../revision/generation.ts";
-import { CLUSTER_SOCKET_NAME } from "../../revision/revision.ts";
-import { NO_REPORT } from "../../revision/served.ts";
-import { createLog, type Log } from "../../telemetry/log.ts";
-import type { BeliefsReport, RaftCommand, RaftData, RaftReport } from "../../threads/messages.ts";
+import { createLog, type Log } from "../../runtime/telemetry/log.ts";
+import type {
+  BeliefsReport,
+  RaftCommand,
+  RaftData,
+  RaftReport,
+} from "../../runtime/threads/messages.ts";
+import type { FollowCluster } from "../../state/config/node/follow.ts";
+import { currentNumber } from "../../state/revision/changes.ts";
+import type { ClusterDocument, ClusterQuestion } from "../../state/revision/documents.ts";
+import type { FollowerStatus } from "../../state/revision/followers.ts";
+import { generationText } from "../../state/revision/generation.ts";
+import { CLUSTER_SOCKET_NAME } from "../../state/revision/revision.ts";
+import { NO_REPORT } from "../../state/revision/served.ts";
 import { isUnknownQuestion, REFUSES } from "../fixed-texts.ts";
 import type { WithRoster } from "../identity/roster.ts";
 import { createLoadRelay, type LoadRelay } from "../load/follower.ts";

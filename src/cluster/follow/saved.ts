@@ -15,10 +15,10 @@
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
-import { reasonOf } from "../../base/reason.ts";
-import type { OwnBeliefs } from "../../planning/state.ts";
-import { type Generation, NO_GENERATION } from "../../revision/generation.ts";
-import { writePieces } from "../../state-files/write-file.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { writePieces } from "../../state/files/write-file.ts";
+import { type Generation, NO_GENERATION } from "../../state/revision/generation.ts";
+import type { OwnBeliefs } from "../../steering/planning/state.ts";
 import type { Signed } from "./frames.ts";
 
 /** The newest accepted positions; older messages are refused. */

@@ -8,7 +8,7 @@
  * leader, and the follower waits longer with each round.
  */
 import type { SecureContext } from "node:tls";
-import type { NamedAddress } from "../../config/listen.ts";
+import type { NamedAddress } from "../../state/config/listen.ts";
 import { type FollowLink, type FollowLinkOptions, openFollowLink } from "./link.ts";
 import { createRelayCheck, type RelayCheckOptions } from "./relay-check.ts";
 

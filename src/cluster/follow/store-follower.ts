@@ -14,10 +14,10 @@
  *       follower turns to another one.
  */
 import { decode } from "@msgpack/msgpack";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { Page } from "../../store/copy.ts";
-import type { Cursor } from "../../store/reader.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Page } from "../../state/store/copy.ts";
+import type { Cursor } from "../../state/store/reader.ts";
 import type { StoreFile } from "../store/file.ts";
 import type { PageQuestion, PageUpdate, PlacedPage, Signed } from "./frames.ts";
 import type { SavedState } from "./saved.ts";

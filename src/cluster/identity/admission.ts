@@ -3,12 +3,12 @@
  * Keeps the roster and the servers of Raft in step. A voter with a listed key is added when it first calls, so a
  * join that is interrupted changes no majority. One that Raft has let go is struck off.
  */
-import { reasonOf } from "../../base/reason.ts";
-import { listenText } from "../../config/listen.ts";
-import { membersOf } from "../../raft/log.ts";
-import { serverOf } from "../../raft/members.ts";
-import type { ServerOptions } from "../../revision/documents.ts";
-import { decodeRow, MEMBERS_SCOPE, type Member } from "../../store/member-rows.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { listenText } from "../../state/config/listen.ts";
+import { membersOf } from "../../state/raft/log.ts";
+import { serverOf } from "../../state/raft/members.ts";
+import type { ServerOptions } from "../../state/revision/documents.ts";
+import { decodeRow, MEMBERS_SCOPE, type Member } from "../../state/store/member-rows.ts";
 import type { Peers } from "../raft/peers.ts";
 import type { Enrolling } from "./enrolment.ts";
 import { answerInvite, type InviteQuestion } from "./invitations.ts";

@@ -2,7 +2,7 @@
 /** Asks a voter a question of messages.ts. */
 import { X509Certificate } from "node:crypto";
 import { connect, type PeerCertificate } from "node:tls";
-import { receiveFrames, sendFrame } from "../../net/frames.ts";
+import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import type { EnrolAnswers, EnrolQuestion } from "./messages.ts";
 import { keyIn } from "./roster.ts";
 

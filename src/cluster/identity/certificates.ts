@@ -3,7 +3,7 @@
 import "reflect-metadata";
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes } from "node:crypto";
 import * as x509 from "@peculiar/x509";
-import type { Member } from "../../store/member-rows.ts";
+import type { Member } from "../../state/store/member-rows.ts";
 
 const DAY_MS = 86_400_000;
 const SERVER_LIFETIME_MS = 365 * DAY_MS;

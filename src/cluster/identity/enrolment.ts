@@ -3,20 +3,20 @@
 import { createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { TLSSocket } from "node:tls";
-import { reasonOf } from "../../base/reason.ts";
-import { lastAddress, listenText } from "../../config/listen.ts";
-import type { AuditDocument } from "../../documents/documents.ts";
-import { acceptsTcp } from "../../net/accepts-tcp.ts";
-import { receiveFrames, sendFrame } from "../../net/frames.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { acceptsTcp } from "../../runtime/net/accepts-tcp.ts";
+import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { lastAddress, listenText } from "../../state/config/listen.ts";
+import type { AuditDocument } from "../../state/documents/documents.ts";
 import {
   decodeRow,
   findExpiry,
   INVITATIONS_SCOPE,
   type Invitation,
   type Member,
-} from "../../store/member-rows.ts";
-import type { Write } from "../../store/transaction.ts";
-import type { Log } from "../../telemetry/log.ts";
+} from "../../state/store/member-rows.ts";
+import type { Write } from "../../state/store/transaction.ts";
 import { readIdentity } from "./files.ts";
 import { putInvitation } from "./invitations.ts";
 import type { EnrolQuestion, Welcome } from "./messages.ts";

@@ -2,7 +2,7 @@
 /** The files with which a server proves that it belongs to its cluster. Only their owner can read them. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { writePieces } from "../../state-files/write-file.ts";
+import { writePieces } from "../../state/files/write-file.ts";
 
 /** Below the state folder. */
 export const IDENTITY_FOLDER = "identity";

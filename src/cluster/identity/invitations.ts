@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Makes, lists and revokes join tokens, on a voter. */
-import { listenText } from "../../config/listen.ts";
+import { listenText } from "../../state/config/listen.ts";
 import {
   decodeRow,
   encodeRow,
@@ -9,8 +9,8 @@ import {
   type Invitation,
   isUsable,
   type Role,
-} from "../../store/member-rows.ts";
-import type { Write } from "../../store/transaction.ts";
+} from "../../state/store/member-rows.ts";
+import type { Write } from "../../state/store/transaction.ts";
 import { readIdentity } from "./files.ts";
 import { type Voting, writeRows } from "./rows.ts";
 import { makeToken, secretHash, shortInvitationId, tokenText } from "./token.ts";

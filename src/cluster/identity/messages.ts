@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a server without a valid certificate may ask a voter. One question on each connection. */
 import * as z from "zod";
-import type { Member } from "../../store/member-rows.ts";
+import type { Member } from "../../state/store/member-rows.ts";
 import { SERVER_NAME } from "./token.ts";
 
 /** Octets. */

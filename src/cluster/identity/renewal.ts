@@ -4,9 +4,9 @@
  * roster has it. A follower can renew an expired certificate too.
  */
 import { X509Certificate } from "node:crypto";
-import { reasonOf } from "../../base/reason.ts";
-import type { Member } from "../../store/member-rows.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { Member } from "../../state/store/member-rows.ts";
 import { askVoter } from "./caller.ts";
 import { certify } from "./enrolment.ts";
 import { readIdentity, writeIdentity } from "./files.ts";

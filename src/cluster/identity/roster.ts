@@ -8,11 +8,11 @@
  *                 from a backup, does not let a removed server in again.
  */
 import type { X509Certificate } from "node:crypto";
-import { reasonOf } from "../../base/reason.ts";
-import { type NamedAddress, peerAddress } from "../../config/listen.ts";
-import type { ClusterConfig } from "../../config/node/cluster.ts";
-import { decodeRow, MEMBERS_SCOPE, type Member } from "../../store/member-rows.ts";
-import type { StoreReader } from "../../store/reader.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { type NamedAddress, peerAddress } from "../../state/config/listen.ts";
+import type { ClusterConfig } from "../../state/config/node/cluster.ts";
+import { decodeRow, MEMBERS_SCOPE, type Member } from "../../state/store/member-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
 import { identityPath, isIssued, readIdentity, writeIdentity } from "./files.ts";
 
 export interface Roster {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the rows of members and invitations, from the cluster thread of a voter. */
-import { encodeRow, MEMBERS_SCOPE, type Member } from "../../store/member-rows.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import type { Write } from "../../store/transaction.ts";
+import { encodeRow, MEMBERS_SCOPE, type Member } from "../../state/store/member-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import type { Write } from "../../state/store/transaction.ts";
 import { encodeBatch } from "../store/batch.ts";
 import type { Replica } from "../store/replica.ts";
 import type { ClusterView } from "../thread/status.ts";

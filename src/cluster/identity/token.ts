@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A join token: `voter.CLUSTER.SECRET`. The new server checks the second part, and the cluster the third. */
 import { createHmac, hash, randomBytes, sign, verify, X509Certificate } from "node:crypto";
-import type { Role } from "../../store/member-rows.ts";
+import type { Role } from "../../state/store/member-rows.ts";
 
 export interface JoinToken {
   /** Only a hint: the cluster has its own record of it. */

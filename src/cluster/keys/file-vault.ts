@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
-import { syncFolderAsync, writeSynced } from "../../state-files/write-file.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { syncFolderAsync, writeSynced } from "../../state/files/write-file.ts";
 import { createTurns } from "../thread/notifier.ts";
 import type { SealedKey, Vault } from "./vault.ts";
 

@@ -11,7 +11,7 @@
  *       without a leader, or without etcd, does not: its view is the poorer one when it returns.
  *   E3  Of two that estimate, the later term wins, and then the first name.
  */
-import type { LoadNews, LoadUpdate } from "../../threads/messages.ts";
+import type { LoadNews, LoadUpdate } from "../../runtime/threads/messages.ts";
 import {
   createCollector,
   type LoadNote,

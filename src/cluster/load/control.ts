@@ -4,14 +4,14 @@
  * and been sent, and feeds the core with what the others have.
  */
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { LoadReading } from "../../health/types.ts";
-import { estimateOf, ownAnswers } from "../../planning/estimate.ts";
-import { sharedEstimateSchema } from "../../planning/estimate-check.ts";
-import type { SharedEstimate } from "../../planning/state.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { LoadNews, LoadUpdate, PushedLoad } from "../../threads/messages.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { LoadNews, LoadUpdate, PushedLoad } from "../../runtime/threads/messages.ts";
+import type { LoadReading } from "../../steering/health/types.ts";
+import { estimateOf, ownAnswers } from "../../steering/planning/estimate.ts";
+import { sharedEstimateSchema } from "../../steering/planning/estimate-check.ts";
+import type { SharedEstimate } from "../../steering/planning/state.ts";
 import { NOTE_LEASE_MS } from "./notes.ts";
 
 /** Longer than another server needs to take over. Milliseconds. */

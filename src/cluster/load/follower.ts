@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A follower's notes on load: its own answers and pushed loads, with those of its own followers. */
-import type { LoadUpdate } from "../../threads/messages.ts";
+import type { LoadUpdate } from "../../runtime/threads/messages.ts";
 import { createCollector, type LoadNote, readNote, sumAnswers, writeNote } from "./notes.ts";
 
 export interface LoadRelay {

@@ -4,9 +4,9 @@
  * the same size however many followers are behind its sender.
  */
 
-import type { LoadFigures } from "../../health/types.ts";
-import type { GatheredAnswers } from "../../planning/state.ts";
-import type { LoadUpdate, LocatedReport, PushedLoad } from "../../threads/messages.ts";
+import type { LoadUpdate, LocatedReport, PushedLoad } from "../../runtime/threads/messages.ts";
+import type { LoadFigures } from "../../steering/health/types.ts";
+import type { GatheredAnswers } from "../../steering/planning/state.ts";
 
 /** Each part is sent when it is new. Earlier versions ignore notes. */
 export interface LoadNote {
@@ -23,7 +23,7 @@ export interface LoadNote {
 
 /** Counts come every five seconds. Milliseconds. */
 export const NOTE_LEASE_MS = 12_000;
-/** In one note: counts, as many as a server tells apart (src/dataplane/tallies.ts), and pushed loads. */
+/** In one note: counts, as many as a server tells apart (src/runtime/dataplane/tallies.ts), and pushed loads. */
 const COUNTS_MAX = 32_768;
 const PUSHED_MAX = 4096;
 /** Reports on latency in one note, and the items of each list in one. They are samples: more are dropped. */
@@ -144,7 +144,7 @@ function readCounted(sent: unknown): GatheredAnswers {
   return { servers: isCount ? Math.min(SERVERS_MAX, Number(servers)) : 1, answers };
 }
 
-/** Whether the numbers can be a load is decided as for any report (src/health/load.ts). */
+/** Whether the numbers can be a load is decided as for any report (src/steering/health/load.ts). */
 function readPushed(sent: unknown): readonly PushedLoad[] {
   const { endpoint, figures, follower } = fieldsOf(sent);
   const { draining, resources } = fieldsOf(figures);

@@ -3,7 +3,7 @@
  * Remembers followers, so that one that has lost its connection is named, and does not just vanish from
  * the list.
  */
-import type { AbsentFollower, FollowerStatus } from "../../revision/followers.ts";
+import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
 import { refusesAsOlder } from "../fixed-texts.ts";
 
 /** After that it counts as removed for good. Milliseconds. */

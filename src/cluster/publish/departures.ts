@@ -3,7 +3,7 @@
  * Followers that have left this server and have not appeared at another one. Each change names them as
  * absent. The lists of other servers are large, so they are fetched only while somebody is missing.
  */
-import type { AbsentFollower } from "../../revision/followers.ts";
+import type { AbsentFollower } from "../../state/revision/followers.ts";
 import { byTime, REMEMBERED_MAX, REMEMBERED_MS } from "./absences.ts";
 import { absentFollower, type Exception, UNREACHABLE } from "./follower-progress.ts";
 

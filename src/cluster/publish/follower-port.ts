@@ -4,8 +4,8 @@
  * servers take them on the port of the cluster (peers.ts).
  */
 import type { SecureContext } from "node:tls";
-import type { ListenAddress } from "../../config/listen.ts";
-import { createAuthorities } from "../../net/authorities.ts";
+import { createAuthorities } from "../../runtime/net/authorities.ts";
+import type { ListenAddress } from "../../state/config/listen.ts";
 import type { WithRoster } from "../identity/roster.ts";
 import { listen } from "../raft/peers.ts";
 import type { FollowerBoard } from "./followers.ts";

@@ -16,7 +16,7 @@ import {
   type Progress,
   servingOf,
   type Unserved,
-} from "../../store/progress.ts";
+} from "../../state/store/progress.ts";
 
 export interface FollowersProgress {
   /** What all followers serve that are awaited; null if there are none. */

@@ -13,12 +13,16 @@
 
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { sameValue } from "../../base/same-value.ts";
-import { encodeFrame, sendFrame } from "../../net/frames.ts";
-import type { LocalForced } from "../../planning/forced.ts";
-import { LOCAL_FORCED_MAX } from "../../planning/forced.ts";
-import type { AbsentFollower, FollowerDocument, FollowerStatus } from "../../revision/followers.ts";
-import type { ServerReport, ZoneSerial } from "../../revision/served.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { encodeFrame, sendFrame } from "../../runtime/net/frames.ts";
+import type {
+  AbsentFollower,
+  FollowerDocument,
+  FollowerStatus,
+} from "../../state/revision/followers.ts";
+import type { ServerReport, ZoneSerial } from "../../state/revision/served.ts";
+import type { LocalForced } from "../../steering/planning/forced.ts";
+import { LOCAL_FORCED_MAX } from "../../steering/planning/forced.ts";
 import { UNKNOWN_FILE } from "../fixed-texts.ts";
 import type {
   FollowerFrame,

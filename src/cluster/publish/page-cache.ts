@@ -4,7 +4,7 @@
  * the same pages, so each is read and signed once, and passes the connection of a relay once.
  */
 import { setImmediate as turn } from "node:timers/promises";
-import type { Cursor } from "../../store/reader.ts";
+import type { Cursor } from "../../state/store/reader.ts";
 import type { PageQuestion, PageUpdate, Signed } from "../follow/frames.ts";
 import { createTurns } from "../thread/notifier.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Collects the progress that the followers of this server report, and decides who is late. */
-import { NO_PROGRESS } from "../../store/progress.ts";
+import { NO_PROGRESS } from "../../state/store/progress.ts";
 import {
   absentFollower,
   type Exception,

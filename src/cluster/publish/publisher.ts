@@ -7,9 +7,13 @@
  * A table is sent every second even if nothing has changed: its absence shows a follower that it has
  * to ask another server.
  */
-import { sameValue } from "../../base/same-value.ts";
-import type { Beliefs } from "../../health/beliefs.ts";
-import { compareGenerations, type Generation, NO_GENERATION } from "../../revision/generation.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import {
+  compareGenerations,
+  type Generation,
+  NO_GENERATION,
+} from "../../state/revision/generation.ts";
+import type { Beliefs } from "../../steering/health/beliefs.ts";
 import type { StateTable } from "../follow/frames.ts";
 import { everySecond, PULSE_MS } from "../thread/pulse.ts";
 

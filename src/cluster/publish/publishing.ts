@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Everything that a server of a cluster does for followers: the part of the cluster thread that serves them. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { EtcdCluster } from "../../config/node/cluster.ts";
-import { leads } from "../../raft/raft.ts";
-import type { Raft } from "../../raft/state.ts";
-import { currentNumber } from "../../revision/changes.ts";
-import type { ClusterDocument } from "../../revision/documents.ts";
-import type { AbsentFollower, FollowerStatus } from "../../revision/followers.ts";
-import { NO_REPORT } from "../../revision/served.ts";
-import type { RaftReport } from "../../threads/messages.ts";
+import type { RaftReport } from "../../runtime/threads/messages.ts";
+import type { EtcdCluster } from "../../state/config/node/cluster.ts";
+import { leads } from "../../state/raft/raft.ts";
+import type { Raft } from "../../state/raft/state.ts";
+import { currentNumber } from "../../state/revision/changes.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
+import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
+import { NO_REPORT } from "../../state/revision/served.ts";
 import type { StateTable } from "../follow/frames.ts";
 import type { PeerQuestion } from "../raft/peer-questions.ts";
 import type { Peers } from "../raft/peers.ts";

@@ -9,8 +9,8 @@ import {
   NOTHING_SAVED,
   type SavedCluster,
   stagedRevision,
-} from "../../revision/changes.ts";
-import { type FileDigest, restoredBy } from "../../revision/revision.ts";
+} from "../../state/revision/changes.ts";
+import { type FileDigest, restoredBy } from "../../state/revision/revision.ts";
 import type { Published, Signed } from "../follow/frames.ts";
 import type { Store } from "../thread/store.ts";
 import type { FollowerBoard } from "./followers.ts";

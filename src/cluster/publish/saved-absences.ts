@@ -2,10 +2,10 @@
 /** Keeps the followers that a server has seen in a file: one that is cut off must be named after a restart too. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
-import type { AbsentFollower, FollowerStatus } from "../../revision/followers.ts";
-import { writeSynced } from "../../state-files/write-file.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { writeSynced } from "../../state/files/write-file.ts";
+import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
 import { coalesce } from "../store/waiting.ts";
 import { type Absences, createAbsences } from "./absences.ts";
 

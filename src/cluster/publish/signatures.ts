@@ -12,8 +12,8 @@
  */
 import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from "node:crypto";
 import { encode } from "@msgpack/msgpack";
-import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../net/tls-files.ts";
-import { readRegular } from "../../system/file.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
 import type { PlacedPage, Published, Signed } from "../follow/frames.ts";
 import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
 import type { OfferPage } from "../signed/messages.ts";

@@ -6,11 +6,11 @@
  * fit, the page has only the new head, and the followers ask for the rest. A server without followers
  * reads and signs nothing.
  */
-import { reasonOf } from "../../base/reason.ts";
-import { readPage } from "../../store/copy.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import type { Head } from "../../store/transaction.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { readPage } from "../../state/store/copy.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import type { Head } from "../../state/store/transaction.ts";
 import type { PageQuestion, PageUpdate, PlacedPage, Signed } from "../follow/frames.ts";
 import type { FollowerBoard } from "./followers.ts";
 import { paced } from "./paced.ts";

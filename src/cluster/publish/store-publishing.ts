@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The board of a server of the cluster, with the store: rows go out, and progress comes back. */
-import { sameValue } from "../../base/same-value.ts";
-import type { FollowerStatus } from "../../revision/followers.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { FollowerStatus } from "../../state/revision/followers.ts";
 import type { PassOn } from "../follow/passed.ts";
 import type { AskBulk } from "../thread/bulk.ts";
 import type { Store } from "../thread/store.ts";

@@ -4,11 +4,11 @@
  * Ready.
  *
  * Messages that promise something wait for the log. Its writes finish in order, so these messages
- * are sent in order too (R1 of src/raft/raft.ts). Entries are applied one after the other, in
+ * are sent in order too (R1 of src/state/raft/raft.ts). Entries are applied one after the other, in
  * parallel with that.
  */
-import { membersOf, snapshotAt } from "../../raft/log.ts";
-import { found, serverOf } from "../../raft/members.ts";
+import { membersOf, snapshotAt } from "../../state/raft/log.ts";
+import { found, serverOf } from "../../state/raft/members.ts";
 import {
   compact,
   forgetLeader,
@@ -23,8 +23,8 @@ import {
   tick,
   transfer,
   wakeAt,
-} from "../../raft/raft.ts";
-import { becomeFollower, type Raft } from "../../raft/state.ts";
+} from "../../state/raft/raft.ts";
+import { becomeFollower, type Raft } from "../../state/raft/state.ts";
 import type {
   Entry,
   HardState,
@@ -33,7 +33,7 @@ import type {
   NodeId,
   Ready,
   SnapshotMeta,
-} from "../../raft/types.ts";
+} from "../../state/raft/types.ts";
 import type { LogFile } from "./log-file.ts";
 
 export interface Driver {

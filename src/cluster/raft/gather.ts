@@ -6,7 +6,7 @@
  * A server sends its next batch when it has applied the last one, so those of one round come again
  * together. The leader waits briefly for as many as were under way at once. A single writer never waits.
  */
-import { lastIndex } from "../../raft/log.ts";
+import { lastIndex } from "../../state/raft/log.ts";
 import type { Driver } from "./driver.ts";
 
 /** The longest wait for the other batches. Milliseconds. */

@@ -20,11 +20,11 @@ import {
   lastTerm as lastTermOf,
   membersOf,
   termAt,
-} from "../../raft/log.ts";
-import { serverOf } from "../../raft/members.ts";
-import type { Raft } from "../../raft/state.ts";
-import type { Message, NodeId, SnapshotMeta } from "../../raft/types.ts";
-import type { SavedCluster } from "../../revision/changes.ts";
+} from "../../state/raft/log.ts";
+import { serverOf } from "../../state/raft/members.ts";
+import type { Raft } from "../../state/raft/state.ts";
+import type { Message, NodeId, SnapshotMeta } from "../../state/raft/types.ts";
+import type { SavedCluster } from "../../state/revision/changes.ts";
 
 /** Part of the status that servers send each other. */
 export interface History {

@@ -3,8 +3,8 @@
  * Copies the state of another server if the own log is too old: first the list of revisions, then
  * each missing file in parts, so that heartbeats are not delayed.
  */
-import { CHANGE_SIZE_MAX, type SavedCluster } from "../../revision/changes.ts";
-import type { FileDigest } from "../../revision/revision.ts";
+import { CHANGE_SIZE_MAX, type SavedCluster } from "../../state/revision/changes.ts";
+import type { FileDigest } from "../../state/revision/revision.ts";
 import type { PieceQuestion } from "../follow/frames.ts";
 import { hasDigest, type Piece } from "../thread/files.ts";
 import { inTurn, type Store } from "../thread/store.ts";

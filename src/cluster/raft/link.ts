@@ -4,10 +4,10 @@
  * ends.
  */
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
-import { encodeFrame, receiveFrames, sendFrame } from "../../net/frames.ts";
-import { createPending, Disconnected } from "../../net/pending.ts";
-import { checkMemberIdentity } from "../../net/tls-files.ts";
-import type { Message } from "../../raft/types.ts";
+import { encodeFrame, receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
+import { createPending, Disconnected } from "../../runtime/net/pending.ts";
+import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
+import type { Message } from "../../state/raft/types.ts";
 import type { FollowHello } from "../follow/frames.ts";
 import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
 import { everySecond } from "../thread/pulse.ts";

@@ -21,10 +21,10 @@ import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
-import { NO_SNAPSHOT } from "../../raft/raft.ts";
-import type { Entry, HardState, Ready, SnapshotMeta } from "../../raft/types.ts";
-import { type AsyncAppendLog, openAsyncAppendLog } from "../../state-files/append-log.ts";
-import { makeFolder } from "../../system/folder.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import { type AsyncAppendLog, openAsyncAppendLog } from "../../state/files/append-log.ts";
+import { NO_SNAPSHOT } from "../../state/raft/raft.ts";
+import type { Entry, HardState, Ready, SnapshotMeta } from "../../state/raft/types.ts";
 import { isDiskError, type Persist } from "../thread/disk.ts";
 import { syncPath, writeDurable } from "../thread/files.ts";
 

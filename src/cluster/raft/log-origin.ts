@@ -7,8 +7,8 @@
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { writePieces } from "../../state-files/write-file.ts";
-import { makeFolder } from "../../system/folder.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import { writePieces } from "../../state/files/write-file.ts";
 import { isDiskError } from "../thread/disk.ts";
 
 export interface LogOrigin {

@@ -5,9 +5,9 @@
  * members.
  */
 
-import { nextMembers } from "../../raft/members.ts";
-import type { ClusterAnswers, ServerOptions } from "../../revision/documents.ts";
-import { attempts } from "../../system/attempts.ts";
+import { attempts } from "../../base/system/attempts.ts";
+import { nextMembers } from "../../state/raft/members.ts";
+import type { ClusterAnswers, ServerOptions } from "../../state/revision/documents.ts";
 import type { ChangeService } from "../thread/changes.ts";
 import { type ClusterView, historyTrouble } from "../thread/status.ts";
 import type { Driver } from "./driver.ts";

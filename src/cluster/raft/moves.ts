@@ -5,11 +5,11 @@
  * Agreement needs a majority, and that may need the voter that has moved. So `azimuth move` leaves the new address in
  * a file, the voter names it in each greeting, and the others call it there. Once that works, the voter proposes it.
  */
-import { reasonOf } from "../../base/reason.ts";
-import { type NamedAddress, peerAddress } from "../../config/listen.ts";
-import type { SavedCluster, ServerChange } from "../../revision/changes.ts";
-import { logProblem, parseRows, stateFile } from "../../state-files/state-file.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { type NamedAddress, peerAddress } from "../../state/config/listen.ts";
+import { logProblem, parseRows, stateFile } from "../../state/files/state-file.ts";
+import type { SavedCluster, ServerChange } from "../../state/revision/changes.ts";
 
 const FILE_NAME = "moves.json";
 

@@ -3,10 +3,10 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
-import { serverOf } from "../../raft/members.ts";
-import type { Entry } from "../../raft/types.ts";
-import { type Command, type SavedCluster, savedOf } from "../../revision/changes.ts";
-import type { AbsentFollower, FollowerStatus } from "../../revision/followers.ts";
+import { serverOf } from "../../state/raft/members.ts";
+import type { Entry } from "../../state/raft/types.ts";
+import { type Command, type SavedCluster, savedOf } from "../../state/revision/changes.ts";
+import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
 import type { StateTable } from "../follow/frames.ts";
 import type { RaftVault } from "../keys/raft-vault.ts";
 import type { VaultQuestion } from "../keys/vault.ts";

@@ -17,13 +17,13 @@
  *       backup that was restored on a spare machine, and must not displace the original by C2.
  */
 import { createServer, type SecureContext, type TLSSocket } from "node:tls";
-import type { RaftCluster } from "../../config/node/cluster.ts";
-import { createAuthorities } from "../../net/authorities.ts";
-import { receiveFrames, sendFrame } from "../../net/frames.ts";
-import { checkMemberIdentity } from "../../net/tls-files.ts";
-import type { Message } from "../../raft/types.ts";
-import { NO_CLUSTER_PORT } from "../../revision/revision.ts";
-import { refuseAddress } from "../../threads/claim.ts";
+import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
+import { checkMemberIdentity } from "../../runtime/net/tls-files.ts";
+import { refuseAddress } from "../../runtime/threads/claim.ts";
+import type { RaftCluster } from "../../state/config/node/cluster.ts";
+import type { Message } from "../../state/raft/types.ts";
+import { NO_CLUSTER_PORT } from "../../state/revision/revision.ts";
 import type { FollowerFrame } from "../follow/frames.ts";
 import { keyIn, type WithRoster } from "../identity/roster.ts";
 import { FOLLOWERS_MAX, type FollowerBoard } from "../publish/followers.ts";

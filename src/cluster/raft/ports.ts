@@ -8,8 +8,8 @@ import {
   lastAddress,
   listenText,
   type NamedAddress,
-} from "../../config/listen.ts";
-import type { RaftCluster } from "../../config/node/cluster.ts";
+} from "../../state/config/listen.ts";
+import type { RaftCluster } from "../../state/config/node/cluster.ts";
 
 export interface Listener {
   /** Ends connections of servers that are known no more. */

@@ -17,12 +17,12 @@
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { listenText } from "../../config/listen.ts";
-import type { SnapshotMeta } from "../../raft/types.ts";
-import { recoveredNumber, recoveredState } from "../../revision/recovery.ts";
-import { type RaisedSerial, raiseSerials } from "../../store/raise-serials.ts";
-import { openStoreReader } from "../../store/reader.ts";
-import { openStoreWriter } from "../../store/writer.ts";
+import { listenText } from "../../state/config/listen.ts";
+import type { SnapshotMeta } from "../../state/raft/types.ts";
+import { recoveredNumber, recoveredState } from "../../state/revision/recovery.ts";
+import { type RaisedSerial, raiseSerials } from "../../state/store/raise-serials.ts";
+import { openStoreReader } from "../../state/store/reader.ts";
+import { openStoreWriter } from "../../state/store/writer.ts";
 import { type Roster } from "../identity/roster.ts";
 import { type Publishing } from "../publish/publishing.ts";
 import { expectFollowers } from "../publish/saved-absences.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The Raft backend of the cluster thread (../thread/run.ts). It connects the Raft core (src/raft) to the log
+ * The Raft backend of the cluster thread (../thread/run.ts). It connects the Raft core (src/state/raft) to the log
  * on disk, to the other servers, and to the state that committed entries change. `assemble` creates the
  * parts, and `openBackend` presents them as a `Backend`.
  *
@@ -15,15 +15,15 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { decode } from "@msgpack/msgpack";
-import type { RaftCluster } from "../../config/node/cluster.ts";
-import { lastIndex, membersOf, snapshotAt, termAt } from "../../raft/log.ts";
-import { serverOf } from "../../raft/members.ts";
-import { createRaft, leads } from "../../raft/raft.ts";
-import type { Raft } from "../../raft/state.ts";
-import type { Entry, Message, Timing } from "../../raft/types.ts";
-import { type Command, finishedIndex } from "../../revision/changes.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { RaftCommand, RaftData } from "../../threads/messages.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { RaftCommand, RaftData } from "../../runtime/threads/messages.ts";
+import type { RaftCluster } from "../../state/config/node/cluster.ts";
+import { lastIndex, membersOf, snapshotAt, termAt } from "../../state/raft/log.ts";
+import { serverOf } from "../../state/raft/members.ts";
+import { createRaft, leads } from "../../state/raft/raft.ts";
+import type { Raft } from "../../state/raft/state.ts";
+import type { Entry, Message, Timing } from "../../state/raft/types.ts";
+import { type Command, finishedIndex } from "../../state/revision/changes.ts";
 import { type Admission, createAdmission, MEMBERS_QUESTION } from "../identity/admission.ts";
 import { type Enrolling, receiveEnrolment } from "../identity/enrolment.ts";
 import { removalsIn, type WithRoster } from "../identity/roster.ts";

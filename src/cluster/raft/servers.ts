@@ -6,13 +6,13 @@
  * A removed server stays connected until its vote is no longer needed. So it receives the entry
  * with its removal, and can be the leader until then.
  */
-import { listenText, peerAddress } from "../../config/listen.ts";
-import type { RaftCluster } from "../../config/node/cluster.ts";
-import { membersOf } from "../../raft/log.ts";
-import { serverOf } from "../../raft/members.ts";
-import type { Raft } from "../../raft/state.ts";
-import type { ServerChange } from "../../revision/changes.ts";
-import type { ServerOptions } from "../../revision/documents.ts";
+import { listenText, peerAddress } from "../../state/config/listen.ts";
+import type { RaftCluster } from "../../state/config/node/cluster.ts";
+import { membersOf } from "../../state/raft/log.ts";
+import { serverOf } from "../../state/raft/members.ts";
+import type { Raft } from "../../state/raft/state.ts";
+import type { ServerChange } from "../../state/revision/changes.ts";
+import type { ServerOptions } from "../../state/revision/documents.ts";
 
 export type ClusterServer = RaftCluster["servers"][number];
 
@@ -80,7 +80,7 @@ export function checkServerOptions(options: ServerOptions, present: Present): st
   return listenText(address);
 }
 
-/** Those that are left have to be able to decide without it (Q3 of src/raft/members.ts). */
+/** Those that are left have to be able to decide without it (Q3 of src/state/raft/members.ts). */
 function refuseLoss(name: string, { raft, reachable }: Present): void {
   const rest = membersOf(raft.log)
     .voters.map(serverOf)

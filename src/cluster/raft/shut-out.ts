@@ -3,7 +3,7 @@
  * Servers that a recovery has left outside: they call with a valid certificate, are refused, and go on answering with
  * old data. A server that an operator has removed is not among them.
  */
-import type { SavedCluster } from "../../revision/changes.ts";
+import type { SavedCluster } from "../../state/revision/changes.ts";
 import type { Roster } from "../identity/roster.ts";
 
 /** A refused server calls far more often. After this time it counts as stopped. Milliseconds. */

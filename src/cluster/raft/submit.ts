@@ -7,7 +7,7 @@ import {
   type Command,
   currentNumber,
   type Outcome,
-} from "../../revision/changes.ts";
+} from "../../state/revision/changes.ts";
 import type { Agreement } from "../thread/agreement.ts";
 import type { Disk } from "../thread/disk.ts";
 

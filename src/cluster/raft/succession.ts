@@ -7,8 +7,8 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Log, lastIndex, lastTerm } from "../../raft/log.ts";
-import { writePieces } from "../../state-files/write-file.ts";
+import { writePieces } from "../../state/files/write-file.ts";
+import { type Log, lastIndex, lastTerm } from "../../state/raft/log.ts";
 import { isDiskError } from "../thread/disk.ts";
 
 /** Below the state folder. */

@@ -3,21 +3,22 @@
  * Verifies the DNSKEY and SOA of a received zone. Its sender is trusted, so this guards against accidents:
  * a server of another cluster with the same authority, or a fault of the program.
  */
-import type { ZoneInForce } from "../../compile/zone-source.ts";
-import { Type } from "../../dns/iana.ts";
-import { digest } from "../../keys/key-pair.ts";
-import { createSigner } from "../../keys/signer.ts";
-import { isOfKey, verifyAtApex } from "../../sign/batch.ts";
-import { keyOfDnskey } from "../../sign/key-records.ts";
-import { isKeyState, specOf } from "../../sign/key-state.ts";
-import type { SigningSpec } from "../../sign/types.ts";
-import { readKeyRow } from "../../store/key-rows.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import { type BuiltZone, shardOctets } from "../../table/build/build-zone.ts";
-import { viewsOf } from "../../table/reader.ts";
-import { readShardNode, type ShardNode } from "../../table/shard-nodes.ts";
-import { apexShard, zoneNode } from "../../table/zone-records.ts";
-import { coveredBy } from "../../zone/records.ts";
+
+import { Type } from "../../dns/protocol/iana.ts";
+import { coveredBy } from "../../dns/zone/records.ts";
+import type { ZoneInForce } from "../../reconciler/compile/zone-source.ts";
+import { digest } from "../../runtime/keys/key-pair.ts";
+import { createSigner } from "../../runtime/keys/signer.ts";
+import { isOfKey, verifyAtApex } from "../../serving/sign/batch.ts";
+import { keyOfDnskey } from "../../serving/sign/key-records.ts";
+import { isKeyState, specOf } from "../../serving/sign/key-state.ts";
+import type { SigningSpec } from "../../serving/sign/types.ts";
+import { type BuiltZone, shardOctets } from "../../serving/table/build/build-zone.ts";
+import { viewsOf } from "../../serving/table/reader.ts";
+import { readShardNode, type ShardNode } from "../../serving/table/shard-nodes.ts";
+import { apexShard, zoneNode } from "../../serving/table/zone-records.ts";
+import { readKeyRow } from "../../state/store/key-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
 
 /** A store that cannot be read must not keep signatures from being renewed. */
 export function specReader(reader: Pick<StoreReader, "get">): (apex: string) => SigningSpec | null {

@@ -3,9 +3,9 @@
  * Signed zones between servers, in the control thread. The code of each side is loaded when it is first needed,
  * so a cluster without signed zones has none of it.
  */
-import type { Host } from "../../service-host/service.ts";
-import { KEY_SCOPES } from "../../store/key-rows.ts";
-import { servedUpTo } from "../../store/progress.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { KEY_SCOPES } from "../../state/store/key-rows.ts";
+import { servedUpTo } from "../../state/store/progress.ts";
 import type { Intake } from "./intake.ts";
 import { openLine } from "./line.ts";
 import type { OwnQuestion, ZonesQuestion } from "./messages.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The pieces of one version of a zone while they arrive. Each is checked as soon as it is whole. */
-import { sha256 } from "../../system/digest.ts";
+import { sha256 } from "../../base/system/digest.ts";
 import {
   isPiece,
   type Outline,
@@ -8,7 +8,7 @@ import {
   pieceKey,
   pieceSize,
   pieceTrouble,
-} from "../../table/zone-pieces.ts";
+} from "../../serving/table/zone-pieces.ts";
 
 export interface Download {
   readonly outline: Outline;

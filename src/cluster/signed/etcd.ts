@@ -3,7 +3,7 @@
  * Servers of one etcd have no connections to each other, and signed zones and databases are too large for
  * etcd. So a server that lacks them calls another one at its port for followers.
  */
-import type { EtcdCluster } from "../../config/node/cluster.ts";
+import type { EtcdCluster } from "../../state/config/node/cluster.ts";
 import { createIdentity, type OtherServers } from "../publish/follower-port.ts";
 import { createLink, type Link } from "../raft/link.ts";
 import { type AskBulk, isBulkQuestion } from "../thread/bulk.ts";

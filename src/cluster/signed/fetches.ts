@@ -10,16 +10,16 @@
  *   F4  Pieces are kept until the table has them. None is fetched twice, whatever becomes of its offer.
  */
 import { setImmediate as turn } from "node:timers/promises";
-import { fault } from "../../base/faults.ts";
-import { reasonOf } from "../../base/reason.ts";
-import type { Loop } from "../../job-loop/loop.ts";
-import { signedTable } from "../../job-loop/table-zones.ts";
-import { served } from "../../planning/state.ts";
-import { canBeServed } from "../../reconcile/signed-zones.ts";
-import type { SigningSpec } from "../../sign/types.ts";
-import { joinDigests } from "../../table/digest.ts";
-import { decodeFacts } from "../../table/signed-facts.ts";
-import { joinPieces, lackingPieces, type Outline } from "../../table/zone-pieces.ts";
+import { fault } from "../../base/common/faults.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { canBeServed } from "../../reconciler/core/signed-zones.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import { signedTable } from "../../reconciler/jobs/table-zones.ts";
+import type { SigningSpec } from "../../serving/sign/types.ts";
+import { joinDigests } from "../../serving/table/digest.ts";
+import { decodeFacts } from "../../serving/table/signed-facts.ts";
+import { joinPieces, lackingPieces, type Outline } from "../../serving/table/zone-pieces.ts";
+import { served } from "../../steering/planning/state.ts";
 import { signatureTrouble } from "./check.ts";
 import { type Download, fill, nextPieces } from "./download.ts";
 import type { Offer, OfferPage, OfferStatus, OwnQuestion, Stamp } from "./messages.ts";

@@ -17,15 +17,15 @@
  *   T4  A zone without keys that an up-to-date source has not offered is unsigned there, and is compiled here.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { type Fault, fault } from "../../base/faults.ts";
-import { listText } from "../../base/list-text.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { Supplier } from "../../job-loop/received-zones.ts";
-import { uncoveredZones } from "../../reconcile/signed-zones.ts";
-import { NOT_ARRIVED } from "../../runtime-config/unserved-text.ts";
-import { PIECES_FORMAT } from "../../table/zone-pieces.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { uncoveredZones } from "../../reconciler/core/signed-zones.ts";
+import { NOT_ARRIVED } from "../../reconciler/desired/unserved-text.ts";
+import type { Supplier } from "../../reconciler/jobs/received-zones.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { PIECES_FORMAT } from "../../serving/table/zone-pieces.ts";
 import { createFetches, type Fetches, type FetchesOptions } from "./fetches.ts";
 import { type Cursor, FIRST_CURSOR, type OfferPage, type Stamp } from "./messages.ts";
 

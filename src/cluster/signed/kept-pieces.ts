@@ -9,12 +9,18 @@
  *   K2  An offer is kept for some seconds after it was last used, and longer if its use has lasted long.
  *   K3  The copies of a zone are limited by its size. Beyond that the offers go that would end first.
  */
-import { type Hold, type Publisher, releaseHold, takeHold } from "../../dataplane/publisher.ts";
-import { nameFromText } from "../../dns/names.ts";
-import { SEGMENT_DIGEST } from "../../layout/gen/table.ts";
-import { segmentLength } from "../../table/reader.ts";
-import { headerOf, readZoneHeader } from "../../table/table-image.ts";
-import { pieceKey, pieceRefs } from "../../table/zone-pieces.ts";
+
+import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import {
+  type Hold,
+  type Publisher,
+  releaseHold,
+  takeHold,
+} from "../../runtime/dataplane/publisher.ts";
+import { segmentLength } from "../../serving/table/reader.ts";
+import { headerOf, readZoneHeader } from "../../serving/table/table-image.ts";
+import { pieceKey, pieceRefs } from "../../serving/table/zone-pieces.ts";
 
 /** K2. Milliseconds. */
 const KEPT_MS = { min: 4000, max: 30_000 } as const;

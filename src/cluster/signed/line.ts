@@ -4,7 +4,7 @@
  * connections. Either may be restarted, and zones are too large to go by way of the main thread.
  */
 import { BroadcastChannel } from "node:worker_threads";
-import { createPending, type Reply } from "../../net/pending.ts";
+import { createPending, type Reply } from "../../runtime/net/pending.ts";
 import { OFFERS_WAIT_MS } from "./messages.ts";
 
 /** The other thread may be dead, or a relay mute. Milliseconds. */

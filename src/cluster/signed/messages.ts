@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a server without keys asks for, and what it gets. The same over all kinds of connections. */
-import type { Fault } from "../../base/faults.ts";
-import type { ZoneBasis } from "../../dataplane/transfer-link.ts";
-import type { Outline } from "../../table/zone-pieces.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { Outline } from "../../serving/table/zone-pieces.ts";
 
 /** A place in the changes of one control thread. */
 export interface Cursor {

@@ -4,14 +4,14 @@
  * far it has come in the list of changes. An offer is made when it is asked for, of the version then in force.
  */
 import { randomUUID } from "node:crypto";
-import { errorsFirst } from "../../base/faults.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { Loop } from "../../job-loop/loop.ts";
-import { signedTable } from "../../job-loop/table-zones.ts";
-import type { ZoneRecord } from "../../reconcile/state.ts";
-import { apexOfScope } from "../../store/zone-rows.ts";
-import { DIGEST_SIZE } from "../../table/digest.ts";
-import { outlineOf, PIECES_FORMAT, pieceKey } from "../../table/zone-pieces.ts";
+import { errorsFirst } from "../../base/common/faults.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { ZoneRecord } from "../../reconciler/core/state.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import { signedTable } from "../../reconciler/jobs/table-zones.ts";
+import { DIGEST_SIZE } from "../../serving/table/digest.ts";
+import { outlineOf, PIECES_FORMAT, pieceKey } from "../../serving/table/zone-pieces.ts";
+import { apexOfScope } from "../../state/store/zone-rows.ts";
 import { paced } from "../publish/paced.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
 import { createKeptPieces, type KeptPieces } from "./kept-pieces.ts";

@@ -3,7 +3,7 @@
  * Decides whether an offer is older than the zone that a server has. The offers of one control thread are
  * numbered. Those of another one are compared by what they are made of, since signers go their own pace.
  */
-import { serialAdd, serialNewer } from "../../zone/serial.ts";
+import { serialAdd, serialNewer } from "../../dns/zone/serial.ts";
 import type { Cursor } from "./messages.ts";
 
 /** What a version is made of. */

@@ -5,8 +5,8 @@
  */
 
 import { decode } from "@msgpack/msgpack";
-import type { FollowCluster } from "../../config/node/follow.ts";
-import type { RaftData } from "../../threads/messages.ts";
+import type { RaftData } from "../../runtime/threads/messages.ts";
+import type { FollowCluster } from "../../state/config/node/follow.ts";
 import { isUnknownQuestion } from "../fixed-texts.ts";
 import type { Signed } from "../follow/frames.ts";
 import type { FollowLink } from "../follow/link.ts";

@@ -6,7 +6,7 @@
 import { promisify } from "node:util";
 import { deflateRaw, inflateRawSync } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
-import type { Transaction } from "../../store/transaction.ts";
+import type { Transaction } from "../../state/store/transaction.ts";
 
 /** Bytes of a change after compression. Every version takes that in one message. */
 export const BATCH_SIZE_MAX = 8 * 1024 * 1024;

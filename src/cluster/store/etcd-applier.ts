@@ -10,8 +10,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { decode } from "@msgpack/msgpack";
-import type { Result } from "../../store/transaction.ts";
-import type { Log } from "../../telemetry/log.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { Result } from "../../state/store/transaction.ts";
 import { type EtcdChange, keyAfter } from "../etcd/client.ts";
 import type { Batch } from "./batch.ts";
 import { getPieces, type LogEntry, positionAfter, type Tip } from "./etcd-keys.ts";

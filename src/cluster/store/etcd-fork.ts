@@ -9,8 +9,10 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
-import type { StoreReader } from "../../store/reader.ts";
-import { nextCount, type Write } from "../../store/transaction.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { nextCount, type Write } from "../../state/store/transaction.ts";
 import {
   apexOfScope,
   NO_FILE,
@@ -18,9 +20,7 @@ import {
   readZoneHead,
   writesOfSerialAbove,
   ZONE_SCOPES,
-} from "../../store/zone-rows.ts";
-import { makeFolder } from "../../system/folder.ts";
-import { serialNewer } from "../../zone/serial.ts";
+} from "../../state/store/zone-rows.ts";
 import { createTurns } from "../thread/notifier.ts";
 import { encodeBatch } from "./batch.ts";
 import { createEtcdApplier, type EtcdApplierOptions } from "./etcd-applier.ts";

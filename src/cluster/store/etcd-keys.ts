@@ -14,7 +14,7 @@
  *       would: a restored etcd counts them again.
  */
 import { randomInt } from "node:crypto";
-import type { Head } from "../../store/transaction.ts";
+import type { Head } from "../../state/store/transaction.ts";
 import { type EtcdClient, keyAfter } from "../etcd/client.ts";
 import { piecesOf } from "./batch.ts";
 

@@ -8,8 +8,8 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
-import { reasonOf } from "../../base/reason.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
 import type { EtcdClient, EtcdEvent } from "../etcd/client.ts";
 import { stateKey } from "../etcd/state.ts";
 import { diskReason, isDiskError } from "../thread/disk.ts";

@@ -10,8 +10,8 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
-import { currentNumber, NOTHING_SAVED, type SavedCluster } from "../../revision/changes.ts";
-import type { Result } from "../../store/transaction.ts";
+import { currentNumber, NOTHING_SAVED, type SavedCluster } from "../../state/revision/changes.ts";
+import type { Result } from "../../state/store/transaction.ts";
 import { type EtcdComparison, EtcdError } from "../etcd/client.ts";
 import { PIECE_SIZE } from "./batch.ts";
 import type { EtcdApplier } from "./etcd-applier.ts";

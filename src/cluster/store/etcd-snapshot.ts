@@ -11,8 +11,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { decode, encode } from "@msgpack/msgpack";
-import { type Page, readPage } from "../../store/copy.ts";
-import type { Cursor } from "../../store/reader.ts";
+import { type Page, readPage } from "../../state/store/copy.ts";
+import type { Cursor } from "../../state/store/reader.ts";
 import { type EtcdChange, type EtcdClient, keyAfter } from "../etcd/client.ts";
 import { getPieces, putPieces, type Snapshot, type StoreKeys, type Tip } from "./etcd-keys.ts";
 import type { StoreFile } from "./file.ts";

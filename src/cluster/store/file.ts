@@ -8,7 +8,9 @@
  */
 import { existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { RaftData, StoreChanged } from "../../runtime/threads/messages.ts";
 import {
   type CopyTarget,
   copyAll,
@@ -16,12 +18,15 @@ import {
   type Page,
   type PageSource,
   readPage,
-} from "../../store/copy.ts";
-import { EMPTY_HEAD, type LocalHead, STORE_FILE, STORE_USED_FILE } from "../../store/database.ts";
-import { type Cursor, openStoreReader, type StoreReader } from "../../store/reader.ts";
-import type { Result } from "../../store/transaction.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { RaftData, StoreChanged } from "../../threads/messages.ts";
+} from "../../state/store/copy.ts";
+import {
+  EMPTY_HEAD,
+  type LocalHead,
+  STORE_FILE,
+  STORE_USED_FILE,
+} from "../../state/store/database.ts";
+import { type Cursor, openStoreReader, type StoreReader } from "../../state/store/reader.ts";
+import type { Result } from "../../state/store/transaction.ts";
 import { syncPath } from "../thread/files.ts";
 import type { Batch } from "./batch.ts";
 import { type CallWrites, openWrites } from "./writes.ts";

@@ -8,8 +8,8 @@
  *       the file stops being shared: an earlier version has compacted it, or a snapshot has replaced it.
  *   A2  The log is compacted only behind what the file has on disk, as the mark records it.
  */
-import { lastIndex, type Log as RaftLog, termAt } from "../../raft/log.ts";
-import type { Result } from "../../store/transaction.ts";
+import { lastIndex, type Log as RaftLog, termAt } from "../../state/raft/log.ts";
+import type { Result } from "../../state/store/transaction.ts";
 import type { Persist } from "../thread/disk.ts";
 import type { StoreFile } from "./file.ts";
 import { readMark, removeMark, writeMark } from "./mark.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The entries of the store in the Raft log. They look like parts of a file that do not fit into it, which
- * every version passes on and the list of revisions ignores (src/revision/changes.ts).
+ * every version passes on and the list of revisions ignores (src/state/revision/changes.ts).
  *
  * The fence is the last entry that may have changed the revision in force, or begun the store. An entry
  * names the last one that its sender had applied, and so shows whether it has missed such a change.
@@ -14,10 +14,10 @@
  *       an entry of a later term is applied, and can send it again.
  */
 import { decode, encode } from "@msgpack/msgpack";
-import type { Log } from "../../raft/log.ts";
-import type { Entry } from "../../raft/types.ts";
-import type { Command } from "../../revision/changes.ts";
-import type { Head } from "../../store/transaction.ts";
+import type { Log } from "../../state/raft/log.ts";
+import type { Entry } from "../../state/raft/types.ts";
+import type { Command } from "../../state/revision/changes.ts";
+import type { Head } from "../../state/store/transaction.ts";
 import { type Batch, piecesOf } from "./batch.ts";
 
 export interface BatchOrigin {

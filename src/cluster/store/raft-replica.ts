@@ -4,10 +4,10 @@
  * its file. A server whose file is not that of the cluster copies it from another one, whoever leads: the
  * leader may run a version without the store.
  */
-import { reasonOf } from "../../base/reason.ts";
-import { currentNumber } from "../../revision/changes.ts";
-import { FEW_COPIES, hasFewCopies } from "../../revision/served.ts";
-import type { Cursor } from "../../store/reader.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { currentNumber } from "../../state/revision/changes.ts";
+import { FEW_COPIES, hasFewCopies } from "../../state/revision/served.ts";
+import type { Cursor } from "../../state/store/reader.ts";
 import type { Driver } from "../raft/driver.ts";
 import type { Peers } from "../raft/peers.ts";
 import { createTurns } from "../thread/notifier.ts";

@@ -2,7 +2,7 @@
 /** Sends the batches of this server to the leader, and confirms that its file is up to date. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Result } from "../../store/transaction.ts";
+import type { Result } from "../../state/store/transaction.ts";
 import type { Leadership } from "../raft/submit.ts";
 import { type BatchOrigin, batchEntries } from "./raft-entries.ts";
 import {

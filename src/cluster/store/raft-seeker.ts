@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gets the store of the cluster for a file that is not shared: by a copy, or by beginning it (raft-source.ts). */
-import type { Page } from "../../store/copy.ts";
-import type { Cursor } from "../../store/reader.ts";
-import type { Log } from "../../telemetry/log.ts";
+
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { Page } from "../../state/store/copy.ts";
+import type { Cursor } from "../../state/store/reader.ts";
 import type { Leadership } from "../raft/submit.ts";
 import type { Persist } from "../thread/disk.ts";
 import type { ClusterView } from "../thread/status.ts";

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The store of a cluster as the transfer thread asks it, over Raft (raft-replica.ts) or etcd (etcd-replica.ts). */
-import type { StoreStanding } from "../../revision/served.ts";
-import { type Made, servedUpTo } from "../../store/progress.ts";
-import type { Result } from "../../store/transaction.ts";
+import type { StoreStanding } from "../../state/revision/served.ts";
+import { type Made, servedUpTo } from "../../state/store/progress.ts";
+import type { Result } from "../../state/store/transaction.ts";
 import { UNREACHABLE } from "../publish/follower-progress.ts";
 import type { Figures } from "../thread/figures.ts";
 import type { Served } from "../thread/status.ts";
 import type { StoreFile } from "./file.ts";
 import type { Serving } from "./serving.ts";
 
-/** The methods of `StoreBackend` (src/threads/transfer/store-log.ts). */
+/** The methods of `StoreBackend` (src/runtime/threads/transfer/store-log.ts). */
 export type ReplicaCall =
   | { readonly method: "confirm" }
   | { readonly method: "apply"; readonly batch: Uint8Array }

@@ -9,7 +9,7 @@
  *   late-after-its-server  The time of a follower begins when its server serves the change. Steering may
  *       take seconds on both, for a map or for the first probe of a new machine.
  */
-import { getOrCompute } from "../../base/remembered.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
 import {
   compileMsOf,
   failsOfDisk,
@@ -18,7 +18,7 @@ import {
   type Progress,
   servingOf,
   type Unserved,
-} from "../../store/progress.ts";
+} from "../../state/store/progress.ts";
 import {
   type FollowersProgress,
   NO_FOLLOWERS,

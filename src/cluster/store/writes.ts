@@ -6,10 +6,10 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import { openForReading } from "../../store/database.ts";
-import type { Head, Result, Row, Transaction } from "../../store/transaction.ts";
-import { type Copy, openStoreWriter } from "../../store/writer.ts";
-import { isMemoryTight, sizeHeap } from "../../system/heap.ts";
+import { isMemoryTight, sizeHeap } from "../../base/system/heap.ts";
+import { openForReading } from "../../state/store/database.ts";
+import type { Head, Result, Row, Transaction } from "../../state/store/transaction.ts";
+import { type Copy, openStoreWriter } from "../../state/store/writer.ts";
 import { type Batch, decodeBatch } from "./batch.ts";
 
 export type Writes = ReturnType<typeof createWrites>;

@@ -2,9 +2,9 @@
 /** Surveys in the control thread. Requests that come soon after each other share one. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { REST_OF_CLUSTER } from "../../base/coverage-text.ts";
-import type { Survey, SurveyQuestion } from "../../documents/survey.ts";
-import type { Host } from "../../service-host/service.ts";
+import { REST_OF_CLUSTER } from "../../base/common/coverage-text.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { Survey, SurveyQuestion } from "../../state/documents/survey.ts";
 import { openLine } from "../signed/line.ts";
 import { SURVEY_LINE } from "./messages.ts";
 import { createTally, tallyOf } from "./tally.ts";

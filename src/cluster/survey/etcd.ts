@@ -4,7 +4,7 @@
  * All watch these keys: a question is written once, and only its asker takes the replies.
  */
 import { decode, encode } from "@msgpack/msgpack";
-import { createPending, type Pending } from "../../net/pending.ts";
+import { createPending, type Pending } from "../../runtime/net/pending.ts";
 import { EARLIER } from "../fixed-texts.ts";
 import type { ServerStatus } from "../thread/status.ts";
 import { type BranchSurvey, FORGOTTEN, refused, replyOf, type SurveyReply } from "./messages.ts";

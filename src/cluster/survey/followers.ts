@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Asks one follower over its connection. Earlier versions would fail on that frame, and get none. */
 import type { Duplex } from "node:stream";
-import { sendFrame } from "../../net/frames.ts";
-import { createPending } from "../../net/pending.ts";
+import { sendFrame } from "../../runtime/net/frames.ts";
+import { createPending } from "../../runtime/net/pending.ts";
 import { EARLIER } from "../fixed-texts.ts";
 import { type BranchSurvey, FORGOTTEN, LATE, type SurveyReply, UNREACHABLE } from "./messages.ts";
 

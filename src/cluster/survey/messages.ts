@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The messages of a survey, and the reasons why a server is missing in one. */
-import type { SurveyQuestion } from "../../documents/survey.ts";
+import type { SurveyQuestion } from "../../state/documents/survey.ts";
 
 /** Asks for the encoded tally of the whole cluster. Followers send it upwards. */
 export interface WholeSurvey {

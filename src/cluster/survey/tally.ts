@@ -7,7 +7,12 @@
  *   bounded  An encoded tally fits into a frame and into a key of etcd, and a decoded one has only valid values.
  */
 import { decode, encode } from "@msgpack/msgpack";
-import { addSum, type SharedNote, type Sums, type SurveyPart } from "../../documents/survey.ts";
+import {
+  addSum,
+  type SharedNote,
+  type Sums,
+  type SurveyPart,
+} from "../../state/documents/survey.ts";
 
 export interface Tally {
   readonly sums: Sums;

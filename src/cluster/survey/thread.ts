@@ -7,11 +7,11 @@
  *   ends-in-time  Each step down waits less than the one above, so a silent follower hides no other.
  */
 
-import { REST_OF_CLUSTER } from "../../base/coverage-text.ts";
-import type { SurveyPart, SurveyQuestion } from "../../documents/survey.ts";
-import { Disconnected } from "../../net/pending.ts";
-import type { ClusterDocument } from "../../revision/documents.ts";
-import type { AbsentFollower } from "../../revision/followers.ts";
+import { REST_OF_CLUSTER } from "../../base/common/coverage-text.ts";
+import { Disconnected } from "../../runtime/net/pending.ts";
+import type { SurveyPart, SurveyQuestion } from "../../state/documents/survey.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
+import type { AbsentFollower } from "../../state/revision/followers.ts";
 import { EARLIER, isUnknownQuestion } from "../fixed-texts.ts";
 import { openLine } from "../signed/line.ts";
 import {

@@ -7,7 +7,7 @@
  *   A1  "Refused" means that nothing was sent. If something was sent and no result arrived, the
  *       error states that the change may still take effect.
  */
-import type { Command, Outcome } from "../../revision/changes.ts";
+import type { Command, Outcome } from "../../state/revision/changes.ts";
 
 export interface Agreement {
   /**

@@ -3,10 +3,10 @@
  * Entries of the audit log for commands that use the socket of the cluster, and so bypass the API.
  * Operations and parameters have the names of the routes that do the same.
  */
-import { reasonOf } from "../../base/reason.ts";
-import type { AuditDocument } from "../../documents/documents.ts";
-import type { ChangeResult } from "../../revision/documents.ts";
-import { createLocalEntry } from "../../telemetry/audit-entry.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { createLocalEntry } from "../../runtime/telemetry/audit-entry.ts";
+import type { AuditDocument } from "../../state/documents/documents.ts";
+import type { ChangeResult } from "../../state/revision/documents.ts";
 import type { Invited } from "../identity/invitations.ts";
 import type { OperatorQuestion } from "./operators.ts";
 

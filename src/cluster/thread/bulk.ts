@@ -9,12 +9,12 @@
  *   forwarded-once  A question goes up through relays, and then to the other servers of the cluster. Those
  *       never pass it on.
  */
-import type { CopyQuestion } from "../../dataplane/transfer-link.ts";
+import type { CopyQuestion } from "../../runtime/dataplane/transfer-link.ts";
 import {
   DATABASE_LINE,
   type DatabasePiece,
   type DatabaseQuestion,
-} from "../../documents/databases.ts";
+} from "../../state/documents/databases.ts";
 import { openLine } from "../signed/line.ts";
 import type { ZonesQuestion } from "../signed/messages.ts";
 import { shareAnswers } from "../signed/shared-answers.ts";

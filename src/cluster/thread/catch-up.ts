@@ -4,10 +4,10 @@
  * resolvers would keep the answers of old revisions, also of those that were rolled back.
  */
 
-import type { Raft } from "../../raft/state.ts";
-import type { Entry, Message } from "../../raft/types.ts";
-import type { SavedCluster } from "../../revision/changes.ts";
-import type { RaftReport } from "../../threads/messages.ts";
+import type { RaftReport } from "../../runtime/threads/messages.ts";
+import type { Raft } from "../../state/raft/state.ts";
+import type { Entry, Message } from "../../state/raft/types.ts";
+import type { SavedCluster } from "../../state/revision/changes.ts";
 import type { AskPeer } from "../raft/peer-questions.ts";
 import type { ClusterView } from "./status.ts";
 

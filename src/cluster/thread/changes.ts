@@ -7,24 +7,24 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { assert } from "../../base/assert.ts";
+import { assert } from "../../base/common/assert.ts";
+import { estimateRevision } from "../../base/system/budget/estimates.ts";
+import { findRefusal, requireRoom } from "../../base/system/budget/room.ts";
+import { REQUEST_WAIT_MS, type WorkOrder, withWork } from "../../base/system/budget/work.ts";
 import {
   type Command,
   currentNumber,
   PART_MAX,
   type ServerChange,
-} from "../../revision/changes.ts";
+} from "../../state/revision/changes.ts";
 import {
   type ChangeRequest,
   type ChangeResult,
   type ClusterQuestion,
   type RevisionFiles,
-} from "../../revision/documents.ts";
-import { type FileDigest, parseTree, treeText } from "../../revision/revision.ts";
-import { type RolloutMove, type RolloutPlan, stagesTrouble } from "../../revision/rollout.ts";
-import { estimateRevision } from "../../system/budget/estimates.ts";
-import { findRefusal, requireRoom } from "../../system/budget/room.ts";
-import { REQUEST_WAIT_MS, type WorkOrder, withWork } from "../../system/budget/work.ts";
+} from "../../state/revision/documents.ts";
+import { type FileDigest, parseTree, treeText } from "../../state/revision/revision.ts";
+import { type RolloutMove, type RolloutPlan, stagesTrouble } from "../../state/revision/rollout.ts";
 import { UNKNOWN_FILE } from "../fixed-texts.ts";
 import type { Agreement } from "./agreement.ts";
 import { digestOf } from "./files.ts";

@@ -12,8 +12,8 @@
  *       set, and while the others cannot be reached.
  */
 
-import type { Log } from "../../telemetry/log.ts";
-import type { RaftReport } from "../../threads/messages.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { RaftReport } from "../../runtime/threads/messages.ts";
 import type { Peers } from "../raft/peers.ts";
 import type { ClusterView } from "./status.ts";
 

@@ -6,8 +6,8 @@
  * still has work: it exchanges the health of endpoints, takes over drains, and reports the reason to operators.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../base/reason.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
 
 /** Errors that end without a restart, when an operator has made room or repaired the disk. */
 const PASSING = new Set("ENOSPC EDQUOT EFBIG EROFS EIO EACCES EPERM EMFILE ENFILE".split(" "));

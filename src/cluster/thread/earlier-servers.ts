@@ -10,15 +10,15 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { SavedCluster } from "../../revision/changes.ts";
-import type { ClusterDocument } from "../../revision/documents.ts";
-import { UPGRADED_FILE } from "../../revision/revision.ts";
-import type { Standing } from "../../revision/served.ts";
-import { logProblem, parseRows, stateFile } from "../../state-files/state-file.ts";
-import { writePieces } from "../../state-files/write-file.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { logProblem, parseRows, stateFile } from "../../state/files/state-file.ts";
+import { writePieces } from "../../state/files/write-file.ts";
+import type { SavedCluster } from "../../state/revision/changes.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
+import { UPGRADED_FILE } from "../../state/revision/revision.ts";
+import type { Standing } from "../../state/revision/served.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 
 const FILE_NAME = "earlier-servers.json";

@@ -3,9 +3,10 @@
  * Metrics of the cluster thread. It writes them into shared memory, and the control thread reads
  * them for each scrape, so without scrapes they cost nothing.
  */
-import { addDurations } from "../../dataplane/durations.ts";
-import { HISTOGRAM_WORDS } from "../../layout/gen/counters.ts";
-import { durationSamples, type Family, family, single } from "../../telemetry/metrics.ts";
+
+import { HISTOGRAM_WORDS } from "../../base/layout/gen/counters.ts";
+import { addDurations } from "../../runtime/dataplane/durations.ts";
+import { durationSamples, type Family, family, single } from "../../runtime/telemetry/metrics.ts";
 
 /** Metrics of one number each, in the order of their words. */
 const ROWS = {

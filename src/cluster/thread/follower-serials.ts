@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Passes on the serials that followers have used for updates of their own (src/features/takeover). */
-import type { FollowerStatus } from "../../revision/followers.ts";
-import type { FollowerSerials } from "../../threads/messages.ts";
+
+import type { FollowerSerials } from "../../runtime/threads/messages.ts";
+import type { FollowerStatus } from "../../state/revision/followers.ts";
 
 const EVERY_MS = 1000;
 /** In one message. The followers repeat theirs until the cluster has passed them. */

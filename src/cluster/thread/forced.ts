@@ -10,14 +10,14 @@
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import type { ForcedState } from "../../health/verdict.ts";
-import { expireForced, shiftForced, subjectText } from "../../planning/forced.ts";
-import { lastIndex } from "../../raft/log.ts";
-import type { Raft } from "../../raft/state.ts";
-import { type Command, currentNumber } from "../../revision/changes.ts";
-import type { ClusterAnswers, ClusterQuestion } from "../../revision/documents.ts";
-import { peekForced } from "../../state-files/forced-file.ts";
-import type { Log } from "../../telemetry/log.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { peekForced } from "../../state/files/forced-file.ts";
+import { lastIndex } from "../../state/raft/log.ts";
+import type { Raft } from "../../state/raft/state.ts";
+import { type Command, currentNumber } from "../../state/revision/changes.ts";
+import type { ClusterAnswers, ClusterQuestion } from "../../state/revision/documents.ts";
+import type { ForcedState } from "../../steering/health/verdict.ts";
+import { expireForced, shiftForced, subjectText } from "../../steering/planning/forced.ts";
 import type { Agreement } from "./agreement.ts";
 import type { ClusterClock } from "./clock.ts";
 import type { Notifier } from "./notifier.ts";

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gathers what a server of a cluster knows of itself and of the others. */
 
-import type { RaftCluster } from "../../config/node/cluster.ts";
-import { lastIndex } from "../../raft/log.ts";
-import type { Raft } from "../../raft/state.ts";
-import type { Message } from "../../raft/types.ts";
-import type { ClusterState } from "../../revision/changes.ts";
-import type { Log } from "../../telemetry/log.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { RaftCluster } from "../../state/config/node/cluster.ts";
+import { lastIndex } from "../../state/raft/log.ts";
+import type { Raft } from "../../state/raft/state.ts";
+import type { Message } from "../../state/raft/types.ts";
+import type { ClusterState } from "../../state/revision/changes.ts";
 import { type WithRoster } from "../identity/roster.ts";
 import { type History, hasCaughtUp, historyOf, isForeign, mayElect } from "../raft/history.ts";
 import type { LogOrigin } from "../raft/log-origin.ts";

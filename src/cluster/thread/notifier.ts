@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Announces to the main thread what servers have agreed on. */
 import { setTimeout as pause } from "node:timers/promises";
-import { currentNumber, type Outcome, type SavedCluster } from "../../revision/changes.ts";
-import type { RaftReport, RevisionLoaded, StagedRevision } from "../../threads/messages.ts";
+import type { RaftReport, RevisionLoaded, StagedRevision } from "../../runtime/threads/messages.ts";
+import { currentNumber, type Outcome, type SavedCluster } from "../../state/revision/changes.ts";
 import { isDiskError } from "./disk.ts";
 import type { Store } from "./store.ts";
 

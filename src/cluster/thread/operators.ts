@@ -9,10 +9,10 @@
 import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
-import { receiveFrames, sendFrame } from "../../net/frames.ts";
-import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
-import type { ClusterQuestion } from "../../revision/documents.ts";
-import { explainShortage } from "../../system/budget/room.ts";
+import { explainShortage } from "../../base/system/budget/room.ts";
+import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
+import { CHANGE_SIZE_MAX } from "../../state/revision/changes.ts";
+import type { ClusterQuestion } from "../../state/revision/documents.ts";
 import type { InviteQuestion } from "../identity/invitations.ts";
 import type { VaultQuestion } from "../keys/vault.ts";
 import type { RecoverQuestion } from "../raft/recover.ts";

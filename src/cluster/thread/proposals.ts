@@ -4,11 +4,11 @@
  * in src/features/cluster/control).
  */
 import { randomUUID } from "node:crypto";
-import { currentNumber } from "../../revision/changes.ts";
-import type { ChangeRequest, PromotionDocument } from "../../revision/documents.ts";
-import { type FileDigest, SHARED_CONFIG_NAME, treeChanges } from "../../revision/revision.ts";
-import { unreviewed } from "../../revision/rollout.ts";
-import type { PromotionProposed, RevisionProposed } from "../../threads/messages.ts";
+import type { PromotionProposed, RevisionProposed } from "../../runtime/threads/messages.ts";
+import { currentNumber } from "../../state/revision/changes.ts";
+import type { ChangeRequest, PromotionDocument } from "../../state/revision/documents.ts";
+import { type FileDigest, SHARED_CONFIG_NAME, treeChanges } from "../../state/revision/revision.ts";
+import { unreviewed } from "../../state/revision/rollout.ts";
 import { digestOf } from "./files.ts";
 import type { Store } from "./store.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * One timer for all that this thread does every second: to wake an idle thread costs more than most of
- * that work. Messages to the same server then also leave in one piece (src/net/frames.ts).
+ * that work. Messages to the same server then also leave in one piece (src/runtime/net/frames.ts).
  */
 
 export const PULSE_MS = 1000;

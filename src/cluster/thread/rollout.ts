@@ -1,23 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Rolls a revision out in stages: reports what this server makes of it, and moves it on or withdraws
- * it if this is the server that decides (src/revision/rollout-progress.ts).
+ * it if this is the server that decides (src/state/revision/rollout-progress.ts).
  *
  * With the servers' own log the leader decides. With an etcd it is the first server by name that is
- * there. Two that decide at the same time do no harm (O2 of src/revision/rollout.ts).
+ * there. Two that decide at the same time do no harm (O2 of src/state/revision/rollout.ts).
  */
-import { listText } from "../../base/list-text.ts";
-import { type ClusterState, type RolledOut, stagedRevision } from "../../revision/changes.ts";
-import type { MoveRequest, PromotionDocument, RolloutDocument } from "../../revision/documents.ts";
-import type { Revision } from "../../revision/revision.ts";
+import { listText } from "../../base/common/list-text.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { ClusterReport, RolloutMoved } from "../../runtime/threads/messages.ts";
+import { type ClusterState, type RolledOut, stagedRevision } from "../../state/revision/changes.ts";
+import type {
+  MoveRequest,
+  PromotionDocument,
+  RolloutDocument,
+} from "../../state/revision/documents.ts";
+import type { Revision } from "../../state/revision/revision.ts";
 import {
   isRunning,
   nextStage,
   placeText,
   type Rollout,
   type RolloutMove,
-} from "../../revision/rollout.ts";
-import type { StageFigures } from "../../revision/rollout-guard.ts";
+} from "../../state/revision/rollout.ts";
+import type { StageFigures } from "../../state/revision/rollout-guard.ts";
 import {
   decideStage,
   guardsOf,
@@ -27,9 +33,7 @@ import {
   type StageServer,
   type StageStatus,
   type StageWatch,
-} from "../../revision/rollout-progress.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { ClusterReport, RolloutMoved } from "../../threads/messages.ts";
+} from "../../state/revision/rollout-progress.ts";
 import type { ServerStatus } from "./status.ts";
 
 /** Time without a poll, because the machine slept, is no time of a stage. */

@@ -8,12 +8,16 @@
  */
 
 import { join } from "node:path";
-import type { EtcdCluster, RaftCluster } from "../../config/node/cluster.ts";
-import type { AuditDocument } from "../../documents/documents.ts";
-import type { ClusterDocument, RevisionFiles, ServerOptions } from "../../revision/documents.ts";
-import { CLUSTER_SOCKET_NAME } from "../../revision/revision.ts";
-import { createLog, type Log } from "../../telemetry/log.ts";
-import type { RaftCommand, RaftData, RaftReport } from "../../threads/messages.ts";
+import { createLog, type Log } from "../../runtime/telemetry/log.ts";
+import type { RaftCommand, RaftData, RaftReport } from "../../runtime/threads/messages.ts";
+import type { EtcdCluster, RaftCluster } from "../../state/config/node/cluster.ts";
+import type { AuditDocument } from "../../state/documents/documents.ts";
+import type {
+  ClusterDocument,
+  RevisionFiles,
+  ServerOptions,
+} from "../../state/revision/documents.ts";
+import { CLUSTER_SOCKET_NAME } from "../../state/revision/revision.ts";
 import { openPassing, type PassOn } from "../follow/passed.ts";
 import type { Admission } from "../identity/admission.ts";
 import { isAboutInvitations } from "../identity/invitations.ts";

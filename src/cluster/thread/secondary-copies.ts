@@ -8,9 +8,9 @@
  *   signed  A follower takes a piece only with the signature of a voter, so a relay cannot forge a zone.
  */
 import { decode } from "@msgpack/msgpack";
-import type { FollowCluster } from "../../config/node/follow.ts";
-import { COPY_LINE, type CopyQuestion } from "../../dataplane/transfer-link.ts";
-import type { RaftData } from "../../threads/messages.ts";
+import { COPY_LINE, type CopyQuestion } from "../../runtime/dataplane/transfer-link.ts";
+import type { RaftData } from "../../runtime/threads/messages.ts";
+import type { FollowCluster } from "../../state/config/node/follow.ts";
 import { isUnknownQuestion } from "../fixed-texts.ts";
 import type { Signed } from "../follow/frames.ts";
 import type { WithRoster } from "../identity/roster.ts";

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The status that a server sends to the others, and the summary of all of them for operators. */
 
-import { type ListenAddress, listenText } from "../../config/listen.ts";
-import type { VantageReport } from "../../health/types.ts";
-import { membersOf, termAt } from "../../raft/log.ts";
-import { serverOf } from "../../raft/members.ts";
-import type { Raft } from "../../raft/state.ts";
-import type { NodeId } from "../../raft/types.ts";
-import { type ClusterState, currentNumber, stagedRevision } from "../../revision/changes.ts";
-import type { ClusterDocument, ClusterMember } from "../../revision/documents.ts";
-import type { StageStatus } from "../../revision/rollout-progress.ts";
+import type { ClusterReport } from "../../runtime/threads/messages.ts";
+import { type ListenAddress, listenText } from "../../state/config/listen.ts";
+import { membersOf, termAt } from "../../state/raft/log.ts";
+import { serverOf } from "../../state/raft/members.ts";
+import type { Raft } from "../../state/raft/state.ts";
+import type { NodeId } from "../../state/raft/types.ts";
+import { type ClusterState, currentNumber, stagedRevision } from "../../state/revision/changes.ts";
+import type { ClusterDocument, ClusterMember } from "../../state/revision/documents.ts";
+import type { StageStatus } from "../../state/revision/rollout-progress.ts";
 import {
   compareServers,
   type ServerReport,
   type Standing,
   type StoreStanding,
-} from "../../revision/served.ts";
-import type { ClusterReport } from "../../threads/messages.ts";
+} from "../../state/revision/served.ts";
+import type { VantageReport } from "../../steering/health/types.ts";
 import { isRefusal } from "../fixed-texts.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import type { History } from "../raft/history.ts";

@@ -15,7 +15,7 @@
  *   K1  A revision is added to the list only when all its files are on disk.
  *   K2  In config/ only changed files are replaced, each as a whole, and azimuth.yaml last. All are
  *       written before the first is replaced, so a full disk leaves the previous revision whole.
- *       The watcher leaves them alone until the revision is loaded (src/reload/changed-files.ts).
+ *       The watcher leaves them alone until the revision is loaded (src/reconciler/reload/changed-files.ts).
  *   K3  Files of the previous revision are removed only when the latest one is in force. Until
  *       then, which may be long if the latest is refused, the previous revision has all its files.
  *       Only those go earlier whose paths the latest one needs as folders, or the other way round.
@@ -33,6 +33,9 @@ import {
 import { dirname, join, relative } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
+import { makeFolder } from "../../base/system/folder.ts";
+import type { StagedRevision } from "../../runtime/threads/messages.ts";
+import { syncFolder, writePieces } from "../../state/files/write-file.ts";
 import {
   applyCommand,
   type ClusterState,
@@ -44,7 +47,7 @@ import {
   type SavedCluster,
   savedOf,
   stagedRevision,
-} from "../../revision/changes.ts";
+} from "../../state/revision/changes.ts";
 import {
   FILES_FOLDER,
   type FileDigest,
@@ -62,10 +65,7 @@ import {
   STAGED_LOADED,
   type Tree,
   treeText,
-} from "../../revision/revision.ts";
-import { syncFolder, writePieces } from "../../state-files/write-file.ts";
-import { makeFolder } from "../../system/folder.ts";
-import type { StagedRevision } from "../../threads/messages.ts";
+} from "../../state/revision/revision.ts";
 import { isDiskError, type Persist } from "./disk.ts";
 import { type Files, openFiles, writeDurable } from "./files.ts";
 

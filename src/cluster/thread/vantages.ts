@@ -6,7 +6,7 @@
  * A change is sent to all other servers at once. It is also part of the status that they request
  * every second, for servers that were not connected.
  */
-import type { VantageReport, Vantages } from "../../health/types.ts";
+import type { VantageReport, Vantages } from "../../steering/health/types.ts";
 import type { DatedVantage, ServerStatus } from "./status.ts";
 
 export interface VantageBoard {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A challenge as a row of the store, and as the records that it adds to its zone. */
 import * as z from "zod";
-import { Class, Type } from "../../dns/iana.ts";
-import type { ResourceRecord } from "../../dns/message.ts";
-import { isSubdomain, nameFromText, nameToText, parentName } from "../../dns/names.ts";
-import { equalRdata } from "../../dns/rdata.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import type { Write } from "../../store/transaction.ts";
-import { type RRset, rrsetKey } from "../../zone/records.ts";
+import { Class, Type } from "../../dns/protocol/iana.ts";
+import type { ResourceRecord } from "../../dns/protocol/message.ts";
+import { isSubdomain, nameFromText, nameToText, parentName } from "../../dns/protocol/names.ts";
+import { equalRdata } from "../../dns/protocol/rdata.ts";
+import { type RRset, rrsetKey } from "../../dns/zone/records.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import type { Write } from "../../state/store/transaction.ts";
 import type { ChallengePlace } from "./place.ts";
 
 export const CHALLENGE_SCOPE = "acme";

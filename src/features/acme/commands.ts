@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for ACME challenges: `azimuth acme <verb>`. */
 
-import { absentLines } from "../../base/absent-text.ts";
-import { challengeName } from "../../documents/challenge-name.ts";
-import type { ChallengeStatus } from "../../documents/documents.ts";
-import { durationCheck, nameCheck } from "../../terminal/checks.ts";
-import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
-import { ask, type ServerContext } from "../../terminal/request.ts";
-import { cell, printable, tableText } from "../../terminal/table.ts";
-import { type ArgumentRow, type GroupRow, ofServer } from "../../terminal/verb-rows.ts";
+import { absentLines } from "../../base/common/absent-text.ts";
+import { durationCheck, nameCheck } from "../../runtime/terminal/checks.ts";
+import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
+import { ask, type ServerContext } from "../../runtime/terminal/request.ts";
+import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
+import { type ArgumentRow, type GroupRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
+import { challengeName } from "../../state/documents/challenge-name.ts";
+import type { ChallengeStatus } from "../../state/documents/documents.ts";
 
 const PATH = "/api/v1/acme";
 

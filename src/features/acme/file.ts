@@ -6,10 +6,10 @@
  * A challenge waits for its journal. Otherwise another server could end it before the store has its
  * record, which would then stay for ever.
  */
-import { reasonOf } from "../../base/reason.ts";
-import type { Host } from "../../service-host/service.ts";
-import { logProblem, parseRows, stateFile } from "../../state-files/state-file.ts";
-import { updatesFinder } from "../../state-files/updates-file.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { logProblem, parseRows, stateFile } from "../../state/files/state-file.ts";
+import { updatesFinder } from "../../state/files/updates-file.ts";
 import {
   CHALLENGE_SCOPE,
   type Challenge,

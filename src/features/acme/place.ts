@@ -13,11 +13,17 @@
  *   P3  With `mayRead`, other zones count as absent. A name outside the caller's zones is denied,
  *       whether this server has it or not.
  */
-import { Type } from "../../dns/iana.ts";
-import { equalName, lowerName, nameFromText, nameToText, parentName } from "../../dns/names.ts";
-import type { TableViews } from "../../table/reader.ts";
-import { sourceZone, type ZonePlace, zoneNode } from "../../table/zone-records.ts";
-import type { RRset } from "../../zone/records.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import {
+  equalName,
+  lowerName,
+  nameFromText,
+  nameToText,
+  parentName,
+} from "../../dns/protocol/names.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { TableViews } from "../../serving/table/reader.ts";
+import { sourceZone, type ZonePlace, zoneNode } from "../../serving/table/zone-records.ts";
 
 export interface ChallengePlace {
   readonly zone: string;

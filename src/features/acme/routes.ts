@@ -6,19 +6,18 @@
  * Traefik and others also use. So these programs need only the address and a token.
  */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { Type } from "../../dns/iana.ts";
-import { nameFromText } from "../../dns/names.ts";
-import type { ChallengeReply, ChallengeRequest } from "../../documents/documents.ts";
-import { digestTag } from "../../http/condition.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { digestTag } from "../../runtime/http/condition.ts";
 import {
   fieldReply,
   jsonReply,
   type Problem,
   problemReply,
   type Reply,
-} from "../../http/problem.ts";
-import { type Holder, mayRead, refuseWrite } from "../../http/rights.ts";
+} from "../../runtime/http/problem.ts";
+import { type Holder, mayRead, refuseWrite } from "../../runtime/http/rights.ts";
 import {
   CHANGED,
   list,
@@ -27,8 +26,9 @@ import {
   one,
   type RouteRow,
   routeOf,
-} from "../../http/route.ts";
-import { DURATION_WORDS, parseDuration } from "../../planning/forced-order.ts";
+} from "../../runtime/http/route.ts";
+import type { ChallengeReply, ChallengeRequest } from "../../state/documents/documents.ts";
+import { DURATION_WORDS, parseDuration } from "../../steering/planning/forced-order.ts";
 import { type ChallengeService, service } from "./service.ts";
 
 const route = routeOf(service);

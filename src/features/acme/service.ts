@@ -14,25 +14,25 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { listAbsent } from "../../base/absent-text.ts";
-import { reasonOf } from "../../base/reason.ts";
-import type { ResourceRecord } from "../../dns/message.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
-import { CHALLENGE_LABEL, challengeName } from "../../documents/challenge-name.ts";
+import { listAbsent } from "../../base/common/absent-text.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { attempts } from "../../base/system/attempts.ts";
+import type { ResourceRecord } from "../../dns/protocol/message.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import type { StoreChanges } from "../../reconciler/desired/store.ts";
+import { changedTypes } from "../../reconciler/live-review/rollout.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { createTurns } from "../../runtime/http/turns.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { CHALLENGE_LABEL, challengeName } from "../../state/documents/challenge-name.ts";
 import type {
   ChallengeReply,
   ChallengeRequest,
   ChallengeStatus,
-} from "../../documents/documents.ts";
-import { createTurns } from "../../http/turns.ts";
-import { changedTypes } from "../../live-review/rollout.ts";
-import type { StoreChanges } from "../../runtime-config/store.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { servingOf } from "../../store/progress.ts";
-import type { Write } from "../../store/transaction.ts";
-import { zoneScope } from "../../store/zone-rows.ts";
-import { attempts } from "../../system/attempts.ts";
-import { currentRoot } from "../../table/publish.ts";
+} from "../../state/documents/documents.ts";
+import { servingOf } from "../../state/store/progress.ts";
+import type { Write } from "../../state/store/transaction.ts";
+import { zoneScope } from "../../state/store/zone-rows.ts";
 import {
   CHALLENGE_SCOPE,
   type Challenge,

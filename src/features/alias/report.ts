@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The targets of ALIAS records for the operator: status of a zone, warnings, transitions and metrics. */
-import type { Resolved } from "../../alias/resolve.ts";
-import { aliasOf } from "../../base/alias-id.ts";
-import type { ZoneStatus } from "../../documents/documents.ts";
-import type { Ranked } from "../../http/ranked.ts";
-import type { Aliases } from "../../job-loop/aliases.ts";
-import type { Host, Service } from "../../service-host/service.ts";
-import { family } from "../../telemetry/metrics.ts";
+
+import { aliasOf } from "../../base/common/alias-id.ts";
+import type { Aliases } from "../../reconciler/jobs/aliases.ts";
+import type { Host, Service } from "../../reconciler/service-host/service.ts";
+import type { Ranked } from "../../runtime/http/ranked.ts";
+import { family } from "../../runtime/telemetry/metrics.ts";
+import type { Resolved } from "../../serving/alias/resolve.ts";
+import type { ZoneStatus } from "../../state/documents/documents.ts";
 
 type AliasStatus = NonNullable<ZoneStatus["aliases"]>[number];
 type State = Resolved["state"];

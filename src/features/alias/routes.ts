@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route for the targets of ALIAS records. */
 
-import { aliasShape } from "../../documents/schema-aliases.ts";
-import { rankedQuery, rankedReply } from "../../http/ranked.ts";
-import { list, type RouteRow, routeOf } from "../../http/route.ts";
+import { rankedQuery, rankedReply } from "../../runtime/http/ranked.ts";
+import { list, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { aliasShape } from "../../state/documents/schema-aliases.ts";
 import { service } from "./service.ts";
 
 const PATH = "/api/v1/aliases";

@@ -1,27 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Raises the serial of an unsigned zone when transfers get other addresses without an edit: for its ALIAS records, and
- * for flattened names by host names, sources, drains and schedules. A signer does that by itself (src/sign/windows.ts).
+ * for flattened names by host names, sources, drains and schedules. A signer does that by itself (src/serving/sign/windows.ts).
  *
  * The serial is raised in the store, so it is the same on all servers. A row beside it has a digest of the
  * addresses that it stands for: no change is missed across a restart or a change of the leader.
  */
 
-import { indexById } from "../../base/remembered.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { createFilter } from "../../base/sorted-list.ts";
-import type { Aliases } from "../../job-loop/aliases.ts";
-import { served } from "../../planning/state.ts";
-import { reachOf } from "../../resource/chain.ts";
-import { apexOf } from "../../resource/changes.ts";
-import { isPrimary } from "../../resource/roles.ts";
-import { namesIn } from "../../resource/steered-names.ts";
-import type { DesiredState, Pool, Zone } from "../../resource/types.ts";
-import { transferredAliases } from "../../runtime-config/wanted-transfers.ts";
-import type { Host, OtherRows } from "../../service-host/service.ts";
-import { textDigest } from "../../sign/offers.ts";
-import { choiceOf, isFlattened } from "../../steer/flatten.ts";
-import { listOrders, NO_ORDERS, type Orders } from "../../steer/orders.ts";
+import { indexById } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { createFilter } from "../../base/common/sorted-list.ts";
+import { transferredAliases } from "../../reconciler/desired/wanted-transfers.ts";
+import type { Aliases } from "../../reconciler/jobs/aliases.ts";
+import type { Host, OtherRows } from "../../reconciler/service-host/service.ts";
+import { textDigest } from "../../serving/sign/offers.ts";
+import { served } from "../../steering/planning/state.ts";
+import { reachOf } from "../../steering/resource/chain.ts";
+import { apexOf } from "../../steering/resource/changes.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import { namesIn } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, Pool, Zone } from "../../steering/resource/types.ts";
+import { choiceOf, isFlattened } from "../../steering/rules/flatten.ts";
+import { listOrders, NO_ORDERS, type Orders } from "../../steering/rules/orders.ts";
 
 export interface Serials {
   tick(): void;

@@ -3,10 +3,11 @@
  * Keeps the hidden policies of ALIAS records in the desired state, and reports on their targets. The
  * lookups are made and stored by the feature `discovery`.
  */
-import type { Lookup } from "../../discovery/types.ts";
-import { createAliases } from "../../job-loop/aliases.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { zoneScope } from "../../store/zone-rows.ts";
+
+import { createAliases } from "../../reconciler/jobs/aliases.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { zoneScope } from "../../state/store/zone-rows.ts";
+import type { Lookup } from "../../steering/discovery/types.ts";
 import { service as discoveryService } from "../discovery/service.ts";
 import { createReport, type Report } from "./report.ts";
 import { createSerials } from "./serials.ts";

@@ -8,12 +8,12 @@
  * withdraws the prefixes only when it is stopped, since nobody tests the server any more.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { type AgentLog, createTroubles } from "../../agent/log.ts";
-import type { AnycastConfig } from "../../config/node/anycast.ts";
-import type { NodeConfig } from "../../config/node.ts";
-import type { AnycastOrder } from "../../documents/documents.ts";
-import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
-import { askServer } from "../../terminal/client.ts";
+import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
+import { askServer } from "../../runtime/terminal/client.ts";
+import type { AnycastConfig } from "../../state/config/node/anycast.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import type { AnycastOrder } from "../../state/documents/documents.ts";
+import { type AgentLog, createTroubles } from "../../steering/agent/log.ts";
 import {
   type Decision,
   decide,

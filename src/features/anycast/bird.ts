@@ -7,7 +7,7 @@
  * follow; a line that begins with a space has the code of the one before. From 8000 on codes are errors.
  */
 import { connect } from "node:net";
-import type { AnycastConfig } from "../../config/node/anycast.ts";
+import type { AnycastConfig } from "../../state/config/node/anycast.ts";
 import { holdingOf, type Route } from "./daemon.ts";
 
 /** How long BIRD may take for a reply. Milliseconds. */

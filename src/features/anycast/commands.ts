@@ -8,8 +8,8 @@ import {
   type Verb,
   withActions,
   withConfig,
-} from "../../terminal/command.ts";
-import { config, configArgument } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/command.ts";
+import { config, configArgument } from "../../runtime/terminal/verb-rows.ts";
 
 /** Imported on first use. */
 const own = {

@@ -27,7 +27,7 @@ export interface Finding {
   readonly reason: string;
 }
 
-/** The state that an operator has forced on this server (src/planning/forced.ts). */
+/** The state that an operator has forced on this server (src/steering/planning/forced.ts). */
 export type Forced = "draining" | "down" | "up" | null;
 
 export interface Rules {

@@ -8,7 +8,7 @@
  */
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import type { AnycastConfig, AnycastPrefix } from "../../config/node/anycast.ts";
+import type { AnycastConfig, AnycastPrefix } from "../../state/config/node/anycast.ts";
 import { type Holding, holdingOf, type Route } from "./daemon.ts";
 
 /** Sends a command, and gives the lines of the reply. Rejects if ExaBGP refuses it. */

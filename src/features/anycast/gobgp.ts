@@ -3,7 +3,7 @@
  * GoBGP by its command `gobgp`: the API itself changes with its major versions, and the command that is
  * installed beside the daemon fits it.
  */
-import type { AnycastConfig, AnycastPrefix } from "../../config/node/anycast.ts";
+import type { AnycastConfig, AnycastPrefix } from "../../state/config/node/anycast.ts";
 import { holdingOf, type Route, type Run } from "./daemon.ts";
 
 /** Fields of `gobgp global rib --json` that only a learned path has: of version 3, and of 4. */

@@ -6,9 +6,9 @@
  * orders. So a state is reported only after the daemon has shown it, and it is read again and again.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { AgentLog } from "../../agent/log.ts";
-import { reasonOf } from "../../base/reason.ts";
-import type { AnycastReport } from "../../documents/documents.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { AnycastReport } from "../../state/documents/documents.ts";
+import type { AgentLog } from "../../steering/agent/log.ts";
 import type { Holding, Route } from "./daemon.ts";
 import type { Decision } from "./decide.ts";
 

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The process `azimuth announce`: runs until it is stopped; SIGHUP reads its configuration again. */
-import { type AgentLog, writeLogText } from "../../agent/log.ts";
-import { reasonOf } from "../../base/reason.ts";
-import type { NodeConfig } from "../../config/node.ts";
+
+import { reasonOf } from "../../base/common/reason.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import { type AgentLog, writeLogText } from "../../steering/agent/log.ts";
 import { type Announcer, startAnnouncer } from "./announcer.ts";
 
 /** How long open connections may keep a process that is done. Milliseconds. */

@@ -6,7 +6,7 @@
  * to time, and corrected.
  */
 import { execFile } from "node:child_process";
-import type { AnycastConfig } from "../../config/node/anycast.ts";
+import type { AnycastConfig } from "../../state/config/node/anycast.ts";
 import { createBird } from "./bird.ts";
 import type { Route, Run } from "./daemon.ts";
 import { type Ask, connectExabgp, createExabgp } from "./exabgp.ts";

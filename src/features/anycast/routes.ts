@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route that `azimuth announce` uses to exchange its state with the server. */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

@@ -6,12 +6,12 @@
  * out, each from a port of its own: one stuck thread among many is found, too.
  */
 import { connect } from "node:net";
-import type { ListenAddress } from "../../config/listen.ts";
-import { composeQuery } from "../../dns/compose.ts";
-import { EdnsOption, Rcode, rcodeText } from "../../dns/iana.ts";
-import { isMessage, readMessage } from "../../dns/message.ts";
-import { contains, parseAddress, parsePrefix } from "../../geo/prefix.ts";
-import { askUdp } from "../../net/ask-udp.ts";
+import { composeQuery } from "../../dns/protocol/compose.ts";
+import { EdnsOption, Rcode, rcodeText } from "../../dns/protocol/iana.ts";
+import { isMessage, readMessage } from "../../dns/protocol/message.ts";
+import { askUdp } from "../../runtime/net/ask-udp.ts";
+import type { ListenAddress } from "../../state/config/listen.ts";
+import { contains, parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
 import type { Finding } from "./decide.ts";
 import { interfaceAddresses, isLocalAddress } from "./local-address.ts";
 

@@ -5,17 +5,17 @@
  * drained it.
  */
 
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { defineService } from "../../reconciler/service-host/service.ts";
+import { type Family, single } from "../../runtime/telemetry/metrics.ts";
+import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import type {
   AnycastOrder,
   AnycastReport,
   AnycastStatus,
   ForcedStatus,
-} from "../../documents/documents.ts";
-import { warned } from "../../documents/symptom.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { defineService } from "../../service-host/service.ts";
-import { type Family, single } from "../../telemetry/metrics.ts";
-import type { TransitionRing } from "../../telemetry/transitions.ts";
+} from "../../state/documents/documents.ts";
+import { warned } from "../../state/documents/symptom.ts";
 import { service as statusService } from "../status/service.ts";
 
 export interface AnycastService {

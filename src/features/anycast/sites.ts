@@ -8,9 +8,9 @@
  */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { explainListenFailure } from "../../base/reason.ts";
-import type { AnycastConfig } from "../../config/node/anycast.ts";
-import { readBody, sendRequest } from "../../net/http-client.ts";
+import { explainListenFailure } from "../../base/common/reason.ts";
+import { readBody, sendRequest } from "../../runtime/net/http-client.ts";
+import type { AnycastConfig } from "../../state/config/node/anycast.ts";
 
 /** Milliseconds. It is part of a turn (N3 of decide.ts). */
 const WAIT_MS = 800;

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Starts `azimuth announce` with the same section `node` that a server would start with. */
-import { createAgentLog } from "../../agent/log.ts";
-import { readNode, salvageNode } from "../../config/salvage.ts";
-import { findLastGood } from "../../reload/find-last-good.ts";
-import { guardThread } from "../../telemetry/guard.ts";
-import { writeStderr } from "../../telemetry/stderr.ts";
+
+import { findLastGood } from "../../reconciler/reload/find-last-good.ts";
+import { guardThread } from "../../runtime/telemetry/guard.ts";
+import { writeStderr } from "../../runtime/telemetry/stderr.ts";
+import { readNode, salvageNode } from "../../state/config/salvage.ts";
+import { createAgentLog } from "../../steering/agent/log.ts";
 import { announcedIn, runAnnouncer } from "./main.ts";
 
 /** Gives the exit code. */

@@ -3,11 +3,11 @@
  * Notices that the store was lost, by a file beside it. A catalog that is made anew then lacks the zones of
  * the API, and secondaries would delete what may be the last copies. So it waits for the operator.
  */
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
-import type { Host } from "../../service-host/service.ts";
-import { logProblem, parseRows, stateFile } from "../../state-files/state-file.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { logProblem, parseRows, stateFile } from "../../state/files/state-file.ts";
 import { readStates } from "./rows.ts";
 
 const FILE_NAME = "produced.json";

@@ -13,20 +13,20 @@
  *       It is at least the UNIX time then, so that a store from a backup soon overtakes the secondaries.
  *   P4  One call of `next` looks at a bounded number of zones.
  */
-import { sameValue } from "../../base/same-value.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
-import type { DesiredState, ProducedCatalog } from "../../resource/types.ts";
-import { ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import { nextCount, type Transaction, type Write } from "../../store/transaction.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
+import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { nextCount, type Transaction, type Write } from "../../state/store/transaction.ts";
 import {
   putSerial,
   readZoneHead,
   SERIAL_KEY,
   writesOfRemovedZone,
   zoneScope,
-} from "../../store/zone-rows.ts";
-import { serialNewer } from "../../zone/serial.ts";
+} from "../../state/store/zone-rows.ts";
+import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import type { DesiredState, ProducedCatalog } from "../../steering/resource/types.ts";
 import {
   CATALOGS_SCOPE,
   type CatalogState,

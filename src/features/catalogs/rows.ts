@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The records of a produced catalog (RFC 9432 §4) as rows of the store, and the row of its state. */
 import { hash } from "node:crypto";
-import { Type } from "../../dns/iana.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
-import { rdatasFromText } from "../../dns/rdata-text.ts";
-import { labelsOf, zoneTest } from "../../resource/name-pattern.ts";
-import type { ProducedCatalog, Zone } from "../../resource/types.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import { nextCount, type Write } from "../../store/transaction.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { rdatasFromText } from "../../dns/protocol/rdata-text.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { nextCount, type Write } from "../../state/store/transaction.ts";
 import {
   baseOf,
   decodeRRset,
@@ -18,8 +17,9 @@ import {
   rowKey,
   writesOfNewZone,
   zoneScope,
-} from "../../store/zone-rows.ts";
-import { serialNewer } from "../../zone/serial.ts";
+} from "../../state/store/zone-rows.ts";
+import { labelsOf, zoneTest } from "../../steering/resource/name-pattern.ts";
+import type { ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 
 /** The key of a row is the apex of a catalog. */
 export const CATALOGS_SCOPE = "catalogs";

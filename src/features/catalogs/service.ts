@@ -7,12 +7,12 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { reasonOf } from "../../base/reason.ts";
-import { withChanges } from "../../base/sorted-list.ts";
-import { warned } from "../../documents/symptom.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
-import type { DesiredState, ProducedCatalog, Zone } from "../../resource/types.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { withChanges } from "../../base/common/sorted-list.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { warned } from "../../state/documents/symptom.ts";
+import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import type { DesiredState, ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 import { openLossGuard } from "./loss.ts";
 import { createProducer, type Producer } from "./producer.ts";
 import { CATALOGS_SCOPE, readStates } from "./rows.ts";

@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for clusters, which are servers that share one configuration. */
 
-import { isStagedId } from "../../base/staged-id.ts";
-import { parseDuration, parseSubject } from "../../planning/forced-order.ts";
-import type { StagesRequest } from "../../revision/documents.ts";
-import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
-import { must, reasonCheck } from "../../terminal/checks.ts";
+import { isStagedId } from "../../base/common/staged-id.ts";
+import { must, reasonCheck } from "../../runtime/terminal/checks.ts";
 import {
   type Call,
   type Commands,
@@ -13,9 +10,12 @@ import {
   type Verb,
   withActions,
   withServer,
-} from "../../terminal/command.ts";
-import { chooseConfig } from "../../terminal/config-path.ts";
-import { type OptionRow, ofServer } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/command.ts";
+import { chooseConfig } from "../../runtime/terminal/config-path.ts";
+import { type OptionRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
+import type { StagesRequest } from "../../state/revision/documents.ts";
+import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../state/revision/rollout.ts";
+import { parseDuration, parseSubject } from "../../steering/planning/forced-order.ts";
 import {
   type ChangeOptions,
   runApply,

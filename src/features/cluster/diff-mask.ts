@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps secrets out of the difference of two revisions, which ends in terminals, browsers and pull requests. */
 import { normalize } from "node:path";
-import { createSecretMask, NOT_SHOWN } from "../../config/inline-secrets.ts";
-import { parseConfig } from "../../config/steer-cut.ts";
-import { isMapping } from "../../resource/written.ts";
-import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
+import { createSecretMask, NOT_SHOWN } from "../../state/config/inline-secrets.ts";
+import { parseConfig } from "../../state/config/steer-cut.ts";
+import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
+import { isMapping } from "../../steering/resource/written.ts";
 
 type Mask = (line: string) => string;
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The servers of a cluster for the API: how far each one is, and hundreds of followers in parts. */
-import type { ClusterDocument } from "../../revision/documents.ts";
-import type { FollowerDocument } from "../../revision/followers.ts";
-import { progressOf } from "../../revision/progress.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
+import type { FollowerDocument } from "../../state/revision/followers.ts";
+import { progressOf } from "../../state/revision/progress.ts";
 import { commonWarningLines } from "./served-text.ts";
 
 export interface FleetQuery {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Servers that follow a cluster, as text for people. */
-import { partialRevision } from "../../base/partial-revision.ts";
-import type { ClusterDocument } from "../../revision/documents.ts";
-import type { FollowerDocument, FollowingDocument } from "../../revision/followers.ts";
-import { progressOf } from "../../revision/progress.ts";
-import { type Cell, cell, tableText } from "../../terminal/table.ts";
+import { partialRevision } from "../../base/common/partial-revision.ts";
+import { type Cell, cell, tableText } from "../../runtime/terminal/table.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
+import type { FollowerDocument, FollowingDocument } from "../../state/revision/followers.ts";
+import { progressOf } from "../../state/revision/progress.ts";
 
 /** Rows that are shown; JSON has all. */
 const SHOWN_MAX = 40;

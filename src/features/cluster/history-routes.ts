@@ -6,15 +6,19 @@
  */
 
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { noQuery, one, type RouteRequest, type RouteRow, route } from "../../http/route.ts";
-import type { ControlView } from "../../http/view.ts";
-import { currentRevision, revisionBefore } from "../../revision/changes.ts";
-import type { HistoryRow, PreviewDocument, RollbackDocument } from "../../revision/documents.ts";
-import { rollbackReason } from "../../revision/revision.ts";
-import { changesShape, rollbackShape } from "../../revision/schemas.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { noQuery, one, type RouteRequest, type RouteRow, route } from "../../runtime/http/route.ts";
+import type { ControlView } from "../../runtime/http/view.ts";
+import { currentRevision, revisionBefore } from "../../state/revision/changes.ts";
+import type {
+  HistoryRow,
+  PreviewDocument,
+  RollbackDocument,
+} from "../../state/revision/documents.ts";
+import { rollbackReason } from "../../state/revision/revision.ts";
+import { changesShape, rollbackShape } from "../../state/revision/schemas.ts";
 import {
   answer,
   author,

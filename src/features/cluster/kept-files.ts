@@ -3,7 +3,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { digestOf } from "../../cluster/thread/files.ts";
-import { FILES_FOLDER, type FileDigest, parseTree, type Tree } from "../../revision/revision.ts";
+import {
+  FILES_FOLDER,
+  type FileDigest,
+  parseTree,
+  type Tree,
+} from "../../state/revision/revision.ts";
 
 export function treeOf(folder: string, digest: FileDigest): Tree {
   return parseTree(readKept(folder, digest).toString()) ?? new Map();

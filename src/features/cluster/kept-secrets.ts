@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Puts back the secrets that an export has left out of a checkout (src/config/inline-secrets.ts). */
+/** Puts back the secrets that an export has left out of a checkout (src/state/config/inline-secrets.ts). */
 import { hash } from "node:crypto";
-import { listText } from "../../base/list-text.ts";
-import { textOf } from "../../base/text.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { textOf } from "../../base/common/text.ts";
+import { readRegular } from "../../base/system/file.ts";
 import type { SharedFiles } from "../../cluster/client.ts";
-import { KEPT_SECRET } from "../../config/checkout.ts";
-import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
-import { readRegular } from "../../system/file.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { KEPT_SECRET } from "../../state/config/checkout.ts";
+import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import { ask, type ClusterContext } from "./run-context.ts";
 
 const NAMED_MAX = 5;
@@ -21,7 +21,7 @@ export async function restoreKeptSecrets(
   if (!text.includes(KEPT_SECRET)) return shared;
 
   const { findKeptSecrets, readInlineSecrets, replaceInlineSecrets } = await import(
-    "../../config/inline-secrets.ts"
+    "../../state/config/inline-secrets.ts"
   );
   const inForce = await fetchConfigInForce(context);
   const known = readInlineSecrets(inForce ?? readServerConfig(context));

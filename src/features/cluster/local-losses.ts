@@ -3,29 +3,33 @@
  * Finds the names that would lose addresses in the command itself, for servers up to version 0.3.0, whose preview
  * does not. Only those zone files are fetched in which a name begins or ceases to be steered.
  */
-import { reasonOf } from "../../base/reason.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { typesAt } from "../../dns/zone/owner-index.ts";
 import {
   createScratch,
   fetchZone,
   type RevisionConfig,
   type RevisionSource,
   readRevisionConfig,
-} from "../../compile/revision-files.ts";
-import { readZone } from "../../compile/zone.ts";
-import { lookupKey } from "../../discovery/lookups.ts";
-import { expandPools } from "../../discovery/pools.ts";
-import type { FindLookup, Found, Target } from "../../discovery/types.ts";
-import { nameFromText } from "../../dns/names.ts";
-import type { EndpointStatus, ForcedStatus } from "../../documents/documents.ts";
-import { addressWithPort } from "../../health/targets.ts";
-import type { ForcedState, JudgedStatus } from "../../health/verdict.ts";
-import type { PresentHealth } from "../../planning/lost-addresses.ts";
-import { zoneAbove } from "../../resource/changes.ts";
-import { hasOwnFile } from "../../resource/roles.ts";
-import { type Answering, ownersToKnow, reviewAddresses } from "../../review/addresses.ts";
-import type { RevisionFiles } from "../../revision/documents.ts";
-import type { FileDigest } from "../../revision/revision.ts";
-import { typesAt } from "../../zone/owner-index.ts";
+} from "../../reconciler/compile/revision-files.ts";
+import { readZone } from "../../reconciler/compile/zone.ts";
+import {
+  type Answering,
+  ownersToKnow,
+  reviewAddresses,
+} from "../../reconciler/review/addresses.ts";
+import type { EndpointStatus, ForcedStatus } from "../../state/documents/documents.ts";
+import type { RevisionFiles } from "../../state/revision/documents.ts";
+import type { FileDigest } from "../../state/revision/revision.ts";
+import { lookupKey } from "../../steering/discovery/lookups.ts";
+import { expandPools } from "../../steering/discovery/pools.ts";
+import type { FindLookup, Found, Target } from "../../steering/discovery/types.ts";
+import { addressWithPort } from "../../steering/health/targets.ts";
+import type { ForcedState, JudgedStatus } from "../../steering/health/verdict.ts";
+import type { PresentHealth } from "../../steering/planning/lost-addresses.ts";
+import { zoneAbove } from "../../steering/resource/changes.ts";
+import { hasOwnFile } from "../../steering/resource/roles.ts";
 
 export interface Revisions {
   readonly before: RevisionFiles["files"];

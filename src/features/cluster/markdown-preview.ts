@@ -7,7 +7,7 @@
  *                So it has no links, pictures, HTML or mentions.
  *   bounded      The whole has at most SIZE_MAX bytes, and says what it leaves out.
  */
-import { printable } from "../../terminal/table.ts";
+import { printable } from "../../runtime/terminal/table.ts";
 import type { DiffLine } from "./line-diff.ts";
 
 /** GitHub takes 65,536 characters in a comment. The rest is for text that the caller adds. Bytes. */

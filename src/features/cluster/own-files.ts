@@ -3,12 +3,12 @@
 
 import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
+import { readRegular } from "../../base/system/file.ts";
 import { type SharedFiles, sharedFiles } from "../../cluster/client.ts";
 import { treeDigest } from "../../cluster/thread/files.ts";
-import type { FileDigest } from "../../revision/revision.ts";
-import { writePieces } from "../../state-files/write-file.ts";
-import { readRegular } from "../../system/file.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { writePieces } from "../../state/files/write-file.ts";
+import type { FileDigest } from "../../state/revision/revision.ts";
 
 const FILE = "cluster/own-files";
 /** The digest of their list, which each review compares. */

@@ -5,7 +5,14 @@
  */
 import { hash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { PART_MAX } from "../../revision/changes.ts";
+import type { Readers } from "../../runtime/terminal/actions.ts";
+import {
+  askRemote,
+  type Method,
+  type RemoteServer,
+  type ServerReply,
+} from "../../runtime/terminal/client.ts";
+import { PART_MAX } from "../../state/revision/changes.ts";
 import {
   type ChangeResult,
   type ClusterQuestion,
@@ -13,15 +20,8 @@ import {
   type HistoryRow,
   type RevisionDocument,
   type RevisionFiles,
-} from "../../revision/documents.ts";
-import type { FileDigest, Revision } from "../../revision/revision.ts";
-import type { Readers } from "../../terminal/actions.ts";
-import {
-  askRemote,
-  type Method,
-  type RemoteServer,
-  type ServerReply,
-} from "../../terminal/client.ts";
+} from "../../state/revision/documents.ts";
+import type { FileDigest, Revision } from "../../state/revision/revision.ts";
 
 type Ask = (
   method: Method,

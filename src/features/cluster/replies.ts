@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the routes of a cluster share: fields of requests, and replies from answers of its thread. */
 import * as z from "zod";
-import { codeReply, fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { one } from "../../http/route.ts";
-import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../planning/forced-order.ts";
+import {
+  codeReply,
+  fieldReply,
+  jsonReply,
+  problemReply,
+  type Reply,
+} from "../../runtime/http/problem.ts";
+import { one } from "../../runtime/http/route.ts";
 import type {
   ChangeResult,
   ClusterAnswers,
@@ -11,8 +16,9 @@ import type {
   ClusterReply,
   HistoryRow,
   RevisionDocument,
-} from "../../revision/documents.ts";
-import { busyText } from "../../revision/rollout.ts";
+} from "../../state/revision/documents.ts";
+import { busyText } from "../../state/revision/rollout.ts";
+import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../steering/planning/forced-order.ts";
 import type { ClusterAccess } from "./service.ts";
 
 export const author = z

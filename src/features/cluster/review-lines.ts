@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The review of a revision as one list, for replies and logs. */
-import type { PreviewDocument } from "../../revision/documents.ts";
+import type { PreviewDocument } from "../../state/revision/documents.ts";
 
 export function warningsOf(review: Partial<PreviewDocument>): readonly string[] {
   const { harms = [], losses = [], broken = [], overridden = [], findings = [] } = review;

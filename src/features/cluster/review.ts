@@ -6,14 +6,14 @@
  * only with `--keep-addresses` or `--staged`. Anything in the list `broken` stops it unless `--force` is given.
  */
 
-import type { Fault } from "../../base/faults.ts";
-import { sameValue } from "../../base/same-value.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { sameValue } from "../../base/common/same-value.ts";
 import { readKeyAndDetail } from "../../cluster/fixed-texts.ts";
-import type { PreviewDocument } from "../../revision/documents.ts";
-import { SHARED_CONFIG_NAME, treeChanges } from "../../revision/revision.ts";
-import { request } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import { isConfirmed } from "../../terminal/terminal.ts";
+import { request } from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { isConfirmed } from "../../runtime/terminal/terminal.ts";
+import type { PreviewDocument } from "../../state/revision/documents.ts";
+import { SHARED_CONFIG_NAME, treeChanges } from "../../state/revision/revision.ts";
 import type { Revisions } from "./local-losses.ts";
 import { type ClusterContext, tryAsk } from "./run-context.ts";
 

@@ -6,8 +6,8 @@
 
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { textOf } from "../../base/text.ts";
-import type { ChangesDocument } from "../../revision/documents.ts";
+import { textOf } from "../../base/common/text.ts";
+import type { ChangesDocument } from "../../state/revision/documents.ts";
 import {
   FILES_FOLDER,
   type FileDigest,
@@ -15,8 +15,8 @@ import {
   type Tree,
   type TreeChanges,
   treeChanges,
-} from "../../revision/revision.ts";
-import type { Put } from "../../store/transaction.ts";
+} from "../../state/revision/revision.ts";
+import type { Put } from "../../state/store/transaction.ts";
 import { createDiffMasks } from "./diff-mask.ts";
 import type { RepairJob } from "./export-repair/job.ts";
 import { ofKept, readKept, treeOf } from "./kept-files.ts";

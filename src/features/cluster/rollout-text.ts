@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A rollout as text for people. */
-import type { RolloutDocument } from "../../revision/documents.ts";
-import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
+
+import { type Cell, cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
+import type { RolloutDocument } from "../../state/revision/documents.ts";
 import { timeText } from "./text.ts";
 
 /** What clients get of a revision that changes no policy. */

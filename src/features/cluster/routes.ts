@@ -8,25 +8,25 @@
  */
 
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { pageQuery } from "../../http/paging.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
-import { idField } from "../../resource/fields.ts";
-import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { pageQuery } from "../../runtime/http/paging.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { CHANGE_SIZE_MAX } from "../../state/revision/changes.ts";
 import type {
   FilePart,
   MoveRequest,
   PreviewDocument,
   RevisionFiles,
-} from "../../revision/documents.ts";
-import { isInside, SHARED_CONFIG_NAME } from "../../revision/revision.ts";
+} from "../../state/revision/documents.ts";
+import { isInside, SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import {
   STAGE_SECS_MAX,
   STAGES_WANTED,
   stagesTrouble,
   unreviewed,
-} from "../../revision/rollout.ts";
+} from "../../state/revision/rollout.ts";
+import { idField } from "../../steering/resource/fields.ts";
 import { fleetPage } from "./fleet-page.ts";
 import { historyRoutes } from "./history-routes.ts";
 import {

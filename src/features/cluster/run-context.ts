@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The context of the commands for clusters, and how they send a question to the cluster. */
-import type { ClusterAnswers, ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
-import { lazy } from "../../terminal/command.ts";
-import type { ServerContext } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+
+import { lazy } from "../../runtime/terminal/command.ts";
+import type { ServerContext } from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import type {
+  ClusterAnswers,
+  ClusterQuestion,
+  ClusterReply,
+} from "../../state/revision/documents.ts";
 import type { DiffLine } from "./line-diff.ts";
 import { askClusterRemote } from "./remote.ts";
 
 /** Imported on first use. */
 export const ownActions = {
-  check: lazy(async () => (await import("../../offline/offline.ts")).checkConfig),
+  check: lazy(async () => (await import("../../reconciler/offline/offline.ts")).checkConfig),
   sharedFiles: lazy(async () => (await import("../../cluster/client.ts")).sharedFiles),
   askCluster: lazy(async () => (await import("../../cluster/client.ts")).askCluster),
   localLosses: lazy(async () => (await import("./local-losses.ts")).localLosses),

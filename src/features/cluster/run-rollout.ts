@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth rollout`. Changes of the configuration are in run.ts. */
-import type { MoveRequest } from "../../revision/documents.ts";
-import { type ChangeFlags, confirmWarnings } from "../../terminal/confirm.ts";
-import { printDocument } from "../../terminal/context.ts";
-import { request } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+
+import { type ChangeFlags, confirmWarnings } from "../../runtime/terminal/confirm.ts";
+import { printDocument } from "../../runtime/terminal/context.ts";
+import { request } from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import type { MoveRequest } from "../../state/revision/documents.ts";
 import { rolloutText } from "./rollout-text.ts";
 import { isAwaited, watch, watchStage } from "./run.ts";
 import { ask, type ClusterContext, endWith } from "./run-context.ts";

@@ -11,34 +11,34 @@
 
 import { dirname } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { type Fault, hasError } from "../../base/faults.ts";
-import { textOf } from "../../base/text.ts";
+import { type Fault, hasError } from "../../base/common/faults.ts";
+import { textOf } from "../../base/common/text.ts";
 import type { SharedFiles } from "../../cluster/client.ts";
 import { refusesAsOlder } from "../../cluster/fixed-texts.ts";
-import { type Distrust } from "../../config/bounds.ts";
-import { revisionBefore } from "../../revision/changes.ts";
+import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
+import { jsonText, printDocument, printFaults, refuse } from "../../runtime/terminal/context.ts";
+import { findTokenFile, type RemoteOptions } from "../../runtime/terminal/remote.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { isColoured } from "../../runtime/terminal/terminal.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import { type Distrust } from "../../state/config/bounds.ts";
+import { revisionBefore } from "../../state/revision/changes.ts";
 import type {
   ClusterDocument,
   ClusterMember,
   RevisionFiles,
   RolloutDocument,
   StagesRequest,
-} from "../../revision/documents.ts";
-import { conditionOf, progressOf } from "../../revision/progress.ts";
+} from "../../state/revision/documents.ts";
+import { conditionOf, progressOf } from "../../state/revision/progress.ts";
 import {
   type FileDigest,
   rollbackReason,
   SHARED_CONFIG_NAME,
   treeText,
   wasInForce,
-} from "../../revision/revision.ts";
-import { busyText } from "../../revision/rollout.ts";
-import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
-import { jsonText, printDocument, printFaults, refuse } from "../../terminal/context.ts";
-import { findTokenFile, type RemoteOptions } from "../../terminal/remote.ts";
-import { printable } from "../../terminal/table.ts";
-import { isColoured } from "../../terminal/terminal.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+} from "../../state/revision/revision.ts";
+import { busyText } from "../../state/revision/rollout.ts";
 import { restoreKeptSecrets } from "./kept-secrets.ts";
 import { confirmReview, type ReviewOptions } from "./review.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";

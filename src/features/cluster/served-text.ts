@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the servers of a cluster serve, as text for people. */
 import { refusesAsOlder } from "../../cluster/fixed-texts.ts";
-import type { ClusterDocument } from "../../revision/documents.ts";
-import { progressOf } from "../../revision/progress.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
+import { progressOf } from "../../state/revision/progress.ts";
 import {
   type ComparedPart,
   describeSerials,
   FEW_COPIES,
   hasFewCopies,
   type Standing,
-} from "../../revision/served.ts";
+} from "../../state/revision/served.ts";
 
 /** Servers that are named in one line, and lines of one kind; JSON has all. */
 const NAMED_MAX = 10;

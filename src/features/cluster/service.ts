@@ -7,21 +7,21 @@
  * the start short.
  */
 
-import { reasonOf } from "../../base/reason.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { version } from "../../base/system/version.ts";
 import type { Cluster } from "../../cluster/access.ts";
 import type { LoadExchange } from "../../cluster/load/control.ts";
 import { openSignedZones } from "../../cluster/signed/control.ts";
 import { openSurveys } from "../../cluster/survey/control.ts";
 import type { Earlier } from "../../cluster/thread/earlier-servers.ts";
-import { createPool, runInPool } from "../../compile/pool.ts";
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import { watchCertificates } from "../../reload/expiries.ts";
-import type { ClusterReply, PromotionDocument } from "../../revision/documents.ts";
-import type { Tree, TreeChanges } from "../../revision/revision.ts";
-import type { ServerReport } from "../../revision/served.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { version } from "../../system/version.ts";
-import type { LastGood } from "../../threads/messages.ts";
+import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
+import { watchCertificates } from "../../reconciler/reload/expiries.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import type { ClusterReply, PromotionDocument } from "../../state/revision/documents.ts";
+import type { Tree, TreeChanges } from "../../state/revision/revision.ts";
+import type { ServerReport } from "../../state/revision/served.ts";
 import { service as drainService } from "../drain/service.ts";
 import { service as resourceService } from "../resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Documents of a cluster as text for people. */
-import { partialRevision } from "../../base/partial-revision.ts";
-import type { ClusterDocument, ClusterMember, HistoryRow } from "../../revision/documents.ts";
-import { type Cell, cell, paint, type Style, tableText } from "../../terminal/table.ts";
+import { partialRevision } from "../../base/common/partial-revision.ts";
+import { type Cell, cell, paint, type Style, tableText } from "../../runtime/terminal/table.ts";
+import type { ClusterDocument, ClusterMember, HistoryRow } from "../../state/revision/documents.ts";
 import { followersText, followingText, revisionCell } from "./follow-text.ts";
 import type { DiffLine } from "./line-diff.ts";
 import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";

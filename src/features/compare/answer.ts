@@ -5,11 +5,11 @@
  * Order, case, cookies, the octets of signatures and optional records are left out. So is all that follows a
  * CNAME, since servers differ in whether they follow it: its target is a question of its own.
  */
-import { EdnsOption, Rcode, rcodeText, Type, typeText } from "../../dns/iana.ts";
-import { type Message, type ResourceRecord, readClientSubnet } from "../../dns/message.ts";
-import { equalName, isSubdomain, lowerName, nameToText } from "../../dns/names.ts";
-import { canonicalRdata, rdataToText, validRdata } from "../../dns/rdata.ts";
-import { get32 } from "../../dns/sink.ts";
+import { EdnsOption, Rcode, rcodeText, Type, typeText } from "../../dns/protocol/iana.ts";
+import { type Message, type ResourceRecord, readClientSubnet } from "../../dns/protocol/message.ts";
+import { equalName, isSubdomain, lowerName, nameToText } from "../../dns/protocol/names.ts";
+import { canonicalRdata, rdataToText, validRdata } from "../../dns/protocol/rdata.ts";
+import { get32 } from "../../dns/protocol/sink.ts";
 
 export interface Answer {
   /** NOERROR, NODATA, referral, NXDOMAIN … */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth compare`. */
-import { parseServer, type ServerAddress } from "../../resource/server-address.ts";
-import { must, percentCheck } from "../../terminal/checks.ts";
+
+import { must, percentCheck } from "../../runtime/terminal/checks.ts";
 import {
   type Call,
   type Commands,
@@ -10,11 +10,12 @@ import {
   pathOf,
   type Verb,
   withActions,
-} from "../../terminal/command.ts";
-import { chooseConfig } from "../../terminal/config-path.ts";
-import { printDocument, refuse } from "../../terminal/context.ts";
-import type { Terminal } from "../../terminal/terminal.ts";
-import { color, exitCodes, json } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/command.ts";
+import { chooseConfig } from "../../runtime/terminal/config-path.ts";
+import { printDocument, refuse } from "../../runtime/terminal/context.ts";
+import type { Terminal } from "../../runtime/terminal/terminal.ts";
+import { color, exitCodes, json } from "../../runtime/terminal/verb-rows.ts";
+import { parseServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 import { compareText } from "./text.ts";
 
 /** Imported on first use. */

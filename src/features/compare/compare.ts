@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth compare`: finds the questions, has each one judged, and reports. */
-import { hasError } from "../../base/faults.ts";
-import { typeText } from "../../dns/iana.ts";
-import { compileAll } from "../../offline/compiled.ts";
-import { zoneAbove } from "../../resource/changes.ts";
-import { printServer, type ServerAddress } from "../../resource/server-address.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import { hasError } from "../../base/common/faults.ts";
+import { typeText } from "../../dns/protocol/iana.ts";
+import { compileAll } from "../../reconciler/offline/compiled.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { zoneAbove } from "../../steering/resource/changes.ts";
+import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 import { type CoveredZones, createZoneTally, isFromHere, listLimits } from "./coverage.ts";
 import { createJudge, type Judge, type Task } from "./judge.ts";
 import { createPlans } from "./plans.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a comparison has covered, and what it could not see. */
-import { listText } from "../../base/list-text.ts";
-import { printServer } from "../../resource/server-address.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { printServer } from "../../steering/resource/server-address.ts";
 import type { QueryFile } from "./query-file.ts";
 import type { Sides } from "./side.ts";
 import { CAUSES, type Outcome, type Question } from "./types.ts";

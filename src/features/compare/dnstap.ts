@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The queries in a file of dnstap: a Frame Stream of protocol buffers (https://dnstap.info). */
 import protobuf from "protobufjs/light.js";
-import { get32 } from "../../dns/sink.ts";
-import { type OctetReader, PIECE_SIZE_MAX } from "../../system/octet-reader.ts";
-import { DNSTAP_CONTENT_TYPE } from "../../telemetry/dnstap.ts";
+import { type OctetReader, PIECE_SIZE_MAX } from "../../base/system/octet-reader.ts";
+import { get32 } from "../../dns/protocol/sink.ts";
+import { DNSTAP_CONTENT_TYPE } from "../../runtime/telemetry/dnstap.ts";
 import { type CapturedQuery, queryOf } from "../what-if/capture.ts";
 
 const fields = {

@@ -6,9 +6,9 @@
  * a name is static: Knot gives it to every client that has no view. So a name counts as static only after clients
  * from around the world have got the same answers. All others go on to sweep.ts.
  */
-import { append } from "../../base/append.ts";
-import { getOrCompute, remembered } from "../../base/remembered.ts";
-import { Type } from "../../dns/iana.ts";
+import { append } from "../../base/common/append.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { Type } from "../../dns/protocol/iana.ts";
 import { RUN_DRAWS } from "./divided.ts";
 import type { Plans, SteeredQuestion } from "./plans.ts";
 import { createSampler, describeDraw, type Sampler } from "./sampler.ts";

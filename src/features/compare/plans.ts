@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the new configuration says: which names are steered, which clients it treats alike, and why. */
-import { policyText } from "../../base/alias-id.ts";
-import { getOrCompute } from "../../base/remembered.ts";
-import { typeText } from "../../dns/iana.ts";
-import type { Compiled } from "../../offline/compiled.ts";
-import { resourceOf } from "../../resource/changes.ts";
-import { createExplainer } from "../../service-host/explainer.ts";
+import { policyText } from "../../base/common/alias-id.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { typeText } from "../../dns/protocol/iana.ts";
+import type { Compiled } from "../../reconciler/offline/compiled.ts";
+import { createExplainer } from "../../reconciler/service-host/explainer.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
 import { type RegionMap, readRegionMap } from "./regions.ts";
 import type { Clients } from "./types.ts";
 

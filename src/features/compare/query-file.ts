@@ -7,13 +7,13 @@
  *       there are too many questions the rarest are only counted.
  */
 import { closeSync } from "node:fs";
-import { reasonOf } from "../../base/reason.ts";
-import { encodingOf } from "../../base/text.ts";
-import { Class, isMetaType, typeNumber } from "../../dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { cut, printPrefix } from "../../geo/prefix.ts";
-import { openRegular } from "../../system/file.ts";
-import { type OctetReader, PIECE_SIZE_MAX, readerOfFile } from "../../system/octet-reader.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { encodingOf } from "../../base/common/text.ts";
+import { openRegular } from "../../base/system/file.ts";
+import { type OctetReader, PIECE_SIZE_MAX, readerOfFile } from "../../base/system/octet-reader.ts";
+import { Class, isMetaType, typeNumber } from "../../dns/protocol/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { cut, printPrefix } from "../../steering/geo/prefix.ts";
 import { type CapturedQuery, capturedQueries, isCapture } from "../what-if/capture.ts";
 import { isDnstap, tappedQueries } from "./dnstap.ts";
 import type { Clients, Question } from "./types.ts";

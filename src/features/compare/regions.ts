@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Clients in every region of a map, in both address families. */
-import { getOrCompute } from "../../base/remembered.ts";
-import { geoLayers, regionOf } from "../../geo/layers.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { networksOf, v6NetworksOf } from "../../serving/table/map-networks.ts";
+import type { TableViews } from "../../serving/table/reader.ts";
+import { geoLayers, regionOf } from "../../steering/geo/layers.ts";
 import {
   keyHigh,
   keyLow,
@@ -9,10 +11,8 @@ import {
   parsePrefix,
   printPrefix,
   v4Octets,
-} from "../../geo/prefix.ts";
-import type { FoldedMap } from "../../geo/types.ts";
-import { networksOf, v6NetworksOf } from "../../table/map-networks.ts";
-import type { TableViews } from "../../table/reader.ts";
+} from "../../steering/geo/prefix.ts";
+import type { FoldedMap } from "../../steering/geo/types.ts";
 import type { Clients } from "./types.ts";
 
 export interface RegionMap {

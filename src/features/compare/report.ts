@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds up the outcomes by verdict and cause, and keeps the largest examples of each. */
-import { textOf } from "../../base/text.ts";
-import { typeNumber, typeText } from "../../dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { readRegular } from "../../system/file.ts";
+import { textOf } from "../../base/common/text.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { typeNumber, typeText } from "../../dns/protocol/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import {
   CAUSES,
   type Cause,

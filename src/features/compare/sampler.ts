@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Asks both servers one question, for one client after the other. */
-import { append } from "../../base/append.ts";
+import { append } from "../../base/common/append.ts";
 import { type Sides, Silent } from "./side.ts";
 import type { Draw } from "./statistics.ts";
 import type { Cause, Clients, Outcome, Question } from "./types.ts";

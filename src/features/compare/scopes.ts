@@ -8,7 +8,7 @@
  *
  * RFC 7871 §7.2.1.
  */
-import { keyHigh, type Prefix, parsePrefix } from "../../geo/prefix.ts";
+import { keyHigh, type Prefix, parsePrefix } from "../../steering/geo/prefix.ts";
 import type { RegionMap } from "./regions.ts";
 import type { Sampler } from "./sampler.ts";
 import type { Draw } from "./statistics.ts";

@@ -6,15 +6,15 @@
  * joined from two prepared parts, and a reply is parsed only if the rest of it is new.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { getOrCompute } from "../../base/remembered.ts";
-import { composeQuery } from "../../dns/compose.ts";
-import { isMessage, readMessage } from "../../dns/message.ts";
-import { nameFromText } from "../../dns/names.ts";
-import { exchange } from "../../net/exchange.ts";
-import { fetchZone } from "../../net/zone-client.ts";
-import { remoteAt } from "../../resource/address-remote.ts";
-import { printServer, type ServerAddress } from "../../resource/server-address.ts";
-import type { TransferRecord } from "../../transfer/receive.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { composeQuery } from "../../dns/protocol/compose.ts";
+import { isMessage, readMessage } from "../../dns/protocol/message.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { exchange } from "../../runtime/net/exchange.ts";
+import { fetchZone } from "../../runtime/net/zone-client.ts";
+import type { TransferRecord } from "../../serving/transfer/receive.ts";
+import { remoteAt } from "../../steering/resource/address-remote.ts";
+import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 import { type Answer, answerOf } from "./answer.ts";
 import { createUdpChannel } from "./udp-channel.ts";
 

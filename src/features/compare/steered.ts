@@ -9,7 +9,7 @@
  *   confirmed  A difference is reported only if a second sample has it too. The first may have met chance, a
  *       failover, or a server whose checks begin with the first query.
  */
-import { append } from "../../base/append.ts";
+import { append } from "../../base/common/append.ts";
 import type { Sampler } from "./sampler.ts";
 import {
   type Difference,

@@ -9,7 +9,7 @@
  *   no draw is dropped  If the servers have given a client different answers, a sample of its region shows that
  *       both give these answers there, or the client is asked again.
  */
-import { append } from "../../base/append.ts";
+import { append } from "../../base/common/append.ts";
 import { findDivided } from "./divided.ts";
 import type { SteeredQuestion } from "./plans.ts";
 import { describeDraw, type Sampler } from "./sampler.ts";

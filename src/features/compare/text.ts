@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The report of `azimuth compare` as text. */
-import { paint, printable } from "../../terminal/table.ts";
+import { paint, printable } from "../../runtime/terminal/table.ts";
 import type { CompareReport, ShownExample } from "./compare.ts";
 import { isHarmless, VERDICTS, type Verdict } from "./types.ts";
 

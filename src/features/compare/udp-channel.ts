@@ -2,7 +2,7 @@
 /**
  * Sends many queries to one server over UDP.
  *
- * A socket and timers for each query, as in src/net/ask-udp.ts, cost several times as much as the query itself.
+ * A socket and timers for each query, as in src/runtime/net/ask-udp.ts, cost several times as much as the query itself.
  * Here thousands of queries share a socket and one timer.
  *
  * Invariant
@@ -10,7 +10,7 @@
  */
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
-import type { ServerAddress } from "../../resource/server-address.ts";
+import type { ServerAddress } from "../../steering/resource/server-address.ts";
 
 /** Of one socket. A balancer chooses its server by the port, so all of them get some queries. */
 const QUERIES_MAX = 4096;

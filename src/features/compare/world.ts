@@ -5,10 +5,16 @@
  * The maps of the new server do not show how the old one divides its clients: it may have rules for states where
  * they have countries, or for networks. So the clients come from the built-in database and from each /8 as well.
  */
-import { getOrCompute, remembered } from "../../base/remembered.ts";
-import { readFolded } from "../../compile/folded-file.ts";
-import { contains, type Prefix, parsePrefix, printPrefix, v4Octets } from "../../geo/prefix.ts";
-import { privatePrefixes } from "../../geo/private.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { readFolded } from "../../reconciler/compile/folded-file.ts";
+import {
+  contains,
+  type Prefix,
+  parsePrefix,
+  printPrefix,
+  v4Octets,
+} from "../../steering/geo/prefix.ts";
+import { privatePrefixes } from "../../steering/geo/private.ts";
 import { createRegionMap, type RegionMap } from "./regions.ts";
 import type { Clients } from "./types.ts";
 

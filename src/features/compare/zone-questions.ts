@@ -3,14 +3,14 @@
  * Questions for all names of the configuration's zones, and for those that a transfer from the old server has: a
  * name that was lost is in no file of the new one.
  */
-import { Type, typeNumber } from "../../dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import type { Compiled } from "../../offline/compiled.ts";
-import { namesIn } from "../../resource/steered-names.ts";
-import type { Zone } from "../../resource/types.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { sourceZone, zoneRRsets } from "../../table/zone-records.ts";
-import type { TransferRecord } from "../../transfer/receive.ts";
+import { Type, typeNumber } from "../../dns/protocol/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import type { Compiled } from "../../reconciler/offline/compiled.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceZone, zoneRRsets } from "../../serving/table/zone-records.ts";
+import type { TransferRecord } from "../../serving/transfer/receive.ts";
+import { namesIn } from "../../steering/resource/steered-names.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 import type { Side } from "./side.ts";
 import type { Question } from "./types.ts";
 

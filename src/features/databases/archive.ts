@@ -7,10 +7,10 @@
  */
 
 import { createGunzip } from "node:zlib";
-import { reasonOf } from "../../base/reason.ts";
-import { metadataStart } from "../../mmdb/guard.ts";
-import { requireRoom } from "../../system/budget/room.ts";
-import { FILE_SIZE_MAX } from "../../system/file.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { FILE_SIZE_MAX } from "../../base/system/file.ts";
+import { metadataStart } from "../../steering/mmdb/guard.ts";
 
 /** Where a tar archive has the word `ustar`. */
 const MAGIC_AT = 257;

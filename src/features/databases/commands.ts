@@ -9,8 +9,8 @@ import {
   withActions,
   withConfig,
   withServer,
-} from "../../terminal/command.ts";
-import { chooseRemote } from "../../terminal/remote.ts";
+} from "../../runtime/terminal/command.ts";
+import { chooseRemote } from "../../runtime/terminal/remote.ts";
 import {
   type ArgumentRow,
   color,
@@ -19,7 +19,7 @@ import {
   json,
   type OptionRow,
   remote,
-} from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/verb-rows.ts";
 import type { DatabaseRequest } from "./install.ts";
 import {
   changeDatabaseOf,

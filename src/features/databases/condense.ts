@@ -6,11 +6,11 @@
  * A network is not divided beyond what a client subnet tells, nor for a small minority in other states of the same
  * country. Equal input gives equal octets.
  */
-import { continentOf } from "../../base/countries.ts";
-import { meansOf } from "../../geo/regions.ts";
-import { stateCode, stateName } from "../../geo/states.ts";
-import type { GeoRecord, WalkedDatabase } from "../../geo/types.ts";
-import { type Branch, NOTHING, writeMmdb } from "../../mmdb/write.ts";
+import { continentOf } from "../../base/common/countries.ts";
+import { meansOf } from "../../steering/geo/regions.ts";
+import { stateCode, stateName } from "../../steering/geo/states.ts";
+import type { GeoRecord, WalkedDatabase } from "../../steering/geo/types.ts";
+import { type Branch, NOTHING, writeMmdb } from "../../steering/mmdb/write.ts";
 
 /**
  * Prefix lengths. `most`: of the smallest network. Within one country, from `majority` on the state of MAJORITY counts

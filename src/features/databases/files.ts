@@ -25,13 +25,13 @@ import {
   statSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { builtinFile } from "../../compile/builtin-map.ts";
-import type { DatabaseConfig } from "../../config/node/databases.ts";
-import type { DatabaseStatus } from "../../documents/databases.ts";
-import { buildTime } from "../../mmdb/build-time.ts";
-import type { Version } from "../../net/download.ts";
-import { syncFolder, writePieces } from "../../state-files/write-file.ts";
-import { isRunning } from "../../system/running.ts";
+import { isRunning } from "../../base/system/running.ts";
+import { builtinFile } from "../../reconciler/compile/builtin-map.ts";
+import type { Version } from "../../runtime/net/download.ts";
+import type { DatabaseConfig } from "../../state/config/node/databases.ts";
+import type { DatabaseStatus } from "../../state/documents/databases.ts";
+import { syncFolder, writePieces } from "../../state/files/write-file.ts";
+import { buildTime } from "../../steering/mmdb/build-time.ts";
 
 /** The outcome of the last version that was checked. */
 const databaseStates = ["none", "updated", "refused", "restored"] as const;

@@ -27,27 +27,27 @@ import {
   statSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { hasError, severityOf } from "../../base/faults.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { textOf } from "../../base/text.ts";
-import { builtinFile, packagedFile } from "../../compile/builtin-map.ts";
-import { problemIn } from "../../compile/lists.ts";
-import { GEOFEED } from "../../compile/map.ts";
-import type { DatabaseConfig } from "../../config/node/databases.ts";
-import type { DatabaseOutcome, WhatIfReport } from "../../documents/databases.ts";
-import { stateCode } from "../../geo/states.ts";
-import { buildTime } from "../../mmdb/build-time.ts";
-import { readMmdb, walkMmdb } from "../../mmdb/mmdb.ts";
-import { createAuthorities } from "../../net/authorities.ts";
+import { hasError, severityOf } from "../../base/common/faults.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { textOf } from "../../base/common/text.ts";
+import { FILE_SIZE_MAX, readRegular } from "../../base/system/file.ts";
+import { builtinFile, packagedFile } from "../../reconciler/compile/builtin-map.ts";
+import { problemIn } from "../../reconciler/compile/lists.ts";
+import { GEOFEED } from "../../reconciler/compile/map.ts";
+import { createAuthorities } from "../../runtime/net/authorities.ts";
 import {
   type Downloaded,
   type DownloadRequest,
   download,
   type Version,
-} from "../../net/download.ts";
-import { readToken } from "../../net/token-file.ts";
-import { beginFile, syncFolder } from "../../state-files/write-file.ts";
-import { FILE_SIZE_MAX, readRegular } from "../../system/file.ts";
+} from "../../runtime/net/download.ts";
+import { readToken } from "../../runtime/net/token-file.ts";
+import type { DatabaseConfig } from "../../state/config/node/databases.ts";
+import type { DatabaseOutcome, WhatIfReport } from "../../state/documents/databases.ts";
+import { beginFile, syncFolder } from "../../state/files/write-file.ts";
+import { stateCode } from "../../steering/geo/states.ts";
+import { buildTime } from "../../steering/mmdb/build-time.ts";
+import { readMmdb, walkMmdb } from "../../steering/mmdb/mmdb.ts";
 import { whatIf } from "../what-if/what-if.ts";
 import { databaseIn } from "./archive.ts";
 import { condense } from "./condense.ts";

@@ -4,13 +4,13 @@
  * and the files.
  */
 import { readFileSync } from "node:fs";
-import { reasonOf } from "../../base/reason.ts";
-import { loadConfig } from "../../config/load.ts";
-import type { DatabaseConfig } from "../../config/node/databases.ts";
-import type { DatabaseOutcome, DatabaseStatus } from "../../documents/databases.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import { readRegular } from "../../system/file.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { readRegular } from "../../base/system/file.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { loadConfig } from "../../state/config/load.ts";
+import type { DatabaseConfig } from "../../state/config/node/databases.ts";
+import type { DatabaseOutcome, DatabaseStatus } from "../../state/documents/databases.ts";
 import { databaseStatus } from "./files.ts";
 import { type DatabaseRequest, putDatabase, rollbackDatabase, updateDatabase } from "./install.ts";
 

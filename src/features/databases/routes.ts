@@ -4,10 +4,14 @@
  * request, so that curl is enough. The reply comes when the version is in use or refused.
  */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import type { DatabaseChange, DatabaseReply, DatabaseRequest } from "../../documents/databases.ts";
-import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import type {
+  DatabaseChange,
+  DatabaseReply,
+  DatabaseRequest,
+} from "../../state/documents/databases.ts";
 import { type Databases, service } from "./service.ts";
 
 const route = routeOf(service);

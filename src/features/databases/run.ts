@@ -1,13 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `azimuth database`. */
 import { hash } from "node:crypto";
-import type { DatabaseChange, DatabaseOutcome, DatabaseStatus } from "../../documents/databases.ts";
-import { lazy } from "../../terminal/command.ts";
-import { jsonText, printDocument, refuse, type VerbContext } from "../../terminal/context.ts";
-import { ask, fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";
-import { type Cell, cell, printable, tableText } from "../../terminal/table.ts";
-import { isColoured } from "../../terminal/terminal.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { lazy } from "../../runtime/terminal/command.ts";
+import {
+  jsonText,
+  printDocument,
+  refuse,
+  type VerbContext,
+} from "../../runtime/terminal/context.ts";
+import {
+  ask,
+  fetchDocument,
+  printUnreadable,
+  type ServerContext,
+} from "../../runtime/terminal/request.ts";
+import { type Cell, cell, printable, tableText } from "../../runtime/terminal/table.ts";
+import { isColoured } from "../../runtime/terminal/terminal.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import type {
+  DatabaseChange,
+  DatabaseOutcome,
+  DatabaseStatus,
+} from "../../state/documents/databases.ts";
 import { whatIfText } from "../what-if/text.ts";
 import type { DatabaseRequest } from "./install.ts";
 

@@ -13,10 +13,18 @@
  */
 
 import { rm } from "node:fs/promises";
-import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/hash.ts";
+import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/common/hash.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { receiveFile } from "../../base/system/receive-file.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { builtinFile, packagedFile } from "../../compile/builtin-map.ts";
-import type { DatabaseConfig } from "../../config/node/databases.ts";
+import { builtinFile, packagedFile } from "../../reconciler/compile/builtin-map.ts";
+import type { StoreChanges } from "../../reconciler/desired/store.ts";
+import { defineService } from "../../reconciler/service-host/service.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
+import type { DatabaseConfig } from "../../state/config/node/databases.ts";
 import {
   DATABASE_SCOPE,
   type DatabaseOffer,
@@ -24,18 +32,10 @@ import {
   type DatabaseReply,
   type DatabaseRequest,
   type DatabaseStatus,
-} from "../../documents/databases.ts";
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import { buildTime } from "../../mmdb/build-time.ts";
-import type { GeoMap } from "../../resource/types.ts";
-import type { StoreChanges } from "../../runtime-config/store.ts";
-import { defineService } from "../../service-host/service.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import { receiveFile } from "../../system/receive-file.ts";
-import type { Log } from "../../telemetry/log.ts";
-import { type Family, family } from "../../telemetry/metrics.ts";
-import type { TransitionRing } from "../../telemetry/transitions.ts";
-import type { LastGood } from "../../threads/messages.ts";
+} from "../../state/documents/databases.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { buildTime } from "../../steering/mmdb/build-time.ts";
+import type { GeoMap } from "../../steering/resource/types.ts";
 import { type DatabaseNote, databaseStamp, databaseStatus, offeredTo, readNote } from "./files.ts";
 import { type ClusterPlace, createSharing, type Sharing } from "./sharing.ts";
 import { type DatabaseOrder, type DatabaseThread, startDatabaseThread } from "./thread.ts";

@@ -14,10 +14,10 @@
  */
 import { hash } from "node:crypto";
 import { basename } from "node:path";
-import { sameValue } from "../../base/same-value.ts";
-import type { DatabaseConfig } from "../../config/node/databases.ts";
-import { DATABASE_SCOPE } from "../../documents/databases.ts";
-import type { Key } from "../../store/transaction.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { DatabaseConfig } from "../../state/config/node/databases.ts";
+import { DATABASE_SCOPE } from "../../state/documents/databases.ts";
+import type { Key } from "../../state/store/transaction.ts";
 import { type DatabaseNote, noteIn } from "./files.ts";
 
 export interface SharedVersion {

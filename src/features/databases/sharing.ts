@@ -11,20 +11,20 @@ import { createHash } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
 import { open, rm, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { receiveFile } from "../../base/system/receive-file.ts";
 import { openLine } from "../../cluster/signed/line.ts";
-import type { DatabaseConfig } from "../../config/node/databases.ts";
+import type { ControlStore } from "../../reconciler/desired/store.ts";
+import type { DatabaseConfig } from "../../state/config/node/databases.ts";
 import {
   DATABASE_LINE,
   type DatabaseOutcome,
   type DatabasePiece,
   type DatabaseQuestion,
-} from "../../documents/databases.ts";
-import type { ControlStore } from "../../runtime-config/store.ts";
-import { writePieces } from "../../state-files/write-file.ts";
-import { readRegular } from "../../system/file.ts";
-import { receiveFile } from "../../system/receive-file.ts";
+} from "../../state/documents/databases.ts";
+import { writePieces } from "../../state/files/write-file.ts";
 import {
   agreementOf,
   type DatabaseNote,
@@ -213,7 +213,7 @@ function leavesPolls(
 }
 
 /**
- * A truncated feed is a sound one by itself, so it is compared with the row, by the rule of src/compile/lists.ts.
+ * A truncated feed is a sound one by itself, so it is compared with the row, by the rule of src/reconciler/compile/lists.ts.
  * A command has made that comparison already.
  */
 function isCut(

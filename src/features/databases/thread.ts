@@ -5,13 +5,13 @@
  */
 
 import { Worker } from "node:worker_threads";
-import { reasonOf } from "../../base/reason.ts";
-import type { DatabaseConfig } from "../../config/node/databases.ts";
-import type { DatabaseOutcome } from "../../documents/databases.ts";
-import { estimateMap } from "../../system/budget/estimates.ts";
-import { type RunningWork, runStoppable, type WorkOrder } from "../../system/budget/work.ts";
-import { sizeOf } from "../../system/file.ts";
-import { sizeHeap } from "../../system/heap.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { estimateMap } from "../../base/system/budget/estimates.ts";
+import { type RunningWork, runStoppable, type WorkOrder } from "../../base/system/budget/work.ts";
+import { sizeOf } from "../../base/system/file.ts";
+import { sizeHeap } from "../../base/system/heap.ts";
+import type { DatabaseConfig } from "../../state/config/node/databases.ts";
+import type { DatabaseOutcome } from "../../state/documents/databases.ts";
 import { noteFailure } from "./files.ts";
 
 export interface DatabaseJob {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Ends the hold of a source, on any server: marks it in the store, and waits for the server that looks up. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Host } from "../../service-host/service.ts";
-import { headWrite } from "../../store/lookup-rows.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { headWrite } from "../../state/store/lookup-rows.ts";
 import type { Answers } from "./answers.ts";
 import type { Looker } from "./looker.ts";
 

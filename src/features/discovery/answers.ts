@@ -7,19 +7,19 @@
  *       served before, without any source.
  *   A2  A lone change is applied at once, and a stream of them about once a second.
  */
-import { reasonOf } from "../../base/reason.ts";
-import { signingOf } from "../../config/node/section.ts";
-import { type Known, sourceOfKey } from "../../discovery/lookups.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import type { StoreChanges } from "../../runtime-config/store.ts";
-import type { Host } from "../../service-host/service.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { StoreChanges } from "../../reconciler/desired/store.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { signingOf } from "../../state/config/node/section.ts";
 import {
   createLookupBook,
   LOOKUP_SCOPE,
   type LookupBook,
   readLookups,
-} from "../../store/lookup-rows.ts";
-import type { Lag } from "../../store/progress.ts";
+} from "../../state/store/lookup-rows.ts";
+import type { Lag } from "../../state/store/progress.ts";
+import { type Known, sourceOfKey } from "../../steering/discovery/lookups.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
 import { createExpander, type Expander } from "./expander.ts";
 import { createPace } from "./pace.ts";
 

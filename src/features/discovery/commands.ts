@@ -7,10 +7,10 @@ import {
   withActions,
   withConfig,
   withServer,
-} from "../../terminal/command.ts";
-import { printDocument, refuse } from "../../terminal/context.ts";
-import { ask } from "../../terminal/request.ts";
-import { color, config, exitCodes, json, ofServer } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/command.ts";
+import { printDocument, refuse } from "../../runtime/terminal/context.ts";
+import { ask } from "../../runtime/terminal/request.ts";
+import { color, config, exitCodes, json, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import type { SourceStatus } from "./schemas.ts";
 import { sourcesText, triedText } from "./text.ts";
 

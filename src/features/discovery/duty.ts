@@ -5,8 +5,9 @@
  * The leader does both. Another server of the cluster stands in for single lookups that the leader
  * cannot make. A server that does not get the cluster's rows looks up for itself.
  */
-import type { Watch } from "../../discovery/watch.ts";
-import type { StoredLookup } from "../../store/lookup-rows.ts";
+
+import type { StoredLookup } from "../../state/store/lookup-rows.ts";
+import type { Watch } from "../../steering/discovery/watch.ts";
 
 /** `leader`: also a single server. */
 export type Duty = "leader" | "member" | "follower" | "alone";

@@ -5,13 +5,13 @@
  * The state is asked for often, so it is made again only after `renew`. Until then each lookup keeps
  * the answer that it was first given, whatever arrives meanwhile.
  */
-import { sameValue } from "../../base/same-value.ts";
-import { onlyAllowed } from "../../discovery/addresses.ts";
-import { foundOf, type Known, lookupKey } from "../../discovery/lookups.ts";
-import { expandPools, keepUnanswered } from "../../discovery/pools.ts";
-import type { FindLookup, Found, Lookup } from "../../discovery/types.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import { type Cut, createLimiter, type Limits } from "../../runtime-config/outside-limits.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { type Cut, createLimiter, type Limits } from "../../reconciler/desired/outside-limits.ts";
+import { onlyAllowed } from "../../steering/discovery/addresses.ts";
+import { foundOf, type Known, lookupKey } from "../../steering/discovery/lookups.ts";
+import { expandPools, keepUnanswered } from "../../steering/discovery/pools.ts";
+import type { FindLookup, Found, Lookup } from "../../steering/discovery/types.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
 
 /** It asks `find` for all that it wants at each call, and keeps the objects that do not change. */
 export type Expansion = (state: DesiredState, find: FindLookup) => DesiredState;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the forced states of endpoints from outside that are gone. Their ids rarely come back. */
 
-import type { ForcedState } from "../../health/verdict.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { resourceOf } from "../../resource/changes.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { ForcedState } from "../../steering/health/verdict.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
 
 /** A machine that is restarted under the same name keeps its drain for so long. Milliseconds. */
 export const GONE_MS = 3_600_000;

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gives the holds of sources their rules, and what the probes of this server find. */
 
-import { sameValue } from "../../base/same-value.ts";
-import { isAllowed } from "../../discovery/addresses.ts";
-import { lookupKey } from "../../discovery/lookups.ts";
-import { endpointIdOf, hasMember } from "../../discovery/members.ts";
-import type { Target } from "../../discovery/types.ts";
-import { type Guard, type Probed, reviewHold, type Watch } from "../../discovery/watch.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import type { DiscoverySource } from "../../resource/types-sources.ts";
-import type { Host } from "../../service-host/service.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { isAllowed } from "../../steering/discovery/addresses.ts";
+import { lookupKey } from "../../steering/discovery/lookups.ts";
+import { endpointIdOf, hasMember } from "../../steering/discovery/members.ts";
+import type { Target } from "../../steering/discovery/types.ts";
+import { type Guard, type Probed, reviewHold, type Watch } from "../../steering/discovery/watch.ts";
+import type { DiscoverySource } from "../../steering/resource/types-sources.ts";
 
 export interface Holds {
   /** Of the lookups of all sources. */

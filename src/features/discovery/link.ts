@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The control thread's end of the thread `discovery`, which runs only while there are lookups. */
 import { Worker } from "node:worker_threads";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { Lookup, SourceContext } from "../../discovery/types.ts";
-import type { SourceReport } from "../../discovery/watch.ts";
-import { sizeHeap } from "../../system/heap.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { sizeHeap } from "../../base/system/heap.ts";
+import type { Lookup, SourceContext } from "../../steering/discovery/types.ts";
+import type { SourceReport } from "../../steering/discovery/watch.ts";
 import type { WatchOrder } from "./thread.ts";
 
 export interface Link {

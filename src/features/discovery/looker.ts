@@ -7,12 +7,17 @@
  *   K1  A server serves its own results only while the rows cannot follow them. It goes back to the
  *       rows when they have caught up, so no client is moved back and forth.
  */
-import { sameValue } from "../../base/same-value.ts";
-import { foundOf, type Known } from "../../discovery/lookups.ts";
-import type { Lookup } from "../../discovery/types.ts";
-import { createWatch, type SourceReport, takeReport, type Watch } from "../../discovery/watch.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { LookupBook } from "../../store/lookup-rows.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { LookupBook } from "../../state/store/lookup-rows.ts";
+import { foundOf, type Known } from "../../steering/discovery/lookups.ts";
+import type { Lookup } from "../../steering/discovery/types.ts";
+import {
+  createWatch,
+  type SourceReport,
+  takeReport,
+  type Watch,
+} from "../../steering/discovery/watch.ts";
 import { type Duty, needsHelp, STAND_IN_AFTER_MS, standsIn } from "./duty.ts";
 import { createHolds, type Holds } from "./holds.ts";
 import { createLink, type Link } from "./link.ts";

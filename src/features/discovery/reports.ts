@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sources and lookups as documents, warnings, metrics and transitions. */
 
-import { allowedPart } from "../../discovery/addresses.ts";
-import { type Known, lookupKey, lookupText } from "../../discovery/lookups.ts";
-import { membersOf } from "../../discovery/members.ts";
-import type { Found, Lookup } from "../../discovery/types.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import type { DiscoverySource } from "../../resource/types-sources.ts";
-import type { Cut } from "../../runtime-config/outside-limits.ts";
-import type { Writer } from "../../store/lookup-rows.ts";
-import type { MetricName } from "../../telemetry/metric-rows/index.ts";
-import { type Family, family, single } from "../../telemetry/metrics.ts";
-import type { TransitionInput } from "../../telemetry/transitions.ts";
+import type { Cut } from "../../reconciler/desired/outside-limits.ts";
+import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
+import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
+import type { TransitionInput } from "../../runtime/telemetry/transitions.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import type { Writer } from "../../state/store/lookup-rows.ts";
+import { allowedPart } from "../../steering/discovery/addresses.ts";
+import { type Known, lookupKey, lookupText } from "../../steering/discovery/lookups.ts";
+import { membersOf } from "../../steering/discovery/members.ts";
+import type { Found, Lookup } from "../../steering/discovery/types.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { DiscoverySource } from "../../steering/resource/types-sources.ts";
 import type { LookupStatus, SourceStatus } from "./schemas.ts";
 
 /** What is served at one moment. */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for sources of endpoints, and for all that is looked up. */
-import { pageQuery, pageReply } from "../../http/paging.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { pageQuery, pageReply } from "../../runtime/http/paging.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
 import { lookupShape, sourceShape } from "./schemas.ts";
 import { service } from "./service.ts";
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The parts of discovery that only a server with lookups loads: the looker, and all that reports. */
 
-import { lookupKey } from "../../discovery/lookups.ts";
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import { resourceOf } from "../../resource/changes.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { Family } from "../../runtime/telemetry/metrics.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { lookupKey } from "../../steering/discovery/lookups.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
 import { service as drainService } from "../drain/service.ts";
 import { acceptList } from "./accept.ts";
 import type { Answers } from "./answers.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the API about sources and lookups. */
 import * as z from "zod";
-import { deferLooseObject } from "../../base/deferred-object.ts";
-import { phases } from "../../discovery/types.ts";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
+import { phases } from "../../steering/discovery/types.ts";
 
 const text = z.string();
 const count = z.number().int().nonnegative();

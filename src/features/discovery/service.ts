@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Discovery in the control thread: adds what is looked up to the desired state, and has it looked up. */
 import { getCluster } from "../../cluster/access.ts";
-import { onlyAllowed } from "../../discovery/addresses.ts";
-import { type Failure, lookupKey } from "../../discovery/lookups.ts";
-import type { FindLookup, Lookup } from "../../discovery/types.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { onlyAllowed } from "../../steering/discovery/addresses.ts";
+import { type Failure, lookupKey } from "../../steering/discovery/lookups.ts";
+import type { FindLookup, Lookup } from "../../steering/discovery/types.ts";
 import { type Answers, createAnswers } from "./answers.ts";
 import type { Duty } from "./duty.ts";
 import type { Expansion } from "./expander.ts";

@@ -8,17 +8,17 @@
  *   S2  The states that are held back stay known to the core, so that zones are signed for them, and taken.
  */
 
-import { isHidden } from "../../base/alias-id.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { markPending } from "../../discovery/pools.ts";
-import { served } from "../../planning/state.ts";
-import { uncoveredPolicies, uncoveredZones } from "../../reconcile/signed-zones.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { reachOf } from "../../resource/chain.ts";
-import { resourceOf } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode/decode-rows.ts";
-import { policiesIn } from "../../resource/steered-names.ts";
-import type { DesiredState, Endpoint, Pool } from "../../resource/types.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { uncoveredPolicies, uncoveredZones } from "../../reconciler/core/signed-zones.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { markPending } from "../../steering/discovery/pools.ts";
+import { served } from "../../steering/planning/state.ts";
+import { reachOf } from "../../steering/resource/chain.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
+import { byCode } from "../../steering/resource/decode/decode-rows.ts";
+import { policiesIn } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, Endpoint, Pool } from "../../steering/resource/types.ts";
 
 export interface SignedKeeper {
   /** The last step of making a state. */

@@ -3,13 +3,13 @@
  * Takes what one source reports, checks and bounds it, and keeps the difference to the last report.
  * So the control thread has work only for what has changed, however often a source sends its list.
  */
-import { addressFromText, addressText } from "../../base/address.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { printable } from "../../discovery/members.ts";
-import type { Lookup, LookupFacts, Sink, Target } from "../../discovery/types.ts";
-import type { SourceReport } from "../../discovery/watch.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { ENDPOINTS_MAX } from "../../layout/limits.ts";
+import { addressFromText, addressText } from "../../base/common/address.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { ENDPOINTS_MAX } from "../../base/layout/limits.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { printable } from "../../steering/discovery/members.ts";
+import type { Lookup, LookupFacts, Sink, Target } from "../../steering/discovery/types.ts";
+import type { SourceReport } from "../../steering/discovery/watch.ts";
 
 export interface Collector extends Sink {
   /** Null if nothing has changed since the last call. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sources as text for the terminal. */
-import { cell, printable, tableText } from "../../terminal/table.ts";
+import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
 import type { SourceStatus } from "./schemas.ts";
 import type { Tried } from "./try.ts";
 

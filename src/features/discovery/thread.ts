@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The work of the thread `discovery`: runs a source for each lookup, and sends what they report. */
-import { reasonOf } from "../../base/reason.ts";
-import type { Lookup, Source, SourceContext } from "../../discovery/types.ts";
-import type { SourceReport } from "../../discovery/watch.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Lookup, Source, SourceContext } from "../../steering/discovery/types.ts";
+import type { SourceReport } from "../../steering/discovery/watch.ts";
 import { type Collector, createCollector } from "./sink.ts";
 import type { Sources } from "./sources/index.ts";
 

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Asks one source once from this machine, without a server. */
 import { resolve } from "node:path";
-import { loadConfig } from "../../config/load.ts";
-import { allowedPart } from "../../discovery/addresses.ts";
-import { membersOf } from "../../discovery/members.ts";
-import type { SourceReport } from "../../discovery/watch.ts";
-import { resourceOf } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode/decode-rows.ts";
-import type { Endpoint } from "../../resource/types.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { loadConfig } from "../../state/config/load.ts";
+import { allowedPart } from "../../steering/discovery/addresses.ts";
+import { membersOf } from "../../steering/discovery/members.ts";
+import type { SourceReport } from "../../steering/discovery/watch.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
+import { byCode } from "../../steering/resource/decode/decode-rows.ts";
+import type { Endpoint } from "../../steering/resource/types.ts";
 import { sources } from "./sources/index.ts";
 import { createWatcher } from "./thread.ts";
 

@@ -7,10 +7,9 @@
  * source, new steering would otherwise never come into force.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { Watch } from "../../discovery/watch.ts";
-import type { Host } from "../../service-host/service.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
 import {
   headWrite,
   LOOKUP_SCOPE,
@@ -18,8 +17,9 @@ import {
   removalWrites,
   type StoredLookup,
   targetWrites,
-} from "../../store/lookup-rows.ts";
-import type { Write } from "../../store/transaction.ts";
+} from "../../state/store/lookup-rows.ts";
+import type { Write } from "../../state/store/transaction.ts";
+import type { Watch } from "../../steering/discovery/watch.ts";
 import { mayWrite, type Self, STAND_IN_RENEWAL_MS } from "./duty.ts";
 import { createPace } from "./pace.ts";
 

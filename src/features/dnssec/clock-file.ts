@@ -2,9 +2,9 @@
 /** The signing clock of this machine, and `signing.json` in the state folder, which keeps it over a restart. */
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
-import { reasonOf } from "../../base/reason.ts";
-import type { Host } from "../../service-host/service.ts";
-import { logProblem, stateFile } from "../../state-files/state-file.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { logProblem, stateFile } from "../../state/files/state-file.ts";
 import { createSigningClock, type SavedClock, type SigningClock } from "./clock.ts";
 
 const NAME = "signing.json";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands `azimuth dnssec`. Their handlers are in run.ts. */
-import { must, nameCheck } from "../../terminal/checks.ts";
-import { type Commands, lazy, type Verb } from "../../terminal/command.ts";
-import { type ArgumentRow, ofServer } from "../../terminal/verb-rows.ts";
+import { must, nameCheck } from "../../runtime/terminal/checks.ts";
+import { type Commands, lazy, type Verb } from "../../runtime/terminal/command.ts";
+import { type ArgumentRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
 
 const zone: ArgumentRow = {
   name: "zone",

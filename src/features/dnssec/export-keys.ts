@@ -2,17 +2,17 @@
 /** Writes the keys of a zone as the files of BIND, which Knot, PowerDNS and ldns read too. */
 import { accessSync, constants, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
-import { stateFolderOf } from "../../config/node/written.ts";
-import { algorithmOf } from "../../keys/algorithms.ts";
-import { readKey, readStateCopy, zoneFileName } from "../../keys/key-folder.ts";
-import { privateKeyObject } from "../../keys/key-pair.ts";
-import { dnskeyOf, dnskeyText } from "../../sign/key-records.ts";
-import { isKeyState, signs, type ZoneKey } from "../../sign/key-state.ts";
-import { dateText } from "../../sign/key-status.ts";
-import { decodeKeyState, readKeyRow } from "../../store/key-rows.ts";
-import { openStoreReader } from "../../store/reader.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { algorithmOf } from "../../runtime/keys/algorithms.ts";
+import { readKey, readStateCopy, zoneFileName } from "../../runtime/keys/key-folder.ts";
+import { privateKeyObject } from "../../runtime/keys/key-pair.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { dnskeyOf, dnskeyText } from "../../serving/sign/key-records.ts";
+import { isKeyState, signs, type ZoneKey } from "../../serving/sign/key-state.ts";
+import { dateText } from "../../serving/sign/key-status.ts";
+import { stateFolderOf } from "../../state/config/node/written.ts";
+import { decodeKeyState, readKeyRow } from "../../state/store/key-rows.ts";
+import { openStoreReader } from "../../state/store/reader.ts";
 import { RSA_FIELDS } from "./import/private-text.ts";
 
 /** Writes nothing unless all keys that sign can be read. Replaces no file. */

@@ -5,11 +5,11 @@
  * Those are reported as lags of the store. So the signer that steps learns what all servers and followers
  * serve in the same way as a change by API does.
  */
-import { type Fault, fault } from "../../base/faults.ts";
-import { reasonOf } from "../../base/reason.ts";
-import type { StoreChanges } from "../../runtime-config/store.ts";
-import type { Host } from "../../service-host/service.ts";
-import { isKeyState, type KeyState } from "../../sign/key-state.ts";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { StoreChanges } from "../../reconciler/desired/store.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { isKeyState, type KeyState } from "../../serving/sign/key-state.ts";
 import {
   apexOfKeyRow,
   decodeKeyState,
@@ -17,8 +17,8 @@ import {
   keyScope,
   readKeyRow,
   unreadableKeyState,
-} from "../../store/key-rows.ts";
-import type { Lag } from "../../store/progress.ts";
+} from "../../state/store/key-rows.ts";
+import type { Lag } from "../../state/store/progress.ts";
 
 export interface KeyBook {
   readonly states: ReadonlyMap<string, KeyState | Fault>;

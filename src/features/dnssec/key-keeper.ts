@@ -9,18 +9,18 @@
  *       damaged changes nothing, and a key whose row is on its way stays.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { sameOctets } from "../../base/octets.ts";
-import { reasonOf } from "../../base/reason.ts";
+import { sameOctets } from "../../base/common/octets.ts";
+import { reasonOf } from "../../base/common/reason.ts";
 import {
   readKey,
   readStateCopy,
   retireKey,
   writeKey,
   writeStateCopy,
-} from "../../keys/key-folder.ts";
-import type { PublicKey } from "../../sign/types.ts";
-import { decodeKeyState, readKeyOctets } from "../../store/key-rows.ts";
-import type { StoreReader } from "../../store/reader.ts";
+} from "../../runtime/keys/key-folder.ts";
+import type { PublicKey } from "../../serving/sign/types.ts";
+import { decodeKeyState, readKeyOctets } from "../../state/store/key-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
 import type { KeySharing, ZoneKey, ZoneKeyPair } from "./key-sharing.ts";
 
 export interface KeyKeeper {

@@ -8,12 +8,12 @@
  *       nothing into the vault, so no row names a key that only this server could open.
  */
 import { hash } from "node:crypto";
-import { textOf } from "../../base/text.ts";
+import { textOf } from "../../base/common/text.ts";
 import type { Vault } from "../../cluster/keys/vault.ts";
-import { type KeyPair, publicKeyOf } from "../../keys/key-pair.ts";
-import { readSecret, type Secret, seal, unseal } from "../../keys/seal.ts";
-import type { ControlStore } from "../../runtime-config/store.ts";
-import type { PublicKey } from "../../sign/types.ts";
+import type { ControlStore } from "../../reconciler/desired/store.ts";
+import { type KeyPair, publicKeyOf } from "../../runtime/keys/key-pair.ts";
+import { readSecret, type Secret, seal, unseal } from "../../runtime/keys/seal.ts";
+import type { PublicKey } from "../../serving/sign/types.ts";
 
 export const SECRET_ROW = { scope: "dnssec-secret", key: "fingerprint" } as const;
 

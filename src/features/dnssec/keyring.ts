@@ -6,11 +6,13 @@
  * that is lost is noticed while the server runs, not at its next start.
  */
 
-import type { Fault } from "../../base/faults.ts";
-import { reasonOf, TRANSIENT_RETRY_MS } from "../../base/reason.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { reasonOf, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { getCluster } from "../../cluster/access.ts";
 import { remoteVault } from "../../cluster/keys/vault.ts";
-import { createTurns } from "../../http/turns.ts";
+import type { StoreChanges } from "../../reconciler/desired/store.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { createTurns } from "../../runtime/http/turns.ts";
 import {
   type FoundKeys,
   findKeys,
@@ -22,12 +24,10 @@ import {
   syncKeysFolder,
   unsaved,
   zoneFolder,
-} from "../../keys/key-folder.ts";
-import type { KeyPair } from "../../keys/key-pair.ts";
-import type { StoreChanges } from "../../runtime-config/store.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { PrivateKeys } from "../../sign/types.ts";
-import { apexOfKeyRow, KEY_SCOPES, readKeyRow } from "../../store/key-rows.ts";
+} from "../../runtime/keys/key-folder.ts";
+import type { KeyPair } from "../../runtime/keys/key-pair.ts";
+import type { PrivateKeys } from "../../serving/sign/types.ts";
+import { apexOfKeyRow, KEY_SCOPES, readKeyRow } from "../../state/store/key-rows.ts";
 import { createKeyKeeper, type KeyKeeper } from "./key-keeper.ts";
 import { clusterFingerprint, createKeySharing, type KeySharing } from "./key-sharing.ts";
 import { isSigner, secretFileOf } from "./signer-role.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides how each zone is to be signed. The result is an order for src/reconcile/next-signing.ts: serve the
+ * Decides how each zone is to be signed. The result is an order for src/reconciler/core/next-signing.ts: serve the
  * zone unsigned (`plain`), `sign` it, `receive` it from a signer, `wait` for keys, or refuse it (`blocked`).
  *
  * Invariants
@@ -18,12 +18,12 @@
  * Example: a reload adds a zone with `dnssec: on`, and its keys take 8 s. The order is `wait` for 5 s, then
  * `plain`, and after 8 s `sign`. The reload replies only then.
  */
-import { type Fault, fault } from "../../base/faults.ts";
-import type { SigningOrder } from "../../reconcile/next-signing.ts";
-import { DAY_SECS } from "../../resource/signing.ts";
-import type { Zone } from "../../resource/types.ts";
-import { isKeyState, type KeyState, signingKeyIds, specOf } from "../../sign/key-state.ts";
-import type { SigningSpec } from "../../sign/types.ts";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import type { SigningOrder } from "../../reconciler/core/next-signing.ts";
+import { isKeyState, type KeyState, signingKeyIds, specOf } from "../../serving/sign/key-state.ts";
+import type { SigningSpec } from "../../serving/sign/types.ts";
+import { DAY_SECS } from "../../steering/resource/signing.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 import { JUMP_SECS, type SigningClock } from "./clock.ts";
 import { notImported } from "./key-book.ts";
 import type { Keyring } from "./keyring.ts";

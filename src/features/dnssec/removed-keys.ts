@@ -8,14 +8,14 @@
  *   doubt-keeps    Each signer counts from when it first missed the zone. It starts again after a restore,
  *                  and if the row has changed, since the zone may have been back meanwhile.
  */
-import { reasonOf } from "../../base/reason.ts";
-import { signingOf } from "../../config/node/section.ts";
-import { deleteRetiredKeys } from "../../keys/key-folder.ts";
-import { isKeyState } from "../../sign/key-state.ts";
-import { parseRows, stateFile } from "../../state-files/state-file.ts";
-import { keyRowWrite } from "../../store/key-rows.ts";
-import { OWN_DS_SCOPE } from "../../store/own-ds-rows.ts";
-import { putText } from "../../store/transaction.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { deleteRetiredKeys } from "../../runtime/keys/key-folder.ts";
+import { isKeyState } from "../../serving/sign/key-state.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import { parseRows, stateFile } from "../../state/files/state-file.ts";
+import { keyRowWrite } from "../../state/store/key-rows.ts";
+import { OWN_DS_SCOPE } from "../../state/store/own-ds-rows.ts";
+import { putText } from "../../state/store/transaction.ts";
 import { baseOf, type Outcome, type Shared, submit } from "./stepping/context.ts";
 
 interface Absence {

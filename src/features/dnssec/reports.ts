@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The warnings and metrics of signing. Their number does not grow with that of the zones. */
-import type { Symptom } from "../../documents/symptom.ts";
-import type { ServerReport } from "../../revision/served.ts";
-import { dateText } from "../../sign/key-status.ts";
-import { type Family, family, single } from "../../telemetry/metrics.ts";
+
+import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
+import { dateText } from "../../serving/sign/key-status.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import type { ServerReport } from "../../state/revision/served.ts";
 import type { Doubt } from "./clock.ts";
 import { CONDITIONS, NO_OPTION, type Standing, ZONE_PHASES } from "./standing.ts";
 import type { Watch } from "./watch.ts";

@@ -2,13 +2,20 @@
 /** Routes for signed zones. They show public keys only, and one takes private keys. */
 import { setTimeout as pause } from "node:timers/promises";
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { longPageReply, type PageQuery, pageQuery } from "../../http/paging.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { mayRead } from "../../http/rights.ts";
-import { list, noQuery, one, type RouteRequest, type RouteRow, routeOf } from "../../http/route.ts";
-import { isKeyState } from "../../sign/key-state.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { longPageReply, type PageQuery, pageQuery } from "../../runtime/http/paging.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { mayRead } from "../../runtime/http/rights.ts";
+import {
+  list,
+  noQuery,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../runtime/http/route.ts";
+import { isKeyState } from "../../serving/sign/key-state.ts";
 import {
   type DnssecDocument,
   dnssecDocument,

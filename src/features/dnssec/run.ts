@@ -1,11 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth dnssec`. */
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { type Call, type Outcome, pathOf, withConfig, withServer } from "../../terminal/command.ts";
-import { printDocument, refuse } from "../../terminal/context.ts";
-import { ask, fetchDocument, printUnreadable, type Question } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import {
+  type Call,
+  type Outcome,
+  pathOf,
+  withConfig,
+  withServer,
+} from "../../runtime/terminal/command.ts";
+import { printDocument, refuse } from "../../runtime/terminal/context.ts";
+import {
+  ask,
+  fetchDocument,
+  printUnreadable,
+  type Question,
+} from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { type DnssecDocument, dnssecDocument } from "./schemas.ts";
 import { dsRecords, publicRecords, whyNoDs, zonesText, zoneText } from "./text.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the routes. */
 import * as z from "zod";
-import { deferLooseObject } from "../../base/deferred-object.ts";
-import { ROLES } from "../../sign/key-state.ts";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
+import { ROLES } from "../../serving/sign/key-state.ts";
 import { CONDITIONS, ZONE_PHASES } from "./standing.ts";
 
 const texts = z.array(z.string());

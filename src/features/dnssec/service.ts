@@ -6,15 +6,15 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
-import { createFilter } from "../../base/sorted-list.ts";
-import { signingOf } from "../../config/node/section.ts";
-import type { SigningOrder } from "../../reconcile/next-signing.ts";
-import { apexOf } from "../../resource/changes.ts";
-import type { DesiredState, Zone } from "../../resource/types.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { budgetExcess, budgetOf } from "../../sign/budget.ts";
-import type { ControlCommand, LastGood } from "../../threads/messages.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { createFilter } from "../../base/common/sorted-list.ts";
+import type { SigningOrder } from "../../reconciler/core/next-signing.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import type { ControlCommand, LastGood } from "../../runtime/threads/messages.ts";
+import { budgetExcess, budgetOf } from "../../serving/sign/budget.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import { apexOf } from "../../steering/resource/changes.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { isSigner } from "./signer-role.ts";
 import type { Dnssec } from "./wiring.ts";
 

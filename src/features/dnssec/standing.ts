@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How one zone stands on this server: its phase, and what is wrong with it. */
-import type { Fault } from "../../base/faults.ts";
-import { DEFAULT_SIGNING } from "../../resource/signing.ts";
-import type { Zone } from "../../resource/types.ts";
-import type { ZoneTrouble } from "../../service-host/service.ts";
-import { isKeyState, type KeyState, mismatchIn } from "../../sign/key-state.ts";
-import { dateText, describe, KEY_PHASES } from "../../sign/key-status.ts";
-import type { SignedFacts } from "../../table/signed-facts.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import type { ZoneTrouble } from "../../reconciler/service-host/service.ts";
+import { isKeyState, type KeyState, mismatchIn } from "../../serving/sign/key-state.ts";
+import { dateText, describe, KEY_PHASES } from "../../serving/sign/key-status.ts";
+import type { SignedFacts } from "../../serving/table/signed-facts.ts";
+import { DEFAULT_SIGNING } from "../../steering/resource/signing.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 
 export const ZONE_PHASES = ["pending", ...KEY_PHASES] as const;
 

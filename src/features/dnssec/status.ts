@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** All that `azimuth dnssec status` shows of a zone. */
-import { nameFromText } from "../../dns/names.ts";
-import { ALGORITHMS } from "../../keys/algorithms.ts";
-import { lastBackupAt } from "../../keys/backup-mark.ts";
-import { whyNotDeterministic } from "../../keys/ecdsa.ts";
-import { digest } from "../../keys/key-pair.ts";
-import { DS_SHA256, dnskeyOf, dnskeyText, dsRdata, dsText } from "../../sign/key-records.ts";
-import { isKeyState, type KeyState, specOf } from "../../sign/key-state.ts";
-import { dateText, describe, type KeyStatus } from "../../sign/key-status.ts";
-import { nextRenewal } from "../../sign/windows.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { ALGORITHMS } from "../../runtime/keys/algorithms.ts";
+import { lastBackupAt } from "../../runtime/keys/backup-mark.ts";
+import { whyNotDeterministic } from "../../runtime/keys/ecdsa.ts";
+import { digest } from "../../runtime/keys/key-pair.ts";
+import {
+  DS_SHA256,
+  dnskeyOf,
+  dnskeyText,
+  dsRdata,
+  dsText,
+} from "../../serving/sign/key-records.ts";
+import { isKeyState, type KeyState, specOf } from "../../serving/sign/key-state.ts";
+import { dateText, describe, type KeyStatus } from "../../serving/sign/key-status.ts";
+import { nextRenewal } from "../../serving/sign/windows.ts";
 import { doubtText } from "./reports.ts";
 import type { DnssecDocument } from "./schemas.ts";
 import { NO_OPTION, standingOf } from "./standing.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Signed zones as text for people, and their keys as records. */
-import { ALGORITHMS } from "../../keys/algorithms.ts";
-import { faultLines } from "../../terminal/state-text.ts";
-import { type Cell, cell, listText, tableText } from "../../terminal/table.ts";
+import { ALGORITHMS } from "../../runtime/keys/algorithms.ts";
+import { faultLines } from "../../runtime/terminal/state-text.ts";
+import { type Cell, cell, listText, tableText } from "../../runtime/terminal/table.ts";
 import type { DnssecDocument } from "./schemas.ts";
 
 type Key = DnssecDocument["keys"][number];

@@ -3,9 +3,10 @@
  * Keeps the standing of all signed zones for warnings and metrics, and records its changes as transitions.
  * A zone is looked at when something of it has changed, or when its signatures pass a limit.
  */
-import { isKeyState } from "../../sign/key-state.ts";
-import { describe } from "../../sign/key-status.ts";
-import type { TransitionRing } from "../../telemetry/transitions.ts";
+
+import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import { isKeyState } from "../../serving/sign/key-state.ts";
+import { describe } from "../../serving/sign/key-status.ts";
 import { type Standing, standingOf, type ZoneFacts } from "./standing.ts";
 
 export interface Watch {

@@ -9,20 +9,20 @@
  *   watch     the condition of each signed zone, for status, warnings and metrics
  */
 
-import type { Fault } from "../../base/faults.ts";
-import type { SortedList } from "../../base/sorted-list.ts";
-import { signingOf } from "../../config/node/section.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
-import { warned } from "../../documents/symptom.ts";
-import type { SigningOrder } from "../../reconcile/next-signing.ts";
-import type { ServingView } from "../../reconcile/serving.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
-import type { Zone } from "../../resource/types.ts";
-import type { Host, Service } from "../../service-host/service.ts";
-import { isKeyState, signingKeyIds } from "../../sign/key-state.ts";
-import { dateText } from "../../sign/key-status.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { servedZone } from "../../table/zone-records.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import type { SortedList } from "../../base/common/sorted-list.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import type { SigningOrder } from "../../reconciler/core/next-signing.ts";
+import type { ServingView } from "../../reconciler/core/serving.ts";
+import type { Host, Service } from "../../reconciler/service-host/service.ts";
+import { isKeyState, signingKeyIds } from "../../serving/sign/key-state.ts";
+import { dateText } from "../../serving/sign/key-status.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { servedZone } from "../../serving/table/zone-records.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import { warned } from "../../state/documents/symptom.ts";
+import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 import { type KeptClock, openClock } from "./clock-file.ts";
 import { type Keyring, openKeyring } from "./keyring.ts";
 import { createOrders, type Orders, wantsSigning } from "./orders.ts";

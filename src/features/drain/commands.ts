@@ -1,30 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that show the health of endpoints, take them out of service, or override their health. */
 
-import { normaliseAddress } from "../../base/address.ts";
-import { plainId } from "../../base/staged-id.ts";
-import type { EndpointStatus } from "../../documents/documents.ts";
-import { type ForcedSubject, subjectText } from "../../planning/forced.ts";
+import { normaliseAddress } from "../../base/common/address.ts";
+import { plainId } from "../../base/common/staged-id.ts";
+import { durationCheck, must, reasonCheck } from "../../runtime/terminal/checks.ts";
+import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
+import { jsonText } from "../../runtime/terminal/context.ts";
 import {
-  type ForcedAction,
-  findSubject,
-  isSubjectOrAddress,
-  parseRate,
-  RATE_WORDS,
-} from "../../planning/forced-order.ts";
-import { durationCheck, must, reasonCheck } from "../../terminal/checks.ts";
-import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
-import { jsonText } from "../../terminal/context.ts";
-import { ask, fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import { isColoured } from "../../terminal/terminal.ts";
+  ask,
+  fetchDocument,
+  printUnreadable,
+  type ServerContext,
+} from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { isColoured } from "../../runtime/terminal/terminal.ts";
 import {
   type ArgumentRow,
   exitCodes,
   type GroupRow,
   type OptionRow,
   ofServer,
-} from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/verb-rows.ts";
+import type { EndpointStatus } from "../../state/documents/documents.ts";
+import { type ForcedSubject, subjectText } from "../../steering/planning/forced.ts";
+import {
+  type ForcedAction,
+  findSubject,
+  isSubjectOrAddress,
+  parseRate,
+  RATE_WORDS,
+} from "../../steering/planning/forced-order.ts";
 import { endpointsListText, forcedResultText, summaryText } from "./text.ts";
 
 const group: GroupRow = {

@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds to the reply of a dry run what applies to its subject now, and the effect on the traffic. */
 
-import type { ForcedReply, ForcedStatus } from "../../documents/documents.ts";
-import { resumeEndpoints, waitingOf } from "../../planning/delays.ts";
-import { forcedFor, forcedTable, subjectText } from "../../planning/forced.ts";
-import type { ForcedRequest } from "../../planning/forced-order.ts";
-import { decideForced, type ForcedDecision, listSubjects } from "../../planning/forced-order.ts";
-import { served } from "../../planning/state.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { EndpointIndex, IndexedEndpoint } from "../../steer/endpoints.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { ForcedReply, ForcedStatus } from "../../state/documents/documents.ts";
+import { resumeEndpoints, waitingOf } from "../../steering/planning/delays.ts";
+import { forcedFor, forcedTable, subjectText } from "../../steering/planning/forced.ts";
+import type { ForcedRequest } from "../../steering/planning/forced-order.ts";
+import {
+  decideForced,
+  type ForcedDecision,
+  listSubjects,
+} from "../../steering/planning/forced-order.ts";
+import { served } from "../../steering/planning/state.ts";
+import type { EndpointIndex, IndexedEndpoint } from "../../steering/rules/endpoints.ts";
 import { service as impact } from "../impact/service.ts";
 
 const PRESENT_MAX = 5;

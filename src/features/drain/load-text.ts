@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The load reports of endpoints, as a table below that of their health. */
-import type { EndpointStatus } from "../../documents/documents.ts";
-import { type Cell, cell, tableText } from "../../terminal/table.ts";
+
+import { type Cell, cell, tableText } from "../../runtime/terminal/table.ts";
+import type { EndpointStatus } from "../../state/documents/documents.ts";
 
 /** Unknown loads that a summary lists. */
 const UNKNOWN_SHOWN = 20;

@@ -2,11 +2,11 @@
 /** Routes that drain POPs, pools and endpoints, or force them up or down. */
 
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { scopeField } from "../../documents/survey.ts";
-import { digestTag } from "../../http/condition.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { digestTag } from "../../runtime/http/condition.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { scopeField } from "../../state/documents/survey.ts";
 import {
   AUTHOR_MAX,
   DURATION_WORDS,
@@ -20,7 +20,7 @@ import {
   parseRate,
   RATE_WORDS,
   REASON_MAX,
-} from "../../planning/forced-order.ts";
+} from "../../steering/planning/forced-order.ts";
 import { type DrainService, service } from "./service.ts";
 
 const route = routeOf(service);

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names the zones whose secondaries keep an endpoint that an order takes out of service. */
-import { listText } from "../../base/list-text.ts";
-import { indexById } from "../../base/remembered.ts";
-import type { ForcedResult } from "../../documents/documents.ts";
-import { served } from "../../planning/state.ts";
-import { isPrimary } from "../../resource/roles.ts";
-import { policiesIn } from "../../resource/steered-names.ts";
-import type { DesiredState, Zone } from "../../resource/types.ts";
-import type { Host } from "../../service-host/service.ts";
-import { choiceOf, isFlattened } from "../../steer/flatten.ts";
-import type { Orders } from "../../steer/orders.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { indexById } from "../../base/common/remembered.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { ForcedResult } from "../../state/documents/documents.ts";
+import { served } from "../../steering/planning/state.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import { policiesIn } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import { choiceOf, isFlattened } from "../../steering/rules/flatten.ts";
+import type { Orders } from "../../steering/rules/orders.ts";
 
 const NAMED_MAX = 5;
 

@@ -15,14 +15,21 @@
  *       one that still serves them for lack of a better one.
  */
 
-import { firstLines } from "../../base/list-text.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { plainId } from "../../base/staged-id.ts";
-import type { ForcedReply, ForcedStatus } from "../../documents/documents.ts";
-import type { ForcedState } from "../../health/verdict.ts";
-import type { Loop } from "../../job-loop/loop.ts";
-import { resumeEndpoints, waitingOf } from "../../planning/delays.ts";
+import { firstLines } from "../../base/common/list-text.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { plainId } from "../../base/common/staged-id.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import type { ControlData, ControlReport } from "../../runtime/threads/messages.ts";
+import type { ForcedReply, ForcedStatus } from "../../state/documents/documents.ts";
+import { FORCED_FILE_NAME, readForced, writeForced } from "../../state/files/forced-file.ts";
+import { logProblem } from "../../state/files/state-file.ts";
+import type { ForcedState } from "../../steering/health/verdict.ts";
+import { resumeEndpoints, waitingOf } from "../../steering/planning/delays.ts";
 import {
   configuredDrains,
   expireForced,
@@ -32,8 +39,8 @@ import {
   resumeForced,
   shiftForced,
   subjectText,
-} from "../../planning/forced.ts";
-import type { ForcedRequest } from "../../planning/forced-order.ts";
+} from "../../steering/planning/forced.ts";
+import type { ForcedRequest } from "../../steering/planning/forced-order.ts";
 import {
   configuredSubjects,
   decideForced,
@@ -41,20 +48,13 @@ import {
   type ForcedRefusal,
   listSubjects,
   nameDecided,
-} from "../../planning/forced-order.ts";
-import { warnOfOtherEndpoints, warnOfOtherFamily } from "../../planning/machines.ts";
-import { type Preview, previewForced } from "../../planning/preview.ts";
-import { served } from "../../planning/state.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { periodsAt } from "../../resource/periods.ts";
-import type { DesiredState, Pool } from "../../resource/types.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { FORCED_FILE_NAME, readForced, writeForced } from "../../state-files/forced-file.ts";
-import { logProblem } from "../../state-files/state-file.ts";
-import { shownEndpoints } from "../../steer/endpoints.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { TransitionRing } from "../../telemetry/transitions.ts";
-import type { ControlData, ControlReport } from "../../threads/messages.ts";
+} from "../../steering/planning/forced-order.ts";
+import { warnOfOtherEndpoints, warnOfOtherFamily } from "../../steering/planning/machines.ts";
+import { type Preview, previewForced } from "../../steering/planning/preview.ts";
+import { served } from "../../steering/planning/state.ts";
+import { periodsAt } from "../../steering/resource/periods.ts";
+import type { DesiredState, Pool } from "../../steering/resource/types.ts";
+import { shownEndpoints } from "../../steering/rules/endpoints.ts";
 import { completeDryRun, listEndpointsUnder } from "./dry-run.ts";
 import { warnOfSecondaries } from "./secondaries.ts";
 import { forcedSymptoms } from "./symptoms.ts";

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Forced states for the list of troubles. */
-import type { ForcedStatus } from "../../documents/documents.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import { subjectText } from "../../planning/forced.ts";
-import { listAnsweredEndpoints } from "../../planning/in-service.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { writtenId } from "../../steer/endpoints.ts";
+
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { ForcedStatus } from "../../state/documents/documents.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import { subjectText } from "../../steering/planning/forced.ts";
+import { listAnsweredEndpoints } from "../../steering/planning/in-service.ts";
+import { writtenId } from "../../steering/rules/endpoints.ts";
 
 const LONG_MS = 86_400_000;
 

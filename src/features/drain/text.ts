@@ -7,11 +7,16 @@
  * only those that are not up are named. A POP that is completely drained or down is one line, not
  * one for each machine. Policies with the same changes share a line too.
  */
-import type { EndpointStatus, ForcedResult, ForcedStatus } from "../../documents/documents.ts";
-import { downForText } from "../../health/endpoint-status.ts";
-import { SERVER, sourceText } from "../../planning/forced.ts";
-import { countsCell, state } from "../../terminal/state-text.ts";
-import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
+
+import { countsCell, state } from "../../runtime/terminal/state-text.ts";
+import { type Cell, cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
+import type {
+  EndpointStatus,
+  ForcedResult,
+  ForcedStatus,
+} from "../../state/documents/documents.ts";
+import { downForText } from "../../steering/health/endpoint-status.ts";
+import { SERVER, sourceText } from "../../steering/planning/forced.ts";
 import { impactText } from "../impact/text.ts";
 import { loadLines, unknownLoadLines } from "./load-text.ts";
 

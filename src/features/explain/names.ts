@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds some steered names among all zones, in small steps: there may be a million. */
-import { isHidden } from "../../base/alias-id.ts";
-import { valuesOf } from "../../base/packed-map.ts";
-import type { FoundName } from "../../documents/documents.ts";
-import { isPacked, namesIn } from "../../resource/steered-names.ts";
-import type { SteeredNames, Zone } from "../../resource/types.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { valuesOf } from "../../base/common/packed-map.ts";
+import type { FoundName } from "../../state/documents/documents.ts";
+import { isPacked, namesIn } from "../../steering/resource/steered-names.ts";
+import type { SteeredNames, Zone } from "../../steering/resource/types.ts";
 
 export interface NamesQuery {
   /** "" for all. */

@@ -2,11 +2,11 @@
 /** The route that explains an answer, and the one that finds names to ask for. */
 
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { typeNumber } from "../../dns/iana.ts";
-import { parseAddress, parsePrefix } from "../../geo/prefix.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { list, one, questionName, type RouteRow, routeOf } from "../../http/route.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { typeNumber } from "../../dns/protocol/iana.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { list, one, questionName, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

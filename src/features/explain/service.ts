@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Explains an answer from the table in force; src/service-host/explainer.ts does the work. */
+/** Explains an answer from the table in force; src/reconciler/service-host/explainer.ts does the work. */
+
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
 import type {
   ExplainDocument,
   ExplainQuery,
   ExplainRefusal,
   FoundName,
-} from "../../documents/documents.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
-import { served } from "../../planning/state.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
-import { currentRoot } from "../../table/publish.ts";
+} from "../../state/documents/documents.ts";
+import { served } from "../../steering/planning/state.ts";
 import { findNames, type NamesQuery } from "./names.ts";
 
 export interface ExplainService extends Service {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whether a server has what its cluster has. To apply the export of one that lacks a revision would take that revision back. */
 import { join } from "node:path";
+import { attempts } from "../../base/system/attempts.ts";
 import { askCluster } from "../../cluster/client.ts";
-import { readNode } from "../../config/salvage.ts";
-import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
-import type { ClusterDocument } from "../../revision/documents.ts";
-import { attempts } from "../../system/attempts.ts";
+import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
+import { readNode } from "../../state/config/salvage.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
 
 /** For a change that is on its way. Milliseconds. */
 const WAIT_MS = 5000;

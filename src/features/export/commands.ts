@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The command `azimuth export`. */
 import { dirname } from "node:path";
-import { isUsedStateFolder } from "../../config/checkout.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
 import {
   type Call,
   type Commands,
@@ -12,13 +11,14 @@ import {
   type Verb,
   withActions,
   withServer,
-} from "../../terminal/command.ts";
-import { chooseServerConfig } from "../../terminal/config-path.ts";
-import { printDocument, refuse, type VerbContext } from "../../terminal/context.ts";
-import { chooseRemote } from "../../terminal/remote.ts";
-import { printRefusal, request, type ServerContext } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import { color, config, exitCodes, json, remote } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/command.ts";
+import { chooseServerConfig } from "../../runtime/terminal/config-path.ts";
+import { printDocument, refuse, type VerbContext } from "../../runtime/terminal/context.ts";
+import { chooseRemote } from "../../runtime/terminal/remote.ts";
+import { printRefusal, request, type ServerContext } from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { color, config, exitCodes, json, remote } from "../../runtime/terminal/verb-rows.ts";
+import { isUsedStateFolder } from "../../state/config/checkout.ts";
 import type { ExportReport } from "./export.ts";
 
 /** Imported on first use. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An export as the API sends it. */
 import * as z from "zod";
-import { deferLooseObject } from "../../base/deferred-object.ts";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
 
 /** Bytes of all files. In base64 they still fit into a reply that the command line takes. */
 export const EXPORT_SIZE_MAX = 128 * 1024 * 1024;

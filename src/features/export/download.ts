@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the export that a server has sent. */
 import { join } from "node:path";
-import { textOf } from "../../base/text.ts";
-import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import { textOf } from "../../base/common/text.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import { exportShape } from "./document.ts";
 import type { ExportReport } from "./export.ts";
 import { writeCheckout } from "./folder.ts";

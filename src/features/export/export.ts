@@ -12,39 +12,39 @@
 import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { textOf } from "../../base/text.ts";
-import { findRevisionBounds } from "../../config/bounds.ts";
-import { isCheckoutFile, withCheckoutLine } from "../../config/checkout.ts";
-import { withExportMark } from "../../config/export-mark.ts";
-import { readInlineSecrets, withoutSecrets } from "../../config/inline-secrets.ts";
-import { type Loaded, loadConfig } from "../../config/load.ts";
-import { stateFolderOf } from "../../config/node/written.ts";
-import { readConfig } from "../../config/read-text.ts";
-import { nodeText, sharedStamp, withoutNode } from "../../config/shared.ts";
-import { parseYaml } from "../../config/yaml.ts";
-import { conflictLines } from "../../merge/steering/merge.ts";
-import { isChange, keyOf, resourceText } from "../../resource/overlay/keys.ts";
-import { valueAt } from "../../resource/place.ts";
-import { isPrimary } from "../../resource/roles.ts";
-import type { Zone } from "../../resource/types.ts";
-import type { Written } from "../../resource/written.ts";
+import { textOf } from "../../base/common/text.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { readStored } from "../../reconciler/desired/stored-steering.ts";
+import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { serverIn } from "../../runtime/threads/claim.ts";
+import { findRevisionBounds } from "../../state/config/bounds.ts";
+import { isCheckoutFile, withCheckoutLine } from "../../state/config/checkout.ts";
+import { withExportMark } from "../../state/config/export-mark.ts";
+import { readInlineSecrets, withoutSecrets } from "../../state/config/inline-secrets.ts";
+import { type Loaded, loadConfig } from "../../state/config/load.ts";
+import { stateFolderOf } from "../../state/config/node/written.ts";
+import { readConfig } from "../../state/config/read-text.ts";
+import { nodeText, sharedStamp, withoutNode } from "../../state/config/shared.ts";
+import { parseYaml } from "../../state/config/yaml.ts";
+import { conflictLines } from "../../state/merge/steering/merge.ts";
 import {
   isInside,
   loadedNumbers,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
   SHARED_INCOMPLETE,
-} from "../../revision/revision.ts";
-import { readStored } from "../../runtime-config/stored-steering.ts";
-import { ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
-import { HISTORY_SCOPE, pointAt } from "../../store/history-rows.ts";
-import { openStoreReader, type StoreReader } from "../../store/reader.ts";
-import { STEERING_SCOPE } from "../../store/steering-rows.ts";
-import { hasRRsetRows, ZONE_SCOPES } from "../../store/zone-rows.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import { readRegular } from "../../system/file.ts";
-import type { Refusal } from "../../terminal/actions.ts";
-import { serverIn } from "../../threads/claim.ts";
+} from "../../state/revision/revision.ts";
+import { HISTORY_SCOPE, pointAt } from "../../state/store/history-rows.ts";
+import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
+import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
+import { hasRRsetRows, ZONE_SCOPES } from "../../state/store/zone-rows.ts";
+import { isChange, keyOf, resourceText } from "../../steering/resource/overlay/keys.ts";
+import { valueAt } from "../../steering/resource/place.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import type { Written } from "../../steering/resource/written.ts";
 import { whyBehind } from "./behind.ts";
 import {
   type ExportContent,

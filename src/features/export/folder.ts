@@ -16,12 +16,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, isAbsolute, join, relative } from "node:path";
-import { isUsedStateFolder } from "../../config/checkout.ts";
-import { type Loaded, loadConfig } from "../../config/load.ts";
-import { stateFolderOf, writtenNode } from "../../config/node/written.ts";
-import { isInside } from "../../revision/revision.ts";
-import { makeFolder } from "../../system/folder.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { isUsedStateFolder } from "../../state/config/checkout.ts";
+import { type Loaded, loadConfig } from "../../state/config/load.ts";
+import { stateFolderOf, writtenNode } from "../../state/config/node/written.ts";
+import { isInside } from "../../state/revision/revision.ts";
 
 export interface ExportContent {
   /** The configuration. */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Makes the reply to an export by API. It reads all zones, so it runs in a thread of the compiler. */
-import { reasonOf } from "../../base/reason.ts";
-import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import { EXPORT_SIZE_MAX, type ExportDocument } from "./document.ts";
 import { readExport, retryUntilMerged } from "./export.ts";
 

@@ -3,10 +3,10 @@
  * The export by API. It has all zones and the text of the configuration, so it needs the role that may read
  * revisions, and is closed to callers with rights.
  */
-import { errorsOf } from "../../base/faults.ts";
-import { JSON_MEDIA, problemReply } from "../../http/problem.ts";
-import { ERRORS_MAX, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
-import { faultLine } from "../../runtime-config/unserved-text.ts";
+import { errorsOf } from "../../base/common/faults.ts";
+import { faultLine } from "../../reconciler/desired/unserved-text.ts";
+import { JSON_MEDIA, problemReply } from "../../runtime/http/problem.ts";
+import { ERRORS_MAX, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
 import { exportShape } from "./document.ts";
 import { service } from "./service.ts";
 

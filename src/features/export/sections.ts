@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The sections of azimuth.yaml with the steering resources and the zones of the API. */
 
-import { nameFromText } from "../../dns/names.ts";
-import { changedFields } from "../../merge/settings/home.ts";
-import type { Merged } from "../../merge/steering/merge.ts";
-import { isSame } from "../../merge/steering/three-way.ts";
-import { addressId, EXPORTED_REMOTES } from "../../resource/address-remote.ts";
-import { resourceOf } from "../../resource/changes.ts";
-import { canonicalName } from "../../resource/decode/decode-rows.ts";
-import { steeredOwnerText } from "../../resource/decode/decode-zones.ts";
-import { keyOf } from "../../resource/overlay/keys.ts";
-import { lacksLoad } from "../../resource/overlay/lists.ts";
-import { valueAt } from "../../resource/place.ts";
-import type { TsigKey } from "../../resource/types.ts";
-import { isMapping, type Written, writtenSections } from "../../resource/written.ts";
-import { hasPrimaries, type ZoneSettings } from "../../resource/zone-settings.ts";
-import { type Stored } from "../../runtime-config/stored-steering.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { type Stored } from "../../reconciler/desired/stored-steering.ts";
+import { changedFields } from "../../state/merge/settings/home.ts";
+import type { Merged } from "../../state/merge/steering/merge.ts";
+import { isSame } from "../../state/merge/steering/three-way.ts";
+import { addressId, EXPORTED_REMOTES } from "../../steering/resource/address-remote.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
+import { canonicalName } from "../../steering/resource/decode/decode-rows.ts";
+import { steeredOwnerText } from "../../steering/resource/decode/decode-zones.ts";
+import { keyOf } from "../../steering/resource/overlay/keys.ts";
+import { lacksLoad } from "../../steering/resource/overlay/lists.ts";
+import { valueAt } from "../../steering/resource/place.ts";
+import type { TsigKey } from "../../steering/resource/types.ts";
+import { isMapping, type Written, writtenSections } from "../../steering/resource/written.ts";
+import { hasPrimaries, type ZoneSettings } from "../../steering/resource/zone-settings.ts";
 
 /** The sections while they are changed. Nothing of the original is modified. */
 export interface Draft {

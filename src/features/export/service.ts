@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs exports for the API, one at a time: each holds all zone files in memory. */
-import { createPool, runInPool } from "../../compile/pool.ts";
-import { createTurns } from "../../http/turns.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
+import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import { createTurns } from "../../runtime/http/turns.ts";
 import type { ExportReply } from "./job.ts";
 
 export interface ExportService extends Service {

@@ -13,8 +13,8 @@ import {
   visit,
   type YAMLMap,
 } from "yaml";
-import { parseYaml } from "../../config/yaml.ts";
-import { canonicalText, isMapping, type Written } from "../../resource/written.ts";
+import { parseYaml } from "../../state/config/yaml.ts";
+import { canonicalText, isMapping, type Written } from "../../steering/resource/written.ts";
 
 const STYLE = { lineWidth: 0, aliasDuplicateObjects: false } as const;
 

@@ -5,36 +5,36 @@
  */
 
 import { dirname, isAbsolute, join, relative } from "node:path";
-import { type Fault, severityOf } from "../../base/faults.ts";
-import { readChangedZone } from "../../compile/zone.ts";
-import { type FileBounds } from "../../config/file-bounds.ts";
-import { expandFolders, zoneOfFile } from "../../config/folders.ts";
-import { Type } from "../../dns/iana.ts";
-import { nameToText } from "../../dns/names.ts";
+import { type Fault, severityOf } from "../../base/common/faults.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { lookAhead } from "../../dns/zone/ahead.ts";
+import { masterFile } from "../../dns/zone/master.ts";
+import { rrsetsOf } from "../../dns/zone/owner-index.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { readChangedZone } from "../../reconciler/compile/zone.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { type FileBounds } from "../../state/config/file-bounds.ts";
+import { expandFolders, zoneOfFile } from "../../state/config/folders.ts";
+import { updatesFinder } from "../../state/files/updates-file.ts";
 import {
   EXPORTED_FOLDER,
   isChallengeName,
   zoneExportLine,
   zoneExportOf,
-} from "../../merge/records/export-line.ts";
-import { rrsetsAt } from "../../merge/records/judge.ts";
-import { canonicalName } from "../../resource/decode/decode-rows.ts";
-import { savedFile } from "../../resource/decode/decode-zones.ts";
-import { placeNowhere } from "../../resource/place.ts";
-import { steeringIn } from "../../resource/steered-names.ts";
-import type { Zone } from "../../resource/types.ts";
-import type { Written } from "../../resource/written.ts";
-import { isInside } from "../../revision/revision.ts";
-import { updatesFinder } from "../../state-files/updates-file.ts";
-import { type StorePoint, versionAt } from "../../store/history-rows.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
-import { readRegular } from "../../system/file.ts";
-import type { Refusal } from "../../terminal/actions.ts";
-import { lookAhead } from "../../zone/ahead.ts";
-import { masterFile } from "../../zone/master.ts";
-import { rrsetsOf } from "../../zone/owner-index.ts";
-import type { RRset } from "../../zone/records.ts";
+} from "../../state/merge/records/export-line.ts";
+import { rrsetsAt } from "../../state/merge/records/judge.ts";
+import { isInside } from "../../state/revision/revision.ts";
+import { type StorePoint, versionAt } from "../../state/store/history-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
+import { canonicalName } from "../../steering/resource/decode/decode-rows.ts";
+import { savedFile } from "../../steering/resource/decode/decode-zones.ts";
+import { placeNowhere } from "../../steering/resource/place.ts";
+import { steeringIn } from "../../steering/resource/steered-names.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import type { Written } from "../../steering/resource/written.ts";
 import { withoutChallenges } from "../acme/challenge.ts";
 import type { Draft } from "./sections.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The queries per second of each policy and region, as the sums of a survey. */
 
-import type { PolicyRates } from "../../dataplane/rates.ts";
-import { addSum, type Sums } from "../../documents/survey.ts";
+import type { PolicyRates } from "../../runtime/dataplane/rates.ts";
+import { addSum, type Sums } from "../../state/documents/survey.ts";
 
 type Rates = ReadonlyMap<string, PolicyRates>;
 

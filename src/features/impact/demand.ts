@@ -7,9 +7,9 @@
  * weight, divide the rest of what their sites report by their queries.
  */
 
-import { getOrCompute, remembered } from "../../base/remembered.ts";
-import type { Region } from "../../geo/types.ts";
-import { loadsOf } from "../../steer/sites.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import type { Region } from "../../steering/geo/types.ts";
+import { loadsOf } from "../../steering/rules/sites.ts";
 import type { ImpactJob } from "./job.ts";
 import type { Scene } from "./scene.ts";
 import { type Amount, add, type Outlet, type Site, type Spread, siteOf } from "./spread.ts";

@@ -4,24 +4,24 @@
  * and may have to compile a map, so it runs in a thread of its own.
  */
 
-import { isHidden } from "../../base/alias-id.ts";
-import { getOrCompute } from "../../base/remembered.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { Impact } from "../../documents/documents.ts";
-import type { EndpointVerdict, ForcedState } from "../../health/verdict.ts";
-import { type Delays, delayVerdicts } from "../../planning/delays.ts";
-import { forcedTable } from "../../planning/forced.ts";
-import { listNewcomers } from "../../planning/newcomers.ts";
-import type { MapFacts } from "../../planning/state.ts";
-import { served } from "../../planning/state.ts";
-import type { Traffic } from "../../planning/traffic.ts";
-import { judgeUnreached } from "../../planning/unreached.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { innerPolicies } from "../../resource/chain.ts";
-import { applyPeriods } from "../../resource/periods.ts";
-import { sampleNames } from "../../resource/steered-names.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import { runOnce } from "../../threads/run-once.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { runOnce } from "../../runtime/threads/run-once.ts";
+import type { Impact } from "../../state/documents/documents.ts";
+import type { EndpointVerdict, ForcedState } from "../../steering/health/verdict.ts";
+import { type Delays, delayVerdicts } from "../../steering/planning/delays.ts";
+import { forcedTable } from "../../steering/planning/forced.ts";
+import { listNewcomers } from "../../steering/planning/newcomers.ts";
+import type { MapFacts } from "../../steering/planning/state.ts";
+import { served } from "../../steering/planning/state.ts";
+import type { Traffic } from "../../steering/planning/traffic.ts";
+import { judgeUnreached } from "../../steering/planning/unreached.ts";
+import { innerPolicies } from "../../steering/resource/chain.ts";
+import { applyPeriods } from "../../steering/resource/periods.ts";
+import { sampleNames } from "../../steering/resource/steered-names.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
 
 export type Change =
   | { readonly forced: readonly ForcedState[]; readonly delays: Delays }
@@ -56,7 +56,7 @@ export interface ImpactJob {
   readonly facts: Pick<CoreView, "loads" | "scores" | "measured" | "vantages" | "following">;
   readonly lastLoads: CoreView["loadTable"]["lastFacts"];
   readonly drains: readonly string[];
-  /** In either version (src/planning/newcomers.ts). */
+  /** In either version (src/steering/planning/newcomers.ts). */
   readonly newcomers: readonly string[];
   /** By policy and region: queries per second. Policies without queries are left out. */
   readonly rates: ReadonlyMap<string, Float64Array>;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Puts regions together whose clients move alike, and orders these moves by their traffic. */
-import { getOrCompute, remembered } from "../../base/remembered.ts";
-import type { Impact } from "../../documents/documents.ts";
-import { lossesOf } from "../../planning/served.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import type { Impact } from "../../state/documents/documents.ts";
+import { lossesOf } from "../../steering/planning/served.ts";
 import type { Outcome } from "./scene.ts";
 import { type Amount, NOWHERE, partsOfSite, type Spread } from "./spread.ts";
 
@@ -22,7 +22,7 @@ const PART_MIN = 1e-6;
 /** Load sharing itself ignores smaller changes. */
 const BY_LOAD_MIN = 0.01;
 
-/** By `service` of src/planning/served.ts. */
+/** By `service` of src/steering/planning/served.ts. */
 const LEFT = ["none", "down", "draining"] as const;
 
 /** Regions, and the queries of those of their clients that are concerned. */

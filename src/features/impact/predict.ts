@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Follows the clients of each region from the steering before a change to that after it. */
 
-import { getOrCompute, remembered } from "../../base/remembered.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { compileMap } from "../../compile/map.ts";
-import type { Impact } from "../../documents/documents.ts";
-import { distanceKm } from "../../geo/distance.ts";
-import type { Region } from "../../geo/types.ts";
-import { roundRate } from "../../planning/traffic.ts";
-import { describeRules, isLarge } from "../../resource/equal-policies.ts";
-import { isBranch, policyOfBranch } from "../../resource/shares.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import type { LearnedBalance } from "../../steer/learned.ts";
-import { regionsOfPolicy } from "../../steer/site-region.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { compileMap } from "../../reconciler/compile/map.ts";
+import type { Impact } from "../../state/documents/documents.ts";
+import { distanceKm } from "../../steering/geo/distance.ts";
+import type { Region } from "../../steering/geo/types.ts";
+import { roundRate } from "../../steering/planning/traffic.ts";
+import { describeRules, isLarge } from "../../steering/resource/equal-policies.ts";
+import { isBranch, policyOfBranch } from "../../steering/resource/shares.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { LearnedBalance } from "../../steering/rules/learned.ts";
+import { regionsOfPolicy } from "../../steering/rules/site-region.ts";
 import { type Clients, estimateLoads } from "./demand.ts";
 import type { Handover, ImpactJob } from "./job.ts";
 import { findWay, Moves } from "./moves.ts";

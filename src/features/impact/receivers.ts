@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The queries and the load of POPs and endpoints, before a change and after it. */
-import { getOrCompute } from "../../base/remembered.ts";
-import type { Impact } from "../../documents/documents.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import type { Impact } from "../../state/documents/documents.ts";
 import { costsOf } from "./demand.ts";
 import type { ImpactJob } from "./job.ts";
 import type { Scene } from "./scene.ts";

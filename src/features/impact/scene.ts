@@ -4,21 +4,21 @@
  * The plans are made by the code that makes those in force, with the present health and demand.
  */
 
-import { VERDICT_UNPROBED } from "../../health/verdict.ts";
-import { planStates } from "../../layout/plan.ts";
-import { createSteeringCore } from "../../planning/core.ts";
-import { rowsInForce } from "../../planning/destinations.ts";
-import { forcedTable, overlayForced } from "../../planning/forced.ts";
-import { markNewcomers } from "../../planning/newcomers.ts";
-import { planAll } from "../../planning/plan.ts";
-import { settleVerdict } from "../../planning/preview.ts";
-import { createServedFinder, type Served } from "../../planning/served.ts";
-import type { PlanSet, PolicyRecord } from "../../planning/state.ts";
-import { indexEndpoints } from "../../steer/endpoints.ts";
-import type { LearnedBalance } from "../../steer/learned.ts";
-import type { PolicyStructure } from "../../steer/lines.ts";
-import { isScored } from "../../steer/preferences.ts";
-import type { RegionPlan } from "../../steer/region-plan.ts";
+import { planStates } from "../../base/layout/plan.ts";
+import { VERDICT_UNPROBED } from "../../steering/health/verdict.ts";
+import { createSteeringCore } from "../../steering/planning/core.ts";
+import { rowsInForce } from "../../steering/planning/destinations.ts";
+import { forcedTable, overlayForced } from "../../steering/planning/forced.ts";
+import { markNewcomers } from "../../steering/planning/newcomers.ts";
+import { planAll } from "../../steering/planning/plan.ts";
+import { settleVerdict } from "../../steering/planning/preview.ts";
+import { createServedFinder, type Served } from "../../steering/planning/served.ts";
+import type { PlanSet, PolicyRecord } from "../../steering/planning/state.ts";
+import { indexEndpoints } from "../../steering/rules/endpoints.ts";
+import type { LearnedBalance } from "../../steering/rules/learned.ts";
+import type { PolicyStructure } from "../../steering/rules/lines.ts";
+import { isScored } from "../../steering/rules/preferences.ts";
+import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import type { ImpactJob, Version } from "./job.ts";
 import { createSpreads, NOWHERE, type Outlet, type Spread } from "./spread.ts";
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Knows the traffic of each region, and predicts what a change would do to it. */
 import { getCluster } from "../../cluster/access.ts";
-import { createRates } from "../../dataplane/rates.ts";
-import { readersEnd } from "../../dataplane/reader-counts.ts";
-import type { Coverage, Scope } from "../../documents/survey.ts";
-import { createTurns } from "../../http/turns.ts";
-import { type Traffic, trafficOf } from "../../planning/traffic.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import { createRates } from "../../runtime/dataplane/rates.ts";
+import { readersEnd } from "../../runtime/dataplane/reader-counts.ts";
+import { createTurns } from "../../runtime/http/turns.ts";
+import type { Coverage, Scope } from "../../state/documents/survey.ts";
+import { type Traffic, trafficOf } from "../../steering/planning/traffic.ts";
 import { ratesOfSums, sumsOfRates } from "./cluster-traffic.ts";
 import type { Change, Predicted } from "./job.ts";
 

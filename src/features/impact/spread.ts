@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How plans divide their clients among sites and endpoints. */
-import { getOrCompute, remembered } from "../../base/remembered.ts";
-import { endpointFlags } from "../../layout/table.ts";
-import { createWeights } from "../../planning/destinations.ts";
-import type { PlannedWith } from "../../planning/state.ts";
-import { partsOfBranches } from "../../steer/forks.ts";
-import type { RegionPlan } from "../../steer/region-plan.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { endpointFlags } from "../../base/layout/table.ts";
+import { createWeights } from "../../steering/planning/destinations.ts";
+import type { PlannedWith } from "../../steering/planning/state.ts";
+import { partsOfBranches } from "../../steering/rules/forks.ts";
+import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 
 /** The part of a pool at a POP, as `pool pop`. */
 export type Site = string;

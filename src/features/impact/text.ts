@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The impact of a change, as the commands print it. */
-import { queriesText } from "../../base/coverage-text.ts";
-import type { Impact } from "../../documents/documents.ts";
-import { type Cell, cell, paint, tableText } from "../../terminal/table.ts";
+import { queriesText } from "../../base/common/coverage-text.ts";
+import { type Cell, cell, paint, tableText } from "../../runtime/terminal/table.ts";
+import type { Impact } from "../../state/documents/documents.ts";
 
 type Move = Impact["moves"][number];
 type Sides = Pick<Impact["pops"][number], "before" | "after">;

@@ -2,10 +2,10 @@
 /** Checks the result of an import as `azimuth check` will, so that an import never succeeds in vain. */
 import { rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { errorsOf, fault, severityOf } from "../../base/faults.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { checkConfig } from "../../offline/offline.ts";
-import { createScratchFolder } from "../../system/scratch.ts";
+import { errorsOf, fault, severityOf } from "../../base/common/faults.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { createScratchFolder } from "../../base/system/scratch.ts";
+import { checkConfig } from "../../reconciler/offline/offline.ts";
 import type { ImportReport, Progress } from "./offline.ts";
 import { failoverTests } from "./steering/tests.ts";
 import { dropStrays } from "./strays.ts";

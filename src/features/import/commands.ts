@@ -10,12 +10,12 @@ import {
   type Verb,
   withActions,
   withServer,
-} from "../../terminal/command.ts";
-import { printFaults } from "../../terminal/context.ts";
-import { request } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import type { Terminal } from "../../terminal/terminal.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/command.ts";
+import { printFaults } from "../../runtime/terminal/context.ts";
+import { request } from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import type { Terminal } from "../../runtime/terminal/terminal.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { ImportReport, ImportSource, Progress } from "./offline.ts";
 import type { PowerDnsSource } from "./powerdns/client.ts";
 import { countText, failureText, kindOf, notesText } from "./report.ts";

@@ -14,10 +14,10 @@
 import { globSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { Document, isPair, isScalar, visit, type YAMLMap, type YAMLSeq } from "yaml";
-import { tsigAlgorithmOf } from "../../dns/tsig-record.ts";
-import { parseAddress, parsePrefix } from "../../geo/prefix.ts";
-import { LIST_MAX } from "../../resource/schema/schema-transfer.ts";
-import { parseServer } from "../../resource/server-address.ts";
+import { tsigAlgorithmOf } from "../../dns/protocol/tsig-record.ts";
+import { parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
+import { LIST_MAX } from "../../steering/resource/schema/schema-transfer.ts";
+import { parseServer } from "../../steering/resource/server-address.ts";
 import { rightsOf, type ZoneRule } from "./rights.ts";
 
 /** Something that was not mapped. */

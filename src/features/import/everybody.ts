@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Recognises lists that have all addresses, however they are written: `::0/0`, or two halves. */
-import { type Prefix, parseNetwork, parsePrefix } from "../../geo/prefix.ts";
-import { subtractPrefixes } from "../../geo/subtract.ts";
+import { type Prefix, parseNetwork, parsePrefix } from "../../steering/geo/prefix.ts";
+import { subtractPrefixes } from "../../steering/geo/subtract.ts";
 
 /** IPv4, then IPv6. */
 export const EVERYBODY = ["0.0.0.0/0", "::/0"].map((text) => parsePrefix(text) as Prefix);

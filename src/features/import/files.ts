@@ -9,9 +9,9 @@
 import { createHash } from "node:crypto";
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
-import { readRegular } from "../../system/file.ts";
-import { makeFolder } from "../../system/folder.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { makeFolder } from "../../base/system/folder.ts";
 import type { ImportedFile } from "./draft.ts";
 
 export interface FileRefusal {

@@ -2,9 +2,9 @@
 /** `azimuth import`: runs the importers with access to the files of this machine. */
 
 import { resolve } from "node:path";
-import type { Fault } from "../../base/faults.ts";
-import type { WalkedDatabase } from "../../geo/types.ts";
-import { readMmdb } from "../../mmdb/mmdb.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import type { WalkedDatabase } from "../../steering/geo/types.ts";
+import { readMmdb } from "../../steering/mmdb/mmdb.ts";
 import { importBind } from "./bind/convert.ts";
 import type { Imported, ImportNote, ReadText } from "./draft.ts";
 import { writeImported } from "./files.ts";

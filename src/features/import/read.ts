@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the files of another server, in any encoding. */
 import { isUtf8 } from "node:buffer";
-import { encodingOf, textOf } from "../../base/text.ts";
-import { readRegular } from "../../system/file.ts";
+import { encodingOf, textOf } from "../../base/common/text.ts";
+import { readRegular } from "../../base/system/file.ts";
 import type { ReadText } from "./draft.ts";
 
 /** A list of a hundred thousand zones has some ten million octets. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The notes of an import as an operator reads them: what changes answers first, and a count at the end. */
-import { printable } from "../../terminal/table.ts";
+import { printable } from "../../runtime/terminal/table.ts";
 import type { ImportNote } from "./draft.ts";
 
 const HEADINGS = {

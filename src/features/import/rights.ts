@@ -5,14 +5,14 @@
  * BIND and Knot have the rules in the zone; here they are in the key. Names are made relative, so that
  * zones with the same policy share their rules.
  */
-import { isSubdomain, nameFromText, nameToText } from "../../dns/names.ts";
+import { isSubdomain, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import {
   endsWithZone,
   labelsOf,
   type NamePattern,
   parsePattern,
-} from "../../resource/name-pattern.ts";
-import type { Rights, RightsRule } from "../../resource/types.ts";
+} from "../../steering/resource/name-pattern.ts";
+import type { Rights, RightsRule } from "../../steering/resource/types.ts";
 
 export type ZoneRule = Omit<RightsRule, "zones" | "manage">;
 

@@ -6,9 +6,9 @@
  * a bound becomes that bound, and any other refused value is left out; both get a note.
  */
 
-import { OFF } from "../../config/node/schema-edns.ts";
-import { nodeFields } from "../../config/schema.ts";
-import { LIMIT_ALLOW_MAX } from "../../layout/limits.ts";
+import { LIMIT_ALLOW_MAX } from "../../base/layout/limits.ts";
+import { OFF } from "../../state/config/node/schema-edns.ts";
+import { nodeFields } from "../../state/config/schema.ts";
 import { type Draft, networkOf, note, type Place } from "./draft.ts";
 
 /** A setting of the other server. */

@@ -6,15 +6,15 @@
  * No policy names an algorithm: the keys decide it, and another one would begin a rollover.
  */
 import { join } from "node:path";
-import { errorsOf, mainFault } from "../../base/faults.ts";
-import { Type } from "../../dns/iana.ts";
-import { equalName, nameFromText } from "../../dns/names.ts";
-import { zoneFileName } from "../../keys/key-folder.ts";
-import { DAY_SECS, DEFAULT_SIGNING } from "../../resource/signing.ts";
-import { readRegular } from "../../system/file.ts";
-import { linesOf } from "../../zone/master.ts";
-import { recordOwner, recordRdata, recordTtl, recordType } from "../../zone/records.ts";
-import { scanZone } from "../../zone/scan.ts";
+import { errorsOf, mainFault } from "../../base/common/faults.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { equalName, nameFromText } from "../../dns/protocol/names.ts";
+import { linesOf } from "../../dns/zone/master.ts";
+import { recordOwner, recordRdata, recordTtl, recordType } from "../../dns/zone/records.ts";
+import { scanZone } from "../../dns/zone/scan.ts";
+import { zoneFileName } from "../../runtime/keys/key-folder.ts";
+import { DAY_SECS, DEFAULT_SIGNING } from "../../steering/resource/signing.ts";
 import { type Draft, type DraftZone, note, type Place } from "./draft.ts";
 
 /** Seconds. Not given: our default, and for lifetimes unlimited. */

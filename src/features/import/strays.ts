@@ -10,10 +10,10 @@
  *       cannot be parsed, nothing is dropped: the error is one that the operator has to see.
  */
 import { type Document, parseDocument } from "yaml";
-import type { Fault, FaultKey } from "../../base/faults.ts";
-import { typeNumber } from "../../dns/iana.ts";
-import { readRegular } from "../../system/file.ts";
-import { standsBesideCname } from "../../zone/findings.ts";
+import type { Fault, FaultKey } from "../../base/common/faults.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { typeNumber } from "../../dns/protocol/iana.ts";
+import { standsBesideCname } from "../../dns/zone/findings.ts";
 import { type ImportedFile, type ImportNote, wireName } from "./draft.ts";
 import { writeImported } from "./files.ts";
 import type { ImportReport } from "./offline.ts";

@@ -4,13 +4,13 @@
  * exact. Most warnings are about something that the other server did in the same way, such as
  * missing glue or a rule without a backup. These change nothing.
  */
-import type { Fault, FaultKey } from "../../base/faults.ts";
-import { indexById } from "../../base/remembered.ts";
-import { type Loaded, loadConfig } from "../../config/load.ts";
-import { reachOf } from "../../resource/chain.ts";
-import { namesIn } from "../../resource/steered-names.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import { readRegular } from "../../system/file.ts";
+import type { Fault, FaultKey } from "../../base/common/faults.ts";
+import { indexById } from "../../base/common/remembered.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { type Loaded, loadConfig } from "../../state/config/load.ts";
+import { reachOf } from "../../steering/resource/chain.ts";
+import { namesIn } from "../../steering/resource/steered-names.ts";
 import { type ImportNote, type Subject, wireName } from "./draft.ts";
 import { findZonesByFile, scanNodes, type ZoneFile } from "./zone-records.ts";
 

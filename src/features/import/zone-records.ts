@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The records of a zone file as text, for importers that have to change them. Names are absolute, in lower case. */
 import { dirname, join, resolve } from "node:path";
-import { errorsOf, type Fault, fault } from "../../base/faults.ts";
-import { getOrCompute } from "../../base/remembered.ts";
-import { typeText } from "../../dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { rdataToText } from "../../dns/rdata.ts";
-import { zoneFileName } from "../../keys/key-folder.ts";
-import { readRegular } from "../../system/file.ts";
-import { recordOwner, recordRdata, recordTtl, recordType } from "../../zone/records.ts";
-import { scanZone } from "../../zone/scan.ts";
+import { errorsOf, type Fault, fault } from "../../base/common/faults.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { typeText } from "../../dns/protocol/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { rdataToText } from "../../dns/protocol/rdata.ts";
+import { recordOwner, recordRdata, recordTtl, recordType } from "../../dns/zone/records.ts";
+import { scanZone } from "../../dns/zone/scan.ts";
+import { zoneFileName } from "../../runtime/keys/key-folder.ts";
 
 export interface TextSet {
   readonly ttl: number;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth learning`: what measured latencies gain, and what trying costs. `azimuth relearn` forgets them. */
-import { describeGain, describeRegion, formatMs } from "../../base/learning-text.ts";
-import type { Forgotten, LearnedRegion, Learning } from "../../documents/schema-learning.ts";
-import { type Call, type Commands, withServer } from "../../terminal/command.ts";
-import { ask } from "../../terminal/request.ts";
-import { cell, paint, printable, tableText } from "../../terminal/table.ts";
-import { ofServer } from "../../terminal/verb-rows.ts";
+import { describeGain, describeRegion, formatMs } from "../../base/common/learning-text.ts";
+import { type Call, type Commands, withServer } from "../../runtime/terminal/command.ts";
+import { ask } from "../../runtime/terminal/request.ts";
+import { cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
+import { ofServer } from "../../runtime/terminal/verb-rows.ts";
+import type { Forgotten, LearnedRegion, Learning } from "../../state/documents/schema-learning.ts";
 import type { Gains } from "./gains.ts";
 
 const ROWS_MAX = 20;

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Turns measurements into what steering needs: latencies that may be compared, and the wanted trials. */
 
-import type { Loop } from "../../job-loop/loop.ts";
-import { Comparisons, type WantedTrials } from "../../learn/comparisons.ts";
-import { isSelected, type Selection } from "../../learn/forgetting.ts";
-import { findSource } from "../../planning/client-latency.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import type { LocatedReport } from "../../runtime/threads/messages.ts";
+import { Comparisons, type WantedTrials } from "../../steering/learn/comparisons.ts";
+import { isSelected, type Selection } from "../../steering/learn/forgetting.ts";
+import { findSource } from "../../steering/planning/client-latency.ts";
 import {
   createLatencies,
   dropLatencies,
@@ -16,8 +17,7 @@ import {
   type ReportOutcome,
   SMOOTHING,
   settleLatencies,
-} from "../../planning/latencies.ts";
-import type { LocatedReport } from "../../threads/messages.ts";
+} from "../../steering/planning/latencies.ts";
 import type { SavedLatencies } from "./file.ts";
 import { AGENT_MS_MIN } from "./passing.ts";
 import type { User } from "./users.ts";

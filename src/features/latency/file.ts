@@ -4,11 +4,11 @@
  * regions and POPs, and no data about the clients that measured.
  */
 
-import { isHidden } from "../../base/alias-id.ts";
-import { clientSources } from "../../geo/latency.ts";
-import type { ComparedLatency } from "../../learn/comparisons.ts";
-import type { MeasuredLatency } from "../../planning/latencies.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
+import { clientSources } from "../../steering/geo/latency.ts";
+import type { ComparedLatency } from "../../steering/learn/comparisons.ts";
+import type { MeasuredLatency } from "../../steering/planning/latencies.ts";
 
 export const LATENCIES_FILE_NAME = "latencies.json";
 const VERSION = 1;
@@ -16,7 +16,7 @@ const SIZE_MAX = 64 * 1024 * 1024;
 
 export interface SavedLatencies {
   readonly latencies: readonly MeasuredLatency[];
-  /** What steering compares (src/learn). Releases before 0.5.0 compared `latencies`, and ignore this list. */
+  /** What steering compares (src/steering/learn). Releases before 0.5.0 compared `latencies`, and ignore this list. */
   readonly compared: readonly ComparedLatency[];
   /** Ids of the orders to forget that were carried out (forget-orders.ts). */
   readonly forgotten: readonly string[];

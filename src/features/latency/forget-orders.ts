@@ -5,10 +5,10 @@
  * of a server names the orders that it has carried out.
  */
 import { randomUUID } from "node:crypto";
-import { FIGURE_AGE_MAX_MS } from "../../learn/figure.ts";
-import type { Selection } from "../../learn/forgetting.ts";
-import { createLeases, type LeaseHost } from "../../service-host/leases.ts";
-import type { Write } from "../../store/transaction.ts";
+import { createLeases, type LeaseHost } from "../../reconciler/service-host/leases.ts";
+import type { Write } from "../../state/store/transaction.ts";
+import { FIGURE_AGE_MAX_MS } from "../../steering/learn/figure.ts";
+import type { Selection } from "../../steering/learn/forgetting.ts";
 
 export const ORDERS_SCOPE = "forgotten-latencies";
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The reports and metrics of the policies that learn. */
-import { isHidden } from "../../base/alias-id.ts";
-import type { Learning } from "../../documents/schema-learning.ts";
-import type { TrialProgress } from "../../learn/comparisons.ts";
-import type { SteeringCore } from "../../planning/state.ts";
-import type { Traffic } from "../../planning/traffic.ts";
-import { policyOfBranch } from "../../resource/shares.ts";
-import type { PolicyStructure } from "../../steer/lines.ts";
-import { type Family, family, single } from "../../telemetry/metrics.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
+import type { Learning } from "../../state/documents/schema-learning.ts";
+import type { TrialProgress } from "../../steering/learn/comparisons.ts";
+import type { SteeringCore } from "../../steering/planning/state.ts";
+import type { Traffic } from "../../steering/planning/traffic.ts";
+import { policyOfBranch } from "../../steering/resource/shares.ts";
+import type { PolicyStructure } from "../../steering/rules/lines.ts";
 import { createLearningReporter } from "./learning.ts";
 
 /** A report visits all regions of its policy, and a CDN can have thousands of policies. */

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for what the policies have learned. */
 import * as z from "zod";
-import { forgottenShape, learningShape, relearnShape } from "../../documents/schema-learning.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import {
+  forgottenShape,
+  learningShape,
+  relearnShape,
+} from "../../state/documents/schema-learning.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

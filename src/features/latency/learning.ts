@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What measured latencies give a policy: the fastest POP of each region, the gain, and the cost of trying. */
 
-import { SLOW_MS } from "../../base/learning-text.ts";
-import type { LearnedRegion, Learning } from "../../documents/schema-learning.ts";
-import { TRIAL_BUCKETS } from "../../layout/limits.ts";
-import { countNeededNetworks, type TrialProgress } from "../../learn/comparisons.ts";
-import { inputOf } from "../../planning/balance.ts";
-import { findSource } from "../../planning/client-latency.ts";
-import type { PolicyRecord, SteeringCore } from "../../planning/state.ts";
-import type { Traffic } from "../../planning/traffic.ts";
-import type { Balance } from "../../steer/balance.ts";
-import { findBalancedId } from "../../steer/merged-lines.ts";
-import { candidatesOf, isBalanced, isScored } from "../../steer/preferences.ts";
-import { rowAt, siteLoads } from "../../steer/rows.ts";
-import { type Candidate, latenciesOf, scorers } from "../../steer/score.ts";
+import { SLOW_MS } from "../../base/common/learning-text.ts";
+import { TRIAL_BUCKETS } from "../../base/layout/limits.ts";
+import type { LearnedRegion, Learning } from "../../state/documents/schema-learning.ts";
+import { countNeededNetworks, type TrialProgress } from "../../steering/learn/comparisons.ts";
+import { inputOf } from "../../steering/planning/balance.ts";
+import { findSource } from "../../steering/planning/client-latency.ts";
+import type { PolicyRecord, SteeringCore } from "../../steering/planning/state.ts";
+import type { Traffic } from "../../steering/planning/traffic.ts";
+import type { Balance } from "../../steering/rules/balance.ts";
+import { findBalancedId } from "../../steering/rules/merged-lines.ts";
+import { candidatesOf, isBalanced, isScored } from "../../steering/rules/preferences.ts";
+import { rowAt, siteLoads } from "../../steering/rules/rows.ts";
+import { type Candidate, latenciesOf, scorers } from "../../steering/rules/score.ts";
 
 const round = (value: number, digits = 2): number => Number(value.toFixed(digits));
 

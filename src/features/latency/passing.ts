@@ -4,9 +4,9 @@
  * with the notes on load, like the other reports that need the role `report`.
  */
 
-import type { Loop } from "../../job-loop/loop.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { LocatedReport } from "../../threads/messages.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { LocatedReport } from "../../runtime/threads/messages.ts";
 import { TAGS } from "./users.ts";
 
 /** What takes longer was no measurement of a network. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Counts the failed fetches of browsers, and has destinations left out for the regions that cannot reach
- * them. The rules are in src/planning/reachability.ts.
+ * them. The rules are in src/steering/planning/reachability.ts.
  *
  * A server writes its summary of suspect regions to the store, and in the same transaction the decision that
  * follows from the summaries of all servers. All servers and followers steer by that one row. Without
@@ -9,9 +9,13 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { stripProvider } from "../../base/provider-region.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { Loop } from "../../job-loop/loop.ts";
+import { stripProvider } from "../../base/common/provider-region.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Prepared } from "../../reconciler/desired/store.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import { createLeases, type LeaseHost, type Leases } from "../../reconciler/service-host/leases.ts";
+import type { Service } from "../../reconciler/service-host/service.ts";
+import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
 import {
   countSample,
   type Decision,
@@ -25,13 +29,13 @@ import {
   summarize,
   suspectRegions,
   type Tallies,
-} from "../../planning/reachability.ts";
-import { indexDestinations, inseparable, type Unreached } from "../../planning/unreached.ts";
-import type { Reachability } from "../../resource/types.ts";
-import type { Prepared } from "../../runtime-config/store.ts";
-import { createLeases, type LeaseHost, type Leases } from "../../service-host/leases.ts";
-import type { Service } from "../../service-host/service.ts";
-import { type Family, family, single } from "../../telemetry/metrics.ts";
+} from "../../steering/planning/reachability.ts";
+import {
+  indexDestinations,
+  inseparable,
+  type Unreached,
+} from "../../steering/planning/unreached.ts";
+import type { Reachability } from "../../steering/resource/types.ts";
 import type { User } from "./users.ts";
 
 export const REACHABILITY_SCOPE = "reachability";

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks an operator's request to forget learned results, stores the order, and lists what it has removed. */
-import { isHidden } from "../../base/alias-id.ts";
-import type { Forgotten, RelearnRequest } from "../../documents/schema-learning.ts";
-import { clientSources } from "../../geo/latency.ts";
-import type { Loop } from "../../job-loop/loop.ts";
-import { isSelected, isWithin, type Selection } from "../../learn/forgetting.ts";
-import { policyOfBranch } from "../../resource/shares.ts";
-import type { ControlStore } from "../../runtime-config/store.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import type { ControlStore } from "../../reconciler/desired/store.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import type { Forgotten, RelearnRequest } from "../../state/documents/schema-learning.ts";
+import { clientSources } from "../../steering/geo/latency.ts";
+import { isSelected, isWithin, type Selection } from "../../steering/learn/forgetting.ts";
+import { policyOfBranch } from "../../steering/resource/shares.ts";
 import type { ForgetOrders } from "./forget-orders.ts";
 import { listPolicyPops } from "./learning.ts";
 import type { SharedLatencies } from "./shared.ts";

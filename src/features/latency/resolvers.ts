@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Learns where the users of resolvers are (src/planning/resolvers.ts), and writes it into the list of each map
+ * Learns where the users of resolvers are (src/steering/planning/resolvers.ts), and writes it into the list of each map
  * with `resolvers: learned`. The map is compiled again when its list has changed.
  *
  * The lists survive a restart. An entry is removed RETENTION_DAYS after it was last confirmed.
  */
 
 import { existsSync } from "node:fs";
-import { stripProvider } from "../../base/provider-region.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { parseLocation } from "../../geo/location.ts";
-import { printPrefix } from "../../geo/prefix.ts";
-import { networkAround } from "../../geo/resolvers.ts";
-import type { Loop } from "../../job-loop/loop.ts";
+import { stripProvider } from "../../base/common/provider-region.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { readRegular } from "../../base/system/file.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { writePieces } from "../../state/files/write-file.ts";
+import { parseLocation } from "../../steering/geo/location.ts";
+import { printPrefix } from "../../steering/geo/prefix.ts";
+import { networkAround } from "../../steering/geo/resolvers.ts";
 import {
   createResolvers,
   noteName,
   noteUser,
   type ResolverPlace,
   resolverPlaces,
-} from "../../planning/resolvers.ts";
-import { writePieces } from "../../state-files/write-file.ts";
-import { readRegular } from "../../system/file.ts";
-import type { Log } from "../../telemetry/log.ts";
+} from "../../steering/planning/resolvers.ts";
 import { createUserLocator } from "./users.ts";
 
 /** From one writing to the next: each has a map compiled. Milliseconds. */

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for latencies between clients and POPs. */
 import * as z from "zod";
-import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
-import { parseAddress } from "../../geo/prefix.ts";
-import { pageQuery, pageReply } from "../../http/paging.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
+import { pageQuery, pageReply } from "../../runtime/http/paging.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { list, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { parseAddress } from "../../steering/geo/prefix.ts";
 import { learningRoutes, NO_POLICY, policyQuery } from "./learning-routes.ts";
 import { service } from "./service.ts";
 

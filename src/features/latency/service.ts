@@ -1,35 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Receives the measurements of browsers and agents, finds the region of each, and updates the plans
- * with the results (src/planning/latencies.ts). The address of a user is discarded as soon as its
+ * with the results (src/steering/planning/latencies.ts). The address of a user is discarded as soon as its
  * region is known.
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { addressText } from "../../base/address.ts";
-import { hashText } from "../../base/hash.ts";
+import { addressText } from "../../base/common/address.ts";
+import { hashText } from "../../base/common/hash.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { serverPlace } from "../../config/site.ts";
-import type { RelearnRequest } from "../../documents/schema-learning.ts";
-import { warned } from "../../documents/symptom.ts";
-import { healthRole } from "../../failover/cluster-health.ts";
-import { parsePrefix } from "../../geo/prefix.ts";
-import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
-import type { Loop } from "../../job-loop/loop.ts";
-import type { TrialProgress } from "../../learn/comparisons.ts";
-import type { Selection } from "../../learn/forgetting.ts";
-import { chooseBrowserTargets } from "../../planning/browser-targets.ts";
-import { measuredPairs, type ReportOutcome } from "../../planning/latencies.ts";
-import { probeDocuments, probeLatencies } from "../../planning/probe-latencies.ts";
-import type { LatencyDocument } from "../../planning/report-shapes.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import { leaseHost } from "../../service-host/leases.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
-import { logProblem } from "../../state-files/state-file.ts";
-import { scheduleWrites } from "../../state-files/write-schedule.ts";
-import { TRIAL_ROUND_MS } from "../../steer/trials.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { LocatedReport } from "../../threads/messages.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import { leaseHost } from "../../reconciler/service-host/leases.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import { healthRole } from "../../runtime/failover/cluster-health.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { LocatedReport } from "../../runtime/threads/messages.ts";
+import { serverPlace } from "../../state/config/site.ts";
+import type { RelearnRequest } from "../../state/documents/schema-learning.ts";
+import { warned } from "../../state/documents/symptom.ts";
+import { logProblem } from "../../state/files/state-file.ts";
+import { scheduleWrites } from "../../state/files/write-schedule.ts";
+import { parsePrefix } from "../../steering/geo/prefix.ts";
+import type { LoadReading, PlacedLatencies } from "../../steering/health/types.ts";
+import type { TrialProgress } from "../../steering/learn/comparisons.ts";
+import type { Selection } from "../../steering/learn/forgetting.ts";
+import { chooseBrowserTargets } from "../../steering/planning/browser-targets.ts";
+import { measuredPairs, type ReportOutcome } from "../../steering/planning/latencies.ts";
+import { probeDocuments, probeLatencies } from "../../steering/planning/probe-latencies.ts";
+import type { LatencyDocument } from "../../steering/planning/report-shapes.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import { TRIAL_ROUND_MS } from "../../steering/rules/trials.ts";
 import { service as impactService } from "../impact/service.ts";
 import { createEstimator, type Estimator } from "./estimator.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";

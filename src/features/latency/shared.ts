@@ -7,18 +7,18 @@
  *   S1  As soon as there is a row of a source, the own figures of that source count for nothing.
  *   S2  Rows are leases, so a server that is cut off for long goes by what it measures itself, and a new
  *       leader that has measured less takes nothing away at once.
- *   S3  A row is written only when it changes, or half of its lease has passed. The figures of src/learn rest.
+ *   S3  A row is written only when it changes, or half of its lease has passed. The figures of src/steering/learn rest.
  */
 
-import { sameValue } from "../../base/same-value.ts";
-import { clientSources } from "../../geo/latency.ts";
-import type { TrialProgress, WantedTrials } from "../../learn/comparisons.ts";
-import { isSelected, type Selection } from "../../learn/forgetting.ts";
-import type { LatencyDocument } from "../../planning/report-shapes.ts";
-import type { MeasuredLatencies } from "../../planning/state.ts";
-import { createLeases, type LeaseHost, type Leases } from "../../service-host/leases.ts";
-import type { Service } from "../../service-host/service.ts";
-import type { Write } from "../../store/transaction.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { createLeases, type LeaseHost, type Leases } from "../../reconciler/service-host/leases.ts";
+import type { Service } from "../../reconciler/service-host/service.ts";
+import type { Write } from "../../state/store/transaction.ts";
+import { clientSources } from "../../steering/geo/latency.ts";
+import type { TrialProgress, WantedTrials } from "../../steering/learn/comparisons.ts";
+import { isSelected, type Selection } from "../../steering/learn/forgetting.ts";
+import type { LatencyDocument } from "../../steering/planning/report-shapes.ts";
+import type { MeasuredLatencies } from "../../steering/planning/state.ts";
 import { ORDERS_SCOPE } from "./forget-orders.ts";
 
 const SCOPE = "latencies";

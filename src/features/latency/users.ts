@@ -4,14 +4,14 @@
  * only the region of the user in each map, and a checksum of the network.
  */
 import { randomInt } from "node:crypto";
-import { clientKey } from "../../answer/choose.ts";
-import { locate, setClient } from "../../answer/locate.ts";
-import { addressFromText } from "../../base/address.ts";
-import { isHidden } from "../../base/alias-id.ts";
-import { mixHash } from "../../base/hash.ts";
-import type { Publisher } from "../../dataplane/publisher.ts";
-import { SLOTS } from "../../planning/reachability.ts";
-import { regionName } from "../../table/map-regions.ts";
+import { addressFromText } from "../../base/common/address.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { mixHash } from "../../base/common/hash.ts";
+import type { Publisher } from "../../runtime/dataplane/publisher.ts";
+import { clientKey } from "../../serving/answer/choose.ts";
+import { locate, setClient } from "../../serving/answer/locate.ts";
+import { regionName } from "../../serving/table/map-regions.ts";
+import { SLOTS } from "../../steering/planning/reachability.ts";
 
 /** Thousands of networks have the same tag, so it may be sent to other servers. */
 export const TAGS = 4096;

@@ -6,14 +6,14 @@
  * does not see, as with a web server in a container. This server can: it knows where it sends clients.
  */
 
-import { addressText } from "../../base/address.ts";
-import { REASON_MAX } from "../../base/latency-problem.ts";
-import { getOrCompute } from "../../base/remembered.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import { parsePrefix } from "../../geo/prefix.ts";
-import type { LoadFigures, LoadReading } from "../../health/types.ts";
-import { isImpossible } from "../../planning/latencies.ts";
-import type { CoreView } from "../../reconcile/state.ts";
+import { addressText } from "../../base/common/address.ts";
+import { REASON_MAX } from "../../base/common/latency-problem.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import { parsePrefix } from "../../steering/geo/prefix.ts";
+import type { LoadFigures, LoadReading } from "../../steering/health/types.ts";
+import { isImpossible } from "../../steering/planning/latencies.ts";
 import { AGENT_MS_MIN, REPORT_AGE_MAX_MS } from "../latency/passing.ts";
 import type { UserLocator } from "../latency/users.ts";
 import type { Uses } from "./uses.ts";

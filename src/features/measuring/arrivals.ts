@@ -6,10 +6,10 @@
  * came so often that a pause cannot be chance.
  */
 
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import { LATENCY_MAX_AGE_MS } from "../../planning/latencies.ts";
-import { loadOf } from "../../planning/loads.ts";
-import type { CoreView } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { LATENCY_MAX_AGE_MS } from "../../steering/planning/latencies.ts";
+import { loadOf } from "../../steering/planning/loads.ts";
 import type { Learner, Uses } from "./uses.ts";
 
 /** The trouble must show within ten minutes, and looks are half a minute apart. Milliseconds. */

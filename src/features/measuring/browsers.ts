@@ -6,11 +6,11 @@
  * and reduced to harmless characters.
  */
 
-import { listText } from "../../base/list-text.ts";
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import { parseAddress, parseLogged } from "../../geo/prefix.ts";
-import type { BrowserRequest } from "../../http/browser-request.ts";
-import type { DesiredState } from "../../resource/types.ts";
+import { listText } from "../../base/common/list-text.ts";
+import type { BrowserRequest } from "../../runtime/http/browser-request.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { parseAddress, parseLogged } from "../../steering/geo/prefix.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
 import { type Flaw, RecentRequests, type Threshold } from "./recent.ts";
 
 /** One of several web servers or pages may be wrong, and a page measures only a few of its POPs. */

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route for the reports of browsers. */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { one, type RouteRow, routeOf } from "../../http/route.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
 import { MS_MAX } from "../latency/passing.ts";
 import { measuredQuery, PATH } from "../latency/routes.ts";
 import { service as latencyService } from "../latency/service.ts";

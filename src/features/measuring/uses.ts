@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the policies that steer by latencies, their endpoints, and how many clients these get. */
 
-import { isHidden } from "../../base/alias-id.ts";
-import type { PolicyRecord } from "../../planning/state.ts";
-import type { Traffic } from "../../planning/traffic.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { policyOfBranch } from "../../resource/shares.ts";
-import type { Policy } from "../../resource/types.ts";
-import type { Group } from "../../steer/groups.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { PolicyRecord } from "../../steering/planning/state.ts";
+import type { Traffic } from "../../steering/planning/traffic.ts";
+import { policyOfBranch } from "../../steering/resource/shares.ts";
+import type { Policy } from "../../steering/resource/types.ts";
+import type { Group } from "../../steering/rules/groups.ts";
 
 /** A policy with `learn`. */
 export interface Learner {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An operator's reload asks again for all work that was set aside, or refused for a lack of memory. */
-import { isSecondary } from "../../resource/roles.ts";
-import type { Host } from "../../service-host/service.ts";
-import { forgetSetbacks } from "../../system/budget/setbacks.ts";
+
+import { forgetSetbacks } from "../../base/system/budget/setbacks.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
 
 export function retrySetbacks({ loop, transfer, now }: Host): void {
   const subjects = [...new Set(forgetSetbacks().map(({ subject }) => subject))];

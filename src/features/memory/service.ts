@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reports what the budget of memory has on record, as troubles and metrics. */
-import type { Symptom } from "../../documents/symptom.ts";
-import { warned } from "../../documents/symptom.ts";
-import { defineService } from "../../service-host/service.ts";
-import { findLedger, type Ledger } from "../../system/budget/ledger.ts";
-import type { Incident } from "../../system/budget/record.ts";
-import { MIB, measureAvailable, measureRoom } from "../../system/budget/room.ts";
-import { describeWork, listSetbacks, SET_ASIDE_ENDS } from "../../system/budget/setbacks.ts";
-import { single } from "../../telemetry/metrics.ts";
+
+import { findLedger, type Ledger } from "../../base/system/budget/ledger.ts";
+import type { Incident } from "../../base/system/budget/record.ts";
+import { MIB, measureAvailable, measureRoom } from "../../base/system/budget/room.ts";
+import { describeWork, listSetbacks, SET_ASIDE_ENDS } from "../../base/system/budget/setbacks.ts";
+import { defineService } from "../../reconciler/service-host/service.ts";
+import { single } from "../../runtime/telemetry/metrics.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import { warned } from "../../state/documents/symptom.ts";
 
 /** As long as a restarted thread is shown. Milliseconds. */
 const INCIDENT_SHOWN_MS = 3_600_000;

@@ -4,13 +4,13 @@
  * work.
  */
 
-import { otlpOf } from "../../service-host/node-settings.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
-import type { Log } from "../../telemetry/log.ts";
-import { type Family, single } from "../../telemetry/metrics.ts";
-import type { OtlpSettings } from "../../telemetry/otlp.ts";
-import { createOtlpSender } from "../../telemetry/otlp-exporter.ts";
-import { createTracer, type Tracer } from "../../telemetry/tracer.ts";
+import { otlpOf } from "../../reconciler/service-host/node-settings.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { type Family, single } from "../../runtime/telemetry/metrics.ts";
+import type { OtlpSettings } from "../../runtime/telemetry/otlp.ts";
+import { createOtlpSender } from "../../runtime/telemetry/otlp-exporter.ts";
+import { createTracer, type Tracer } from "../../runtime/telemetry/tracer.ts";
 
 export interface OtlpService {
   readonly tracer: Tracer;

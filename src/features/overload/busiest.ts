@@ -13,12 +13,12 @@
  *       to be a sample of a flood is not.
  */
 
-import { counterBlock, type Memory } from "../../dataplane/memory.ts";
-import { followSamples, type Network } from "../../dataplane/overload.ts";
-import { queriesOf } from "../../dataplane/reader-counts.ts";
-import type { BusiestDocument } from "../../documents/documents.ts";
-import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
-import { currentRoot } from "../../table/publish.ts";
+import { COUNTER_DROPPED_LATE } from "../../base/layout/gen/counters.ts";
+import { counterBlock, type Memory } from "../../runtime/dataplane/memory.ts";
+import { followSamples, type Network } from "../../runtime/dataplane/overload.ts";
+import { queriesOf } from "../../runtime/dataplane/reader-counts.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import type { BusiestDocument } from "../../state/documents/documents.ts";
 import { createSampleReader, OTHER } from "./causes.ts";
 import { networkText } from "./networks.ts";
 

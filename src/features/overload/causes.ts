@@ -5,14 +5,15 @@
  * Only a few large ones are named. Otherwise a flood with forged senders would make new series of metrics
  * at each scrape.
  */
-import { lookup, REFUSED } from "../../answer/lookup.ts";
-import { parse } from "../../answer/parse.ts";
-import { createFound, createName, createQuestion } from "../../answer/scratch.ts";
-import type { Network, QuerySample } from "../../dataplane/overload.ts";
-import { nameSize, nameToText } from "../../dns/names.ts";
-import { VERDICT_OK } from "../../layout/gen/enums.ts";
-import { HEADER_SIZE, NAME_SIZE_MAX } from "../../layout/limits.ts";
-import type { TableViews } from "../../table/reader.ts";
+
+import { VERDICT_OK } from "../../base/layout/gen/enums.ts";
+import { HEADER_SIZE, NAME_SIZE_MAX } from "../../base/layout/limits.ts";
+import { nameSize, nameToText } from "../../dns/protocol/names.ts";
+import type { Network, QuerySample } from "../../runtime/dataplane/overload.ts";
+import { lookup, REFUSED } from "../../serving/answer/lookup.ts";
+import { parse } from "../../serving/answer/parse.ts";
+import { createFound, createName, createQuestion } from "../../serving/answer/scratch.ts";
+import type { TableViews } from "../../serving/table/reader.ts";
 import { networkText, widened } from "./networks.ts";
 
 export const NAMED_MAX = 10;

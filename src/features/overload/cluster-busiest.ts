@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds up the busiest zones, names and networks of all servers. */
-import type { BusiestDocument } from "../../documents/documents.ts";
-import { addSum, rankedSums, type Sums, type Survey, sumOf } from "../../documents/survey.ts";
-import { rounded } from "../../telemetry/breakdown.ts";
+
+import { rounded } from "../../runtime/telemetry/breakdown.ts";
+import type { BusiestDocument } from "../../state/documents/documents.ts";
+import { addSum, rankedSums, type Sums, type Survey, sumOf } from "../../state/documents/survey.ts";
 
 /** Entries of each list that one server adds. */
 export const SHARED_MAX = 20;

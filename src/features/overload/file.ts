@@ -3,8 +3,8 @@
  * Keeps the regular resolvers over a restart: `regulars.json` in the state folder. It has durations and
  * no dates, so the time in which the server is stopped does not count.
  */
-import type { Network } from "../../dataplane/overload.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
+import type { Network } from "../../runtime/dataplane/overload.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
 import { networksOf, networkText } from "./networks.ts";
 import type { Regular } from "./regulars.ts";
 

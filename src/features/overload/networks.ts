@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The networks of resolvers, each a /24 or /48, between their numbers and their text. */
-import { type Network, V6_NETWORKS } from "../../dataplane/overload.ts";
-import { type Prefix, parseNetwork, printPrefix } from "../../geo/prefix.ts";
+import { type Network, V6_NETWORKS } from "../../runtime/dataplane/overload.ts";
+import { type Prefix, parseNetwork, printPrefix } from "../../steering/geo/prefix.ts";
 
 /** Octets of an address that are its network. */
 const OCTETS = { 4: 3, 6: 6 } as const;

@@ -12,7 +12,7 @@
  *   R3  Candidates have a table of their own. A new network replaces a regular one only if the list is
  *       full, and that one has been silent for longer than it was ever active.
  */
-import type { Network, QuerySample } from "../../dataplane/overload.ts";
+import type { Network, QuerySample } from "../../runtime/dataplane/overload.ts";
 
 const PERIODS = 4;
 /** A full table takes no more until the period ends. Busy resolvers are among the first in it. */

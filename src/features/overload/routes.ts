@@ -2,9 +2,9 @@
 /** The route for the busiest zones, names and networks. */
 
 import * as z from "zod";
-import { jsonReply } from "../../http/problem.ts";
-import { one, type RouteRow, routeOf } from "../../http/route.ts";
-import { scopeQuery } from "../../http/scope.ts";
+import { jsonReply } from "../../runtime/http/problem.ts";
+import { one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { scopeQuery } from "../../runtime/http/scope.ts";
 import { service } from "./service.ts";
 
 export const routes: readonly RouteRow[] = [

@@ -9,15 +9,15 @@
 
 import { randomInt } from "node:crypto";
 import { getCluster } from "../../cluster/access.ts";
-import { type OverloadConfig, overloadOf } from "../../config/node.ts";
-import { writePriority, writeRegulars } from "../../dataplane/overload.ts";
-import type { BusiestDocument, OverloadStatus } from "../../documents/documents.ts";
-import type { Scope } from "../../documents/survey.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { logProblem } from "../../state-files/state-file.ts";
-import { scheduleWrites } from "../../state-files/write-schedule.ts";
-import { type Family, family, single } from "../../telemetry/metrics.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { writePriority, writeRegulars } from "../../runtime/dataplane/overload.ts";
+import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
+import { type OverloadConfig, overloadOf } from "../../state/config/node.ts";
+import type { BusiestDocument, OverloadStatus } from "../../state/documents/documents.ts";
+import type { Scope } from "../../state/documents/survey.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import { logProblem } from "../../state/files/state-file.ts";
+import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import { watchBusiest } from "./busiest.ts";
 import type { Cause } from "./causes.ts";
 import { busiestOfSurvey, SHARED_MAX, sumsOfBusiest } from "./cluster-busiest.ts";

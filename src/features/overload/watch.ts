@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Notices an overload by the queries that the threads drop, and keeps what is known of the last one. */
-import { counterBlock, type Memory } from "../../dataplane/memory.ts";
-import { followSamples, type QuerySample } from "../../dataplane/overload.ts";
-import { COUNTER_DROPPED_LATE, COUNTER_QUERIES_UDP } from "../../layout/gen/counters.ts";
-import { currentRoot } from "../../table/publish.ts";
+
+import { COUNTER_DROPPED_LATE, COUNTER_QUERIES_UDP } from "../../base/layout/gen/counters.ts";
+import { counterBlock, type Memory } from "../../runtime/dataplane/memory.ts";
+import { followSamples, type QuerySample } from "../../runtime/dataplane/overload.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
 import { type Causes, causesOf, createSampleReader, type Observation } from "./causes.ts";
 
 /** An overload ends when no query was dropped for that long. Milliseconds. */

@@ -5,7 +5,20 @@
  *
  * Past steps do not change, so only the last few are asked for again while the same servers answer.
  */
-import { type HistoryPoint, type HistorySpan, historySpans } from "../../documents/documents.ts";
+
+import {
+  addRow,
+  createBreakdown,
+  keyOf,
+  largestPops,
+  OTHER_POPS,
+} from "../../runtime/telemetry/breakdown.ts";
+import { type History, POINTS_MAX, SPAN_MS, type Steps } from "../../runtime/telemetry/history.ts";
+import {
+  type HistoryPoint,
+  type HistorySpan,
+  historySpans,
+} from "../../state/documents/documents.ts";
 import {
   addSum,
   type Coverage,
@@ -13,15 +26,7 @@ import {
   type Sums,
   type Survey,
   sumOf,
-} from "../../documents/survey.ts";
-import {
-  addRow,
-  createBreakdown,
-  keyOf,
-  largestPops,
-  OTHER_POPS,
-} from "../../telemetry/breakdown.ts";
-import { type History, POINTS_MAX, SPAN_MS, type Steps } from "../../telemetry/history.ts";
+} from "../../state/documents/survey.ts";
 import { LATE_MS } from "./columns.ts";
 import { SAMPLE_MS } from "./overview.ts";
 

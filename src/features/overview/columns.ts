@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The history as columns, for charts. */
+
+import { largestPops, ranked, rounded } from "../../runtime/telemetry/breakdown.ts";
+import { type History, SPAN_MS, type Steps } from "../../runtime/telemetry/history.ts";
 import {
   type HistoryPoint,
   type HistorySpan,
   historySpans,
   type TrafficDocument,
-} from "../../documents/documents.ts";
-import { largestPops, ranked, rounded } from "../../telemetry/breakdown.ts";
-import { type History, SPAN_MS, type Steps } from "../../telemetry/history.ts";
+} from "../../state/documents/documents.ts";
 
 export interface TrafficQuery {
   readonly span: HistorySpan;

@@ -6,12 +6,17 @@
  * request, the command ends. If it stops answering later, it may be restarting, and the requests
  * continue.
  */
-import type { HistoryPoint } from "../../documents/documents.ts";
-import { type Commands, type Verb, withServer } from "../../terminal/command.ts";
-import { jsonText } from "../../terminal/context.ts";
-import { fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";
-import { isColoured } from "../../terminal/terminal.ts";
-import { exitCodes, ofServer } from "../../terminal/verb-rows.ts";
+
+import { type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
+import { jsonText } from "../../runtime/terminal/context.ts";
+import {
+  fetchDocument,
+  printUnreadable,
+  type ServerContext,
+} from "../../runtime/terminal/request.ts";
+import { isColoured } from "../../runtime/terminal/terminal.ts";
+import { exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
+import type { HistoryPoint } from "../../state/documents/documents.ts";
 import { type Top, topText } from "./text.ts";
 
 /** Interval between polls. */

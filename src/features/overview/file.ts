@@ -7,8 +7,12 @@
  * last minute.
  */
 import * as z from "zod";
-import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../documents/documents.ts";
-import { type ReadStatus, stateFile } from "../../state-files/state-file.ts";
+import type {
+  HistoryPoints,
+  HistorySpan,
+  TransitionDocument,
+} from "../../state/documents/documents.ts";
+import { type ReadStatus, stateFile } from "../../state/files/state-file.ts";
 
 export const RECENT_FILE_NAME = "recent.json";
 const VERSION = 1;

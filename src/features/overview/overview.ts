@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents about POPs, policies and rates for the console and `azimuth top`. */
 
-import { isHidden } from "../../base/alias-id.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { keyOf } from "../../runtime/telemetry/breakdown.ts";
+import {
+  createHistory,
+  type History,
+  type SavedBreakdowns,
+} from "../../runtime/telemetry/history.ts";
 import type {
   HistoryPoint,
   HistoryPoints,
@@ -9,23 +16,24 @@ import type {
   PolicyStatus,
   PopStatus,
   TrafficDocument,
-} from "../../documents/documents.ts";
-import { groupRegions, type RegionGroups, withTraffic } from "../../planning/destinations.ts";
-import { summaryOf } from "../../planning/endpoint-summary.ts";
-import type { Destination } from "../../planning/report-shapes.ts";
-import { served } from "../../planning/state.ts";
-import { roundRate, type Traffic, trafficOf } from "../../planning/traffic.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { isBranch } from "../../resource/shares.ts";
-import { keyOf } from "../../telemetry/breakdown.ts";
-import { createHistory, type History, type SavedBreakdowns } from "../../telemetry/history.ts";
+} from "../../state/documents/documents.ts";
+import {
+  groupRegions,
+  type RegionGroups,
+  withTraffic,
+} from "../../steering/planning/destinations.ts";
+import { summaryOf } from "../../steering/planning/endpoint-summary.ts";
+import type { Destination } from "../../steering/planning/report-shapes.ts";
+import { served } from "../../steering/planning/state.ts";
+import { roundRate, type Traffic, trafficOf } from "../../steering/planning/traffic.ts";
+import { isBranch } from "../../steering/resource/shares.ts";
 import { columnsOf, type TrafficQuery } from "./columns.ts";
 
 export interface OverviewInput {
   readonly core: CoreView;
   /** Since the start. */
   readonly queries: () => number;
-  /** Answers since the start, by the time they took (src/layout/counters.ts). */
+  /** Answers since the start, by the time they took (src/base/layout/counters.ts). */
   readonly durations: () => ArrayLike<number>;
   /** Since the start, by policy and POP; null if they are the same as at the last call. */
   readonly answers: () => readonly { readonly pop: string; readonly answers: number }[] | null;

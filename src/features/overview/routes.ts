@@ -2,10 +2,10 @@
 /** Routes for an overview: POPs, policies, destinations of clients, and the query rate. */
 
 import * as z from "zod";
-import { historySpans } from "../../documents/documents.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
-import { MISSING_DOC, scopeQuery, withCoverage } from "../../http/scope.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { list, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { MISSING_DOC, scopeQuery, withCoverage } from "../../runtime/http/scope.ts";
+import { historySpans } from "../../state/documents/documents.ts";
 import type { Counted } from "./scoped.ts";
 import { service } from "./service.ts";
 

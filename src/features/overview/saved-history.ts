@@ -5,12 +5,16 @@
  * themselves entries in the history.
  */
 
-import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../documents/documents.ts";
-import { logProblem, type StateLog } from "../../state-files/state-file.ts";
-import { scheduleWrites } from "../../state-files/write-schedule.ts";
-import type { SavedBreakdowns } from "../../telemetry/history.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { Transition, TransitionInput } from "../../telemetry/transitions.ts";
+import type { SavedBreakdowns } from "../../runtime/telemetry/history.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { Transition, TransitionInput } from "../../runtime/telemetry/transitions.ts";
+import type {
+  HistoryPoints,
+  HistorySpan,
+  TransitionDocument,
+} from "../../state/documents/documents.ts";
+import { logProblem, type StateLog } from "../../state/files/state-file.ts";
+import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import { RECENT_FILE_NAME, readRecent, writeRecent } from "./file.ts";
 import { readTraffic, TRAFFIC_FILE_NAME, writeTraffic } from "./traffic-file.ts";
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the overview with the queries of this server, or of its whole cluster. */
 import { getCluster } from "../../cluster/access.ts";
-import type { HistorySpan } from "../../documents/documents.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { HistorySpan } from "../../state/documents/documents.ts";
 import {
   addSum,
   type Coverage,
@@ -10,8 +11,7 @@ import {
   type SurveyPart,
   type SurveyQuestion,
   sumOf,
-} from "../../documents/survey.ts";
-import type { Host } from "../../service-host/service.ts";
+} from "../../state/documents/survey.ts";
 import { service as impact } from "../impact/service.ts";
 import { createClusterHistory, sumsOfHistory } from "./cluster-history.ts";
 import { columnsOfSteps, type TrafficQuery } from "./columns.ts";

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Samples the counters for the overview, and saves its history. */
 
+import { counters } from "../../base/layout/counters.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import {
   allAnswerTimes,
   countingReaders,
   followMetric,
   queriesOf,
   readersEnd,
-} from "../../dataplane/reader-counts.ts";
-import { totalsByPop, watchTallies } from "../../dataplane/tallies.ts";
-import { counters } from "../../layout/counters.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
-import { keyOf } from "../../telemetry/breakdown.ts";
+} from "../../runtime/dataplane/reader-counts.ts";
+import { totalsByPop, watchTallies } from "../../runtime/dataplane/tallies.ts";
+import { keyOf } from "../../runtime/telemetry/breakdown.ts";
 import { service as impact } from "../impact/service.ts";
 import { createOverview } from "./overview.ts";
 import {

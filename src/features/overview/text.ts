@@ -3,15 +3,16 @@
  * The output of `azimuth top`: readiness, rates, POPs and the last changes, fitted to the height of
  * the terminal.
  */
+
+import { countsCell, state } from "../../runtime/terminal/state-text.ts";
+import { cell, paint, tableText } from "../../runtime/terminal/table.ts";
 import type {
   BusiestDocument,
   HistoryPoint,
   PopStatus,
   StatusDocument,
   TransitionDocument,
-} from "../../documents/documents.ts";
-import { countsCell, state } from "../../terminal/state-text.ts";
-import { cell, paint, tableText } from "../../terminal/table.ts";
+} from "../../state/documents/documents.ts";
 
 export interface Top {
   readonly status: StatusDocument;

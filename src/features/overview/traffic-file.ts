@@ -6,9 +6,9 @@
  * versions would drop what they do not know of that one.
  */
 import * as z from "zod";
-import { stateFile } from "../../state-files/state-file.ts";
-import { COLUMNS_MAX } from "../../telemetry/breakdown.ts";
-import type { SavedBreakdowns } from "../../telemetry/history.ts";
+import { COLUMNS_MAX } from "../../runtime/telemetry/breakdown.ts";
+import type { SavedBreakdowns } from "../../runtime/telemetry/history.ts";
+import { stateFile } from "../../state/files/state-file.ts";
 
 export const TRAFFIC_FILE_NAME = "traffic.json";
 /** Of each span. The others are saved as their sum. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the body of a request. PowerDNS takes JSON of any media type, and clients rely on that. */
-import { finishInSlices } from "../../http/work-queue.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { type Fields, objectAt, Refusal } from "./fields.ts";
 import { parseInParts } from "./json-parts.ts";
 

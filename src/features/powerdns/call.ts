@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What every operation gets, and how it finds its zone. */
 
-import type { Problem, Reply } from "../../http/problem.ts";
-import { mayRead, refuseManage } from "../../http/rights.ts";
-import type { RouteRequest } from "../../http/route.ts";
-import type { Host } from "../../service-host/service.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { Problem, Reply } from "../../runtime/http/problem.ts";
+import { mayRead, refuseManage } from "../../runtime/http/rights.ts";
+import type { RouteRequest } from "../../runtime/http/route.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import type { ZoneService } from "../zones/service.ts";
 import { type Fields, nameOfId, Refusal } from "./fields.ts";

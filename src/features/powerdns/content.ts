@@ -3,10 +3,10 @@
  * Reads the `content` of a record. It is stricter than our own API where PowerDNS is: texts are in
  * quotes, and names have their final dot.
  */
-import { Type } from "../../dns/iana.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
-import { rdataNames } from "../../dns/rdata.ts";
-import { rdataFromText } from "../../dns/rdata-text.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { rdataNames } from "../../dns/protocol/rdata.ts";
+import { rdataFromText } from "../../dns/protocol/rdata-text.ts";
 import { readRecordData } from "../zones/records/record-data.ts";
 
 /** With any other origin than the root, a relative name is longer. */

@@ -6,14 +6,14 @@
  * challenges are left out; only a dynamic record of octoDNS is shown, as it was sent.
  */
 
-import { typeText } from "../../dns/iana.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
-import type { Host } from "../../service-host/service.ts";
-import { requireRoom } from "../../system/budget/room.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { copiedRRsets, sourceZone, zoneNode } from "../../table/zone-records.ts";
-import { measureZone } from "../../table/zone-volume.ts";
-import type { RRset } from "../../zone/records.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { typeText } from "../../dns/protocol/iana.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { copiedRRsets, sourceZone, zoneNode } from "../../serving/table/zone-records.ts";
+import { measureZone } from "../../serving/table/zone-volume.ts";
 import { service as acmeService } from "../acme/service.ts";
 import { reserveNames } from "./copies.ts";
 import { contentsOf, disabledBeside, extraKey, NO_EXTRA, readExtras } from "./extras.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Limits the memory of replies with large zones: each has a copy of its zone until it is sent. */
-import { nameFromText } from "../../dns/names.ts";
-import type { Host } from "../../service-host/service.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { sourceZone } from "../../table/zone-records.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
 import { Refusal } from "./fields.ts";
 
 /** Names of a zone that is not counted. A new zone has fewer, so the reply to its creation passes. */

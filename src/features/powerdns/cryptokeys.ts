@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The keys of a zone. Their ids are their tags. No reply has a private key. */
 import { setTimeout as pause } from "node:timers/promises";
-import { nameFromText } from "../../dns/names.ts";
-import type { Reply } from "../../http/problem.ts";
-import { algorithmOf } from "../../keys/algorithms.ts";
-import { digest, publicKeyObject } from "../../keys/key-pair.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { SIGNING_ALGORITHMS } from "../../resource/signing.ts";
-import { dnskeyOf, dnskeyText, dsRdata, dsText, flagsOf } from "../../sign/key-records.ts";
-import { signs, specOf, type ZoneKey } from "../../sign/key-state.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import type { Reply } from "../../runtime/http/problem.ts";
+import { algorithmOf } from "../../runtime/keys/algorithms.ts";
+import { digest, publicKeyObject } from "../../runtime/keys/key-pair.ts";
+import { dnskeyOf, dnskeyText, dsRdata, dsText, flagsOf } from "../../serving/sign/key-records.ts";
+import { signs, specOf, type ZoneKey } from "../../serving/sign/key-state.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { SIGNING_ALGORITHMS } from "../../steering/resource/signing.ts";
 import { type Call, secretDocument, zoneOf } from "./call.ts";
 import { countAt, type Fields, flagAt, quoted, Refusal, textAt } from "./fields.ts";
 import { editZone } from "./manage.ts";

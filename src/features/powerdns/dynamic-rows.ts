@@ -7,8 +7,8 @@
  *       change of one value moves no client of another.
  */
 import { createHash } from "node:crypto";
-import { continents } from "../../base/countries.ts";
-import { LIMITED_MARK, OCTODNS } from "../../base/limited-endpoint.ts";
+import { continents } from "../../base/common/countries.ts";
+import { LIMITED_MARK, OCTODNS } from "../../base/common/limited-endpoint.ts";
 import { memberOf, type RecordSet, type Tier } from "../import/steering/form.ts";
 import { NOWHERE, type PutRow } from "../import/steering/ids.ts";
 import { writePolicy } from "../import/steering/policies.ts";

@@ -7,9 +7,9 @@
  *                 differently (private-apart of shared-maps.ts). It moves only if its map cannot be served for a lack
  *                 of room. A map that anything else uses stays too.
  */
-import type { Prepared } from "../../runtime-config/store.ts";
-import type { Host } from "../../service-host/service.ts";
-import { STEERING_SCOPE } from "../../store/steering-rows.ts";
+import type { Prepared } from "../../reconciler/desired/store.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import { service as resourceService } from "../resources/service.ts";
 import type { Resource, ResourceChange } from "../resources/types.ts";
 import { nameMap, type Row } from "./dynamic-rows.ts";

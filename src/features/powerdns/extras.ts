@@ -9,12 +9,12 @@
  *       not know these rows, makes none of them wrong.
  *   X2  A record that is served is never shown as disabled, whoever has added it.
  */
-import { nameToText } from "../../dns/names.ts";
-import { rdataToText } from "../../dns/rdata.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import type { Key, Write } from "../../store/transaction.ts";
-import { notesScope } from "../../store/zone-rows.ts";
-import type { RRset } from "../../zone/records.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { rdataToText } from "../../dns/protocol/rdata.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import type { Key, Write } from "../../state/store/transaction.ts";
+import { notesScope } from "../../state/store/zone-rows.ts";
 import { readContent } from "./content.ts";
 import { type Comment, type Edit, type Records, rdataKey } from "./rrsets.ts";
 

@@ -3,7 +3,7 @@
  * Reads the fields of a request as PowerDNS does: unknown ones are ignored, and null is the same as
  * a missing one, since clients in Go send whole structures. An invalid field throws a Refusal.
  */
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 
 /** Ends a request that cannot be carried out. */
 export class Refusal extends Error {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The operations that create, change and delete a zone. */
-import { nameFromText, nameToText } from "../../dns/names.ts";
-import type { Reply } from "../../http/problem.ts";
-import { refuseManage } from "../../http/rights.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import type { Reply } from "../../runtime/http/problem.ts";
+import { refuseManage } from "../../runtime/http/rights.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import {
   refused,
   type ZoneFailure,

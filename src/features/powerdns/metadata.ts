@@ -4,11 +4,11 @@
  * should have an effect and would have none is refused.
  */
 
-import { parsePrefix } from "../../geo/prefix.ts";
-import type { Reply } from "../../http/problem.ts";
-import { DEFAULTS } from "../../resource/added-lists.ts";
-import type { ZoneSettings } from "../../resource/zone-settings.ts";
-import type { Host } from "../../service-host/service.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { Reply } from "../../runtime/http/problem.ts";
+import { parsePrefix } from "../../steering/geo/prefix.ts";
+import { DEFAULTS } from "../../steering/resource/added-lists.ts";
+import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { ZoneProperties } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";
 import { quoted, Refusal, textAt, textsAt } from "./fields.ts";

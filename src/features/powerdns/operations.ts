@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The operations of the dialect by name, and what all of them share: the body and refusals. */
-import { problemReply, type Reply } from "../../http/problem.ts";
-import type { RouteRequest } from "../../http/route.ts";
-import type { ControlView } from "../../http/view.ts";
+import { problemReply, type Reply } from "../../runtime/http/problem.ts";
+import type { RouteRequest } from "../../runtime/http/route.ts";
+import type { ControlView } from "../../runtime/http/view.ts";
 import { service as zoneService } from "../zones/service.ts";
 import { documentOf, withBody } from "./body.ts";
 import { type Call, parameterOf } from "./call.ts";

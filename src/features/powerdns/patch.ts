@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The `rrsets` of a PATCH or PUT: replaces and deletes RRsets, all of them or none. */
 
-import { Type } from "../../dns/iana.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
-import type { Reply } from "../../http/problem.ts";
-import { nameAuthor } from "../../http/route.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
-import { attempts } from "../../system/attempts.ts";
+import { attempts } from "../../base/system/attempts.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import type { Reply } from "../../runtime/http/problem.ts";
+import { nameAuthor } from "../../runtime/http/route.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";
 import { readContents } from "./contents.ts";

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the RRsets of a request become: records, steering and extras, for one transaction. */
 
-import { Type, typeNumber, typeText } from "../../dns/iana.ts";
-import { nameToText } from "../../dns/names.ts";
-import { refuseWrite } from "../../http/rights.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
-import { namesAt } from "../../resource/steered-names.ts";
-import type { SteeredNames } from "../../resource/types.ts";
-import type { Range, Write } from "../../store/transaction.ts";
-import { ownerKeys, zoneScope } from "../../store/zone-rows.ts";
-import { VALUE_SIZE_MAX } from "../../telemetry/audit-entry.ts";
-import type { RRset } from "../../zone/records.ts";
+import { Type, typeNumber, typeText } from "../../dns/protocol/iana.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { refuseWrite } from "../../runtime/http/rights.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
+import { VALUE_SIZE_MAX } from "../../runtime/telemetry/audit-entry.ts";
+import type { Range, Write } from "../../state/store/transaction.ts";
+import { ownerKeys, zoneScope } from "../../state/store/zone-rows.ts";
+import { namesAt } from "../../steering/resource/steered-names.ts";
+import type { SteeredNames } from "../../steering/resource/types.ts";
 import { service as resourceService } from "../resources/service.ts";
 import type { ChangeOptions } from "../resources/types.ts";
 import { type Call, requireRight } from "./call.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The operations that read zones. Their replies have no pages, so they are made while they are sent. */
-import { isSubdomain, lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { type Reply, TEXT_MEDIA } from "../../http/problem.ts";
-import { mayRead } from "../../http/rights.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
+import { isSubdomain, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { type Reply, TEXT_MEDIA } from "../../runtime/http/problem.ts";
+import { mayRead } from "../../runtime/http/rights.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import { type Call, isShown, parameterOf, zoneOf } from "./call.ts";
 import { type RRsetDocument, readContents, typeWord } from "./contents.ts";

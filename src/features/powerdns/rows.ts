@@ -4,8 +4,8 @@
  * of OpenAPI and gRPC, so they are not in a routes.ts. Their handlers are loaded by the first request.
  */
 
-import { PROBLEM_MEDIA, type Problem, type Reply } from "../../http/problem.ts";
-import { noQuery, type RouteRow } from "../../http/route.ts";
+import { PROBLEM_MEDIA, type Problem, type Reply } from "../../runtime/http/problem.ts";
+import { noQuery, type RouteRow } from "../../runtime/http/route.ts";
 import { BODY_MAX } from "./body.ts";
 import type { Operation } from "./operations.ts";
 import { DIALECT_MEDIA, ROUTES, SERVERS } from "./protocol.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the `rrsets` of a request, and refuses what PowerDNS refuses or Azimuth cannot serve. */
-import { isMetaType, Type, typeNumber } from "../../dns/iana.ts";
-import { isSubdomain, nameToText } from "../../dns/names.ts";
-import { canonicalRdata } from "../../dns/rdata.ts";
-import { TTL_MAX } from "../../zone/records.ts";
+import { isMetaType, Type, typeNumber } from "../../dns/protocol/iana.ts";
+import { isSubdomain, nameToText } from "../../dns/protocol/names.ts";
+import { canonicalRdata } from "../../dns/protocol/rdata.ts";
+import { TTL_MAX } from "../../dns/zone/records.ts";
 import { readContent } from "./content.ts";
 import { type DynamicRecord, readDynamic } from "./dynamic.ts";
 import {

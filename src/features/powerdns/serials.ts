@@ -3,8 +3,9 @@
  * The serial that `soa_edit_api` gives a zone. Secondaries ignore a zone whose serial is older than theirs
  * (RFC 1982), so a zone that a tool moves here must count as it did on PowerDNS.
  */
-import { nextCount } from "../../store/transaction.ts";
-import { serialNewer } from "../../zone/serial.ts";
+
+import { serialNewer } from "../../dns/zone/serial.ts";
+import { nextCount } from "../../state/store/transaction.ts";
 import type { ZoneProperties } from "../zones/resource.ts";
 
 type Attributes = ZoneProperties["attributes"];

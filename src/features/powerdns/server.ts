@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The operations that describe the server, and the actions on a zone that change no data. */
-import { countingReaders, queriesOf } from "../../dataplane/reader-counts.ts";
-import { nameToText } from "../../dns/names.ts";
-import type { Reply } from "../../http/problem.ts";
-import { version } from "../../system/version.ts";
+
+import { version } from "../../base/system/version.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { countingReaders, queriesOf } from "../../runtime/dataplane/reader-counts.ts";
+import type { Reply } from "../../runtime/http/problem.ts";
 import { type Call, parameterOf, zoneOf } from "./call.ts";
 import { nameAt, quoted, Refusal } from "./fields.ts";
 import { documentReply, SERVER, SERVERS } from "./protocol.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The dialect has no rows of its own. Its service gives its routes the table, the store and other services. */
-import type { Fault } from "../../base/faults.ts";
-import type { GeoMap } from "../../resource/types.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import type { GeoMap } from "../../steering/resource/types.ts";
 
 export interface DialectService extends Service {
   readonly host: Host;

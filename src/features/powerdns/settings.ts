@@ -4,11 +4,11 @@
  * nothing here are kept as attributes of the zone, because tools such as Terraform read them back.
  */
 
-import { DEFAULTS } from "../../resource/added-lists.ts";
-import { parseServer, printServer } from "../../resource/server-address.ts";
-import type { ZoneSettings } from "../../resource/zone-settings.ts";
-import type { Host } from "../../service-host/service.ts";
-import { serialAdd } from "../../zone/serial.ts";
+import { serialAdd } from "../../dns/zone/serial.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { DEFAULTS } from "../../steering/resource/added-lists.ts";
+import { parseServer, printServer } from "../../steering/resource/server-address.ts";
+import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { ZoneProperties, ZoneResource } from "../zones/resource.ts";
 import {
   type Fields,

@@ -5,7 +5,7 @@
  *
  * Invariants
  *   own-rules-only  No record changes the answers of another. A policy has a row for each network inside its own
- *                   subnets. In other networks it goes by the client's location, which src/geo/build.ts keeps.
+ *                   subnets. In other networks it goes by the client's location, which src/steering/geo/build.ts keeps.
  *   plain-rows      Maps and policies have only keys that release 0.5.0 knows, so it serves them at the same cost.
  *   private-apart   A listed private network ends the fallback to the resolver's address for all policies of the map.
  *                   So records with private subnets have maps of their own, which list all private blocks.
@@ -13,11 +13,11 @@
  * Example: record A has 192.0.2.0/24, and record B comes with 192.0.2.128/25. The policy of A gets a second row, for
  * the network of B, with the pools of its first. When B goes, that network makes no difference any more, and goes too.
  */
-import { nameRecordNetwork } from "../../base/record-network.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { covers, type Prefix, parsePrefix, printPrefix } from "../../geo/prefix.ts";
-import { embeddedPrefixes, privatePrefixes } from "../../geo/private.ts";
-import { comparePrefixes } from "../../geo/rules.ts";
+import { nameRecordNetwork } from "../../base/common/record-network.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { covers, type Prefix, parsePrefix, printPrefix } from "../../steering/geo/prefix.ts";
+import { embeddedPrefixes, privatePrefixes } from "../../steering/geo/private.ts";
+import { comparePrefixes } from "../../steering/geo/rules.ts";
 import type { Resource } from "../resources/types.ts";
 import { nameMap, type Row } from "./dynamic-rows.ts";
 

@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Signing, as PowerDNS shows it: `dnssec` and `nsec3param` of a zone, and its `cryptokeys`. */
-import { sameValue } from "../../base/same-value.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { DEFAULT_SIGNING, readDnssec } from "../../resource/signing.ts";
-import type { SigningPolicy } from "../../resource/types.ts";
-import type { ZoneSettings } from "../../resource/zone-settings.ts";
-import type { Host } from "../../service-host/service.ts";
-import { DEFAULT_ALGORITHM, isKeyState, type KeyState, specOf } from "../../sign/key-state.ts";
-import { readKeyRow } from "../../store/key-rows.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import {
+  DEFAULT_ALGORITHM,
+  isKeyState,
+  type KeyState,
+  specOf,
+} from "../../serving/sign/key-state.ts";
+import { readKeyRow } from "../../state/store/key-rows.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { DEFAULT_SIGNING, readDnssec } from "../../steering/resource/signing.ts";
+import type { SigningPolicy } from "../../steering/resource/types.ts";
+import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import { type Fields, isMissing, Refusal, textAt } from "./fields.ts";
 
 const NSEC3 = "1 0 0 -";

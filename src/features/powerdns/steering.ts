@@ -7,16 +7,16 @@
  *   S1  Only a name that has the policy of its own dynamic record is changed. Other steered names
  *       belong to the operator.
  */
-import { OCTODNS } from "../../base/limited-endpoint.ts";
-import { groupKeys } from "../../base/packed-map.ts";
-import { findOwnKind } from "../../discovery/addresses.ts";
-import { typeNumber } from "../../dns/iana.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
-import { valueAt } from "../../resource/place.ts";
-import { namesAt, packedNames, withNames } from "../../resource/steered-names.ts";
-import type { SteeredNames, Steering } from "../../resource/types.ts";
-import type { Host, OtherRows } from "../../service-host/service.ts";
-import { listInterfaceAddresses } from "../../system/interfaces.ts";
+import { OCTODNS } from "../../base/common/limited-endpoint.ts";
+import { groupKeys } from "../../base/common/packed-map.ts";
+import { listInterfaceAddresses } from "../../base/system/interfaces.ts";
+import { typeNumber } from "../../dns/protocol/iana.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import type { Host, OtherRows } from "../../reconciler/service-host/service.ts";
+import { findOwnKind } from "../../steering/discovery/addresses.ts";
+import { valueAt } from "../../steering/resource/place.ts";
+import { namesAt, packedNames, withNames } from "../../steering/resource/steered-names.ts";
+import type { SteeredNames, Steering } from "../../steering/resource/types.ts";
 import { type Resources, service as resourceService } from "../resources/service.ts";
 import type { Resource, ResourceChange } from "../resources/types.ts";
 import type { DynamicRecord } from "./dynamic.ts";

@@ -3,8 +3,9 @@
  * `/api/docs`: the routes as Swagger 2.0. Ansible's collection builds its client from it in each run, so
  * operations and parameters have the names that they have in PowerDNS.
  */
-import type { Reply } from "../../http/problem.ts";
-import { version } from "../../system/version.ts";
+
+import { version } from "../../base/system/version.ts";
+import type { Reply } from "../../runtime/http/problem.ts";
 import { DIALECT_MEDIA, documentReply, ROUTES } from "./protocol.ts";
 
 const TEXT = { type: "string" };

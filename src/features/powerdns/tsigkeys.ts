@@ -7,19 +7,19 @@
  *       on a server that is no follower. Secrets of the files are never shown. No refusal has one.
  */
 import { randomBytes } from "node:crypto";
-import { isBase64 } from "../../base/text.ts";
-import { nameToText } from "../../dns/names.ts";
-import { MAC_SIZES, tsigAlgorithmOf, tsigAlgorithms } from "../../dns/tsig-record.ts";
-import type { Reply } from "../../http/problem.ts";
-import type { TsigKey, Zone } from "../../resource/types.ts";
+import { isBase64 } from "../../base/common/text.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { MAC_SIZES, tsigAlgorithmOf, tsigAlgorithms } from "../../dns/protocol/tsig-record.ts";
 import {
   putKey,
   type StoredKey,
   storedKeyId,
   TSIG_SCOPE,
-} from "../../runtime-config/stored-keys.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { Write } from "../../store/transaction.ts";
+} from "../../reconciler/desired/stored-keys.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { Reply } from "../../runtime/http/problem.ts";
+import type { Write } from "../../state/store/transaction.ts";
+import type { TsigKey, Zone } from "../../steering/resource/types.ts";
 import { type Call, secretDocument } from "./call.ts";
 import { type Fields, idOf, nameAt, nameOfId, Refusal, textAt } from "./fields.ts";
 import { documentReply, NO_CONTENT } from "./protocol.ts";

@@ -11,9 +11,9 @@
  *   C3  They are asked every ROUND_MS, and for C2 in between, but never more often than every GAP_MS:
  *       they belong to others.
  */
-import { addressWithPort } from "../../health/targets.ts";
-import type { ControlStatus, ControlTarget, ProbeTarget } from "../../health/types.ts";
-import type { ProbeResult } from "../../plugins/probe.ts";
+import { addressWithPort } from "../../steering/health/targets.ts";
+import type { ControlStatus, ControlTarget, ProbeTarget } from "../../steering/health/types.ts";
+import type { ProbeResult } from "../../steering/plugins/probe.ts";
 
 type Family = ProbeTarget["family"];
 

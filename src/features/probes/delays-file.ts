@@ -6,8 +6,14 @@
  * Only endpoints that are out, waiting or failing have rows; the state of the others comes from the
  * first probes. An unreadable file does not prevent a start: its endpoints are then treated as new.
  */
-import { type Delay, delayPhases, delayWays, type EndpointDelays } from "../../health/delay.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
+
+import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
+import {
+  type Delay,
+  delayPhases,
+  delayWays,
+  type EndpointDelays,
+} from "../../steering/health/delay.ts";
 
 export const DELAYS_FILE_NAME = "delays.json";
 const VERSION = 1;

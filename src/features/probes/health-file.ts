@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Keeps what is remembered of targets over a restart: `health.json` in the state folder
- * (src/planning/earlier.ts).
+ * (src/steering/planning/earlier.ts).
  *
  * A file that cannot be read does not prevent a start: then clients return to endpoints at once.
  */
 
-import type { PlaceStatuses } from "../../health/speakers.ts";
-import type { EarlierTarget } from "../../planning/earlier.ts";
-import { START_MS } from "../../planning/starts.ts";
-import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
+import type { PlaceStatuses } from "../../steering/health/speakers.ts";
+import type { EarlierTarget } from "../../steering/planning/earlier.ts";
+import { START_MS } from "../../steering/planning/starts.ts";
 
 export const HEALTH_FILE_NAME = "health.json";
 const VERSION = 1;

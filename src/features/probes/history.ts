@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The last states of endpoints, as far as the transitions that are kept tell them. */
-import type { EndpointStatus } from "../../documents/documents.ts";
-import type { Transition } from "../../telemetry/transitions.ts";
+
+import type { Transition } from "../../runtime/telemetry/transitions.ts";
+import type { EndpointStatus } from "../../state/documents/documents.ts";
 import { stretchesOf } from "./strip.ts";
 
 /** An endpoint that flaps has thousands. */

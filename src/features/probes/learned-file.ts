@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Keeps what steering has learned over a restart: `steering.json` in the state folder
- * (src/planning/learned.ts).
+ * (src/steering/planning/learned.ts).
  *
  * It is written every few seconds, so it is not forced to disk, and the thread does not wait for it.
  * A file that cannot be read does not prevent a start: then everything is learned anew.
  */
 import * as z from "zod";
-import { learnedBalanceSchema } from "../../planning/estimate-check.ts";
-import type { Learned } from "../../planning/learned.ts";
-import { type StateRead, stateFile } from "../../state-files/state-file.ts";
+import { type StateRead, stateFile } from "../../state/files/state-file.ts";
+import { learnedBalanceSchema } from "../../steering/planning/estimate-check.ts";
+import type { Learned } from "../../steering/planning/learned.ts";
 
 export const LEARNED_FILE_NAME = "steering.json";
 const VERSION = 1;

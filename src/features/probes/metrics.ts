@@ -8,15 +8,15 @@
  * free text with any number of values.
  */
 
-import { downForOf } from "../../health/endpoint-status.ts";
-import type { Track } from "../../health/track.ts";
-import { healthStatuses } from "../../health/types.ts";
-import { loadOf, resourcesOf } from "../../planning/loads.ts";
-import { served } from "../../planning/state.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { shownEndpoints } from "../../steer/endpoints.ts";
-import { type Family, family } from "../../telemetry/metrics.ts";
-import type { Transition } from "../../telemetry/transitions.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import type { Transition } from "../../runtime/telemetry/transitions.ts";
+import { downForOf } from "../../steering/health/endpoint-status.ts";
+import type { Track } from "../../steering/health/track.ts";
+import { healthStatuses } from "../../steering/health/types.ts";
+import { loadOf, resourcesOf } from "../../steering/planning/loads.ts";
+import { served } from "../../steering/planning/state.ts";
+import { shownEndpoints } from "../../steering/rules/endpoints.ts";
 
 type EndpointLabels = Readonly<Record<"endpoint" | "pool" | "pop", string>>;
 

@@ -3,17 +3,18 @@
  * The results of probes that only observe. They are kept here and not in the control core, so that
  * steering, delays, guards and the other servers of a cluster never see them.
  */
-import { addressWithPort, probeIdOf, type TargetPlan } from "../../health/targets.ts";
+
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import { addressWithPort, probeIdOf, type TargetPlan } from "../../steering/health/targets.ts";
 import {
   computeRoundPeriod,
   expireTrack,
   newTrack,
   observeOutcome,
   type Track,
-} from "../../health/track.ts";
-import type { Outcome, ProbeTarget } from "../../health/types.ts";
-import { type Family, family } from "../../telemetry/metrics.ts";
-import type { TransitionRing } from "../../telemetry/transitions.ts";
+} from "../../steering/health/track.ts";
+import type { Outcome, ProbeTarget } from "../../steering/health/types.ts";
 
 export interface Observation {
   readonly target: ProbeTarget;

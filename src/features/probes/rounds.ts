@@ -13,7 +13,7 @@
  * Invariants
  *   R1  At most `inFlightMax` rounds at a time and `roundsPerSecMax` in any second.
  *   R2  Each round gives one outcome, or none if the target was removed. If the prober could not
- *       send the probe, or has no network itself (src/health/abstain.ts), the outcome reports that
+ *       send the probe, or has no network itself (src/steering/health/abstain.ts), the outcome reports that
  *       and does not count for or against the target.
  *   R3  After `stop` nothing is posted and no round begins; attempts end with their timeout.
  *   R4  A failure on a connection from an earlier round does not end a round: if the last attempt
@@ -25,8 +25,8 @@
  *       control targets to be asked.
  *   R8  While a probe lacks a file or a right, its targets keep their status, and the statistics say why.
  */
-import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/hash.ts";
-import { isOutside } from "../../base/probe.ts";
+import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/common/hash.ts";
+import { isOutside } from "../../base/common/probe.ts";
 import {
   type AttemptMark,
   beginAttempt,
@@ -36,7 +36,7 @@ import {
   newWays,
   setWayTargets,
   type Ways,
-} from "../../health/abstain.ts";
+} from "../../steering/health/abstain.ts";
 import {
   finishRound,
   newSchedule,
@@ -44,8 +44,8 @@ import {
   type Schedule,
   setTargets,
   takeDue,
-} from "../../health/schedule.ts";
-import { RETRY_GAP_MAX_MS } from "../../health/track.ts";
+} from "../../steering/health/schedule.ts";
+import { RETRY_GAP_MAX_MS } from "../../steering/health/track.ts";
 import type {
   ControlTarget,
   LoadReading,
@@ -53,8 +53,8 @@ import type {
   ProberReport,
   ProberStats,
   ProbeTarget,
-} from "../../health/types.ts";
-import type { ProbeResult } from "../../plugins/probe.ts";
+} from "../../steering/health/types.ts";
+import type { ProbeResult } from "../../steering/plugins/probe.ts";
 import { type Controls, createControls } from "./controls.ts";
 
 /** What the control thread sends. */

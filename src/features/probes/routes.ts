@@ -2,11 +2,11 @@
 /** Routes for the health and load of endpoints. */
 
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { rankedQuery, rankedReply } from "../../http/ranked.ts";
-import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
-import { RESOURCES_MAX, resourceName } from "../../resource/schema/schema-load.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { rankedQuery, rankedReply } from "../../runtime/http/ranked.ts";
+import { list, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { RESOURCES_MAX, resourceName } from "../../steering/resource/schema/schema-load.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Remembers over a restart which endpoints are out of service after a failure. They are read at the
- * start, and written whenever one of them changes (src/health/delay.ts). A restart must not send
+ * start, and written whenever one of them changes (src/steering/health/delay.ts). A restart must not send
  * clients to an endpoint that waits for its operator.
  *
  * The file is written at most once a second, since in an outage many endpoints change one after the
  * other.
  */
 
-import { sameValue } from "../../base/same-value.ts";
-import type { Loop } from "../../job-loop/loop.ts";
-import type { Delays } from "../../planning/delays.ts";
-import { served } from "../../planning/state.ts";
-import { logProblem } from "../../state-files/state-file.ts";
-import { scheduleWrites } from "../../state-files/write-schedule.ts";
-import type { Log } from "../../telemetry/log.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { logProblem } from "../../state/files/state-file.ts";
+import { scheduleWrites } from "../../state/files/write-schedule.ts";
+import type { Delays } from "../../steering/planning/delays.ts";
+import { served } from "../../steering/planning/state.ts";
 import { DELAYS_FILE_NAME, delayRows, readDelays, writeDelays } from "./delays-file.ts";
 
 /** Between two writes. Milliseconds. */

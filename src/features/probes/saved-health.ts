@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Remembers over a restart which targets are down or have just recovered, and what single regions believe
- * (src/planning/earlier.ts). It is read at the start, and written when it changes, at most once a second.
+ * (src/steering/planning/earlier.ts). It is read at the start, and written when it changes, at most once a second.
  * An endpoint that goes down is written at once, so that it stays down through a crash. What changes all the time has a file of its own (saved-learned.ts).
  */
 
-import { sameValue } from "../../base/same-value.ts";
-import { type EarlierTarget, targetsToRemember } from "../../planning/earlier.ts";
-import { logProblem } from "../../state-files/state-file.ts";
-import { scheduleWrites } from "../../state-files/write-schedule.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { logProblem } from "../../state/files/state-file.ts";
+import { scheduleWrites } from "../../state/files/write-schedule.ts";
+import { type EarlierTarget, targetsToRemember } from "../../steering/planning/earlier.ts";
 import { HEALTH_FILE_NAME, readHealth, writeHealth } from "./health-file.ts";
 import type { SavedDelaysOptions } from "./saved-delays.ts";
 import { createSavedLearned, type SavedLearned } from "./saved-learned.ts";

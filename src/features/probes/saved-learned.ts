@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Saves what steering has learned (src/planning/learned.ts): when the server ends, and every few seconds
+ * Saves what steering has learned (src/steering/planning/learned.ts): when the server ends, and every few seconds
  * for the case that it is killed or this thread dies.
  */
 
-import { learnedBy, type Recalled } from "../../planning/learned.ts";
-import { logProblem } from "../../state-files/state-file.ts";
-import { scheduleWrites } from "../../state-files/write-schedule.ts";
+import { logProblem } from "../../state/files/state-file.ts";
+import { scheduleWrites } from "../../state/files/write-schedule.ts";
+import { learnedBy, type Recalled } from "../../steering/planning/learned.ts";
 import { LEARNED_FILE_NAME, readLearned, writeLearned } from "./learned-file.ts";
 import type { SavedDelaysOptions } from "./saved-delays.ts";
 

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The health and load of endpoints in the control thread: their list, metrics and saved state. */
 
-import type { EndpointStatus } from "../../documents/documents.ts";
-import { warned } from "../../documents/symptom.ts";
-import { delayOf } from "../../health/delay.ts";
-import { downForOf } from "../../health/endpoint-status.ts";
-import { addressWithPort, probeIdOf } from "../../health/targets.ts";
-import type { Track } from "../../health/track.ts";
-import type { LoadFigures, ProbeTarget } from "../../health/types.ts";
-import { unresolvedText, unresolvedWarnings } from "../../health/unresolved.ts";
-import type { Ranked } from "../../http/ranked.ts";
-import { type DoubtedSite, doubtedSites, doubtText } from "../../planning/estimate.ts";
-import type { Restored } from "../../planning/event.ts";
-import { subjectText } from "../../planning/forced.ts";
-import { loadOf, resourcesOf } from "../../planning/loads.ts";
-import { served } from "../../planning/state.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import type { Endpoint } from "../../resource/types.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { shownEndpoints } from "../../steer/endpoints.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import type { Ranked } from "../../runtime/http/ranked.ts";
+import type { EndpointStatus } from "../../state/documents/documents.ts";
+import { warned } from "../../state/documents/symptom.ts";
+import { delayOf } from "../../steering/health/delay.ts";
+import { downForOf } from "../../steering/health/endpoint-status.ts";
+import { addressWithPort, probeIdOf } from "../../steering/health/targets.ts";
+import type { Track } from "../../steering/health/track.ts";
+import type { LoadFigures, ProbeTarget } from "../../steering/health/types.ts";
+import { unresolvedText, unresolvedWarnings } from "../../steering/health/unresolved.ts";
+import { type DoubtedSite, doubtedSites, doubtText } from "../../steering/planning/estimate.ts";
+import type { Restored } from "../../steering/planning/event.ts";
+import { subjectText } from "../../steering/planning/forced.ts";
+import { loadOf, resourcesOf } from "../../steering/planning/loads.ts";
+import { served } from "../../steering/planning/state.ts";
+import type { Endpoint } from "../../steering/resource/types.ts";
+import { shownEndpoints } from "../../steering/rules/endpoints.ts";
 import { forcedStatuses } from "../drain/service.ts";
 import { createHistory, type HistoryOf } from "./history.ts";
 import { countChanges, endpointFamilies } from "./metrics.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Derives the past states of an endpoint from its present state and its transitions. */
-import type { TransitionDocument } from "../../documents/documents.ts";
+import type { TransitionDocument } from "../../state/documents/documents.ts";
 
 /** UNIX times in milliseconds. */
 export interface Window {

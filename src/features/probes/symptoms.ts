@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with endpoints that are in service: certificates, load reports, probes that observe. */
 
-import type { Symptom } from "../../documents/symptom.ts";
-import { probeIdOf } from "../../health/targets.ts";
-import { loadOf } from "../../planning/loads.ts";
-import { served } from "../../planning/state.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { warnAtMs } from "../../reload/expiries.ts";
-import { shownEndpoints } from "../../steer/endpoints.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { warnAtMs } from "../../reconciler/reload/expiries.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import { probeIdOf } from "../../steering/health/targets.ts";
+import { loadOf } from "../../steering/planning/loads.ts";
+import { served } from "../../steering/planning/state.ts";
+import { shownEndpoints } from "../../steering/rules/endpoints.ts";
 import type { Observed } from "./observed.ts";
 
 /** The certificates of endpoints are renewed by others, often late. */

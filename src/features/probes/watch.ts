@@ -9,11 +9,11 @@
  * expiry counts, so a renewal is complete when the last endpoint has the new certificate.
  */
 
-import { addressWithPort } from "../../health/targets.ts";
-import type { CertificateDates, ProberStats, ProbeTarget } from "../../health/types.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { type Family, family, single } from "../../telemetry/metrics.ts";
-import type { TransitionRing } from "../../telemetry/transitions.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
+import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import { addressWithPort } from "../../steering/health/targets.ts";
+import type { CertificateDates, ProberStats, ProbeTarget } from "../../steering/health/types.ts";
 
 export interface ProbeWatch {
   /** Takes the prober's report, once a second, and checks the certificates. */

@@ -5,8 +5,8 @@ import {
   INVITATIONS_SCOPE,
   type Invitation,
   isUsable,
-} from "../../store/member-rows.ts";
-import { openStoreReader } from "../../store/reader.ts";
+} from "../../state/store/member-rows.ts";
+import { openStoreReader } from "../../state/store/reader.ts";
 import { revokedFile } from "../tokens/file.ts";
 import { isExpired, isRevoked, readTokens, type TokenRow } from "../tokens/rows.ts";
 

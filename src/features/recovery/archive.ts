@@ -17,8 +17,8 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip, createGzip } from "node:zlib";
 import tar from "tar-stream";
 import * as z from "zod";
-import { reasonOf } from "../../base/reason.ts";
-import { isInside } from "../../revision/revision.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { isInside } from "../../state/revision/revision.ts";
 
 const MANIFEST = "manifest.json";
 const FORMAT = 1;

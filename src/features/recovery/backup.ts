@@ -9,23 +9,23 @@
 
 import { createReadStream, existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { version } from "../../base/system/version.ts";
 import { revisionFiles } from "../../cluster/saved-revisions.ts";
-import { loadConfig } from "../../config/load.ts";
-import { markBackup } from "../../keys/backup-mark.ts";
-import { KEYS_FOLDER } from "../../keys/key-folder.ts";
-import { findLastGood } from "../../reload/find-last-good.ts";
-import { hasOwnFile } from "../../resource/roles.ts";
-import { isInside } from "../../revision/revision.ts";
-import { syncFolder } from "../../state-files/write-file.ts";
-import { openForReading, STORE_FILE } from "../../store/database.ts";
-import { KEY_SCOPES } from "../../store/key-rows.ts";
-import { openStoreReader } from "../../store/reader.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import { readRegular } from "../../system/file.ts";
-import { version } from "../../system/version.ts";
-import type { Refusal } from "../../terminal/actions.ts";
-import { lookAhead } from "../../zone/ahead.ts";
+import { lookAhead } from "../../dns/zone/ahead.ts";
+import { findLastGood } from "../../reconciler/reload/find-last-good.ts";
+import { markBackup } from "../../runtime/keys/backup-mark.ts";
+import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { loadConfig } from "../../state/config/load.ts";
+import { syncFolder } from "../../state/files/write-file.ts";
+import { isInside } from "../../state/revision/revision.ts";
+import { openForReading, STORE_FILE } from "../../state/store/database.ts";
+import { KEY_SCOPES } from "../../state/store/key-rows.ts";
+import { openStoreReader } from "../../state/store/reader.ts";
+import { hasOwnFile } from "../../steering/resource/roles.ts";
 import { type AddMember, type Manifest, type Member, memberName, writeArchive } from "./archive.ts";
 import {
   filesAt,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for a loss of data or of servers. They work on the files of this machine. */
-import { parseServer, type ServerAddress } from "../../resource/server-address.ts";
-import { must, serverAddressCheck } from "../../terminal/checks.ts";
+
+import { must, serverAddressCheck } from "../../runtime/terminal/checks.ts";
 import {
   type Call,
   type Commands,
@@ -9,9 +9,16 @@ import {
   pathOf,
   type Verb,
   withConfig,
-} from "../../terminal/command.ts";
-import { printDocument, printFaults, refuse } from "../../terminal/context.ts";
-import { color, config, exitCodes, json, type OptionRow } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/command.ts";
+import { printDocument, printFaults, refuse } from "../../runtime/terminal/context.ts";
+import {
+  color,
+  config,
+  exitCodes,
+  json,
+  type OptionRow,
+} from "../../runtime/terminal/verb-rows.ts";
+import { parseServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 import type { SerialOptions } from "./serials.ts";
 import { backupText, printWarnings, restoreText } from "./text.ts";
 

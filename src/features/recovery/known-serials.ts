@@ -3,19 +3,19 @@
 import { randomInt } from "node:crypto";
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { createMemory } from "../../dataplane/memory.ts";
-import { readTable } from "../../dataplane/saved/read-table.ts";
-import { SAVED_TABLE_NAME } from "../../dataplane/saved/saved-name.ts";
-import { composeQuery } from "../../dns/compose.ts";
-import { Type } from "../../dns/iana.ts";
-import { isMessage, readMessage } from "../../dns/message.ts";
-import { equalName, lowerName, nameFromText } from "../../dns/names.ts";
-import { askUdp } from "../../net/ask-udp.ts";
-import type { ServerAddress } from "../../resource/server-address.ts";
-import { openStoreReader } from "../../store/reader.ts";
-import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
-import { sourceZone } from "../../table/zone-records.ts";
-import { soaSerial } from "../../zone/serial.ts";
+import { composeQuery } from "../../dns/protocol/compose.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { isMessage, readMessage } from "../../dns/protocol/message.ts";
+import { equalName, lowerName, nameFromText } from "../../dns/protocol/names.ts";
+import { soaSerial } from "../../dns/zone/serial.ts";
+import { createMemory } from "../../runtime/dataplane/memory.ts";
+import { readTable } from "../../runtime/dataplane/saved/read-table.ts";
+import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
+import { askUdp } from "../../runtime/net/ask-udp.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
+import { openStoreReader } from "../../state/store/reader.ts";
+import { readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
+import type { ServerAddress } from "../../steering/resource/server-address.ts";
 
 export type OnSerial = (apex: string, serial: number) => void;
 

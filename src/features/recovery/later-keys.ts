@@ -4,12 +4,12 @@
  * rollovers since the backup, so its keys would make those zones bogus.
  */
 import { join } from "node:path";
-import { readKey, readStateCopy } from "../../keys/key-folder.ts";
-import { isKeyState, type KeyState, signingKeyIds } from "../../sign/key-state.ts";
-import { succeeding, unobserved } from "../../sign/key-steps.ts";
-import { decodeKeyState, KEY_SCOPES, keyRowWrite, readKeyRow } from "../../store/key-rows.ts";
-import { openStoreReader } from "../../store/reader.ts";
-import { openStoreWriter } from "../../store/writer.ts";
+import { readKey, readStateCopy } from "../../runtime/keys/key-folder.ts";
+import { isKeyState, type KeyState, signingKeyIds } from "../../serving/sign/key-state.ts";
+import { succeeding, unobserved } from "../../serving/sign/key-steps.ts";
+import { decodeKeyState, KEY_SCOPES, keyRowWrite, readKeyRow } from "../../state/store/key-rows.ts";
+import { openStoreReader } from "../../state/store/reader.ts";
+import { openStoreWriter } from "../../state/store/writer.ts";
 import { replacedFolders } from "./state-files.ts";
 
 /** For a store that no thread is writing. Returns warnings. */

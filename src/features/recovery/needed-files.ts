@@ -2,13 +2,13 @@
 /** The files that a server needs besides its zones and its state. */
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { parseOptions } from "../../agent/options.ts";
-import { textOf } from "../../base/text.ts";
-import type { Loaded } from "../../config/load.ts";
-import type { Listing } from "../../resource/listings.ts";
-import { findCredentialSource, KEYS_FOLDER } from "../../system/credentials.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import { readRegular } from "../../system/file.ts";
+import { textOf } from "../../base/common/text.ts";
+import { findCredentialSource, KEYS_FOLDER } from "../../base/system/credentials.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { readRegular } from "../../base/system/file.ts";
+import type { Loaded } from "../../state/config/load.ts";
+import { parseOptions } from "../../steering/agent/options.ts";
+import type { Listing } from "../../steering/resource/listings.ts";
 import { listFiles } from "../discovery/sources/file.ts";
 import { listAccessFiles } from "../discovery/sources/kubernetes/access.ts";
 

@@ -11,21 +11,21 @@
 import { hash } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import type { Fault } from "../../base/faults.ts";
-import { listText } from "../../base/list-text.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { textOf } from "../../base/text.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { textOf } from "../../base/common/text.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { makeFolder } from "../../base/system/folder.ts";
 import { showRevision } from "../../cluster/saved-revisions.ts";
-import { loadConfig } from "../../config/load.ts";
-import { stateFolderOf, stateOption } from "../../config/node/written.ts";
-import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
-import { RESTORED_NAME } from "../../reload/first-start.ts";
-import { raiseSerials } from "../../store/raise-serials.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import { readRegular } from "../../system/file.ts";
-import { makeFolder } from "../../system/folder.ts";
-import type { Refusal } from "../../terminal/actions.ts";
-import { claimFolder, serverIn } from "../../threads/claim.ts";
+import { RESTORED_NAME } from "../../reconciler/reload/first-start.ts";
+import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { claimFolder, serverIn } from "../../runtime/threads/claim.ts";
+import { loadConfig } from "../../state/config/load.ts";
+import { stateFolderOf, stateOption } from "../../state/config/node/written.ts";
+import { raiseSerials } from "../../state/store/raise-serials.ts";
 import {
   planRenumbering,
   type Renumbering,

@@ -10,37 +10,52 @@
 import { readFileSync, statSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
-import { append } from "../../base/append.ts";
-import type { ChainEnd, Repointed } from "../../base/chain-end.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { addEnds, reviewNextZone, type ServedTable, zonesAfter } from "../../compile/next-zone.ts";
-import { createScratch } from "../../compile/revision-files.ts";
-import { loadConfig, loadConfigText } from "../../config/load.ts";
-import { createMemory } from "../../dataplane/memory.ts";
-import { readTable } from "../../dataplane/saved/read-table.ts";
-import { SAVED_TABLE_NAME } from "../../dataplane/saved/saved-name.ts";
-import type { PresentHealth } from "../../planning/lost-addresses.ts";
-import { readLastGood } from "../../reload/last-good.ts";
-import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../resource/changes.ts";
-import { isPrimary } from "../../resource/roles.ts";
-import type { DesiredState, Zone } from "../../resource/types.ts";
+import { append } from "../../base/common/append.ts";
+import type { ChainEnd, Repointed } from "../../base/common/chain-end.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import {
+  addEnds,
+  reviewNextZone,
+  type ServedTable,
+  zonesAfter,
+} from "../../reconciler/compile/next-zone.ts";
+import { createScratch } from "../../reconciler/compile/revision-files.ts";
+import { withLookups } from "../../reconciler/desired/stored-lookups.ts";
+import { withStored } from "../../reconciler/desired/stored-steering.ts";
+import { readLastGood } from "../../reconciler/reload/last-good.ts";
 import {
   lostTargets,
   ownersToKnow,
   reviewAddresses,
   reviewRepointed,
-} from "../../review/addresses.ts";
-import { addEffects, noEffects, strandedAliases, targetsIn } from "../../review/aliases.ts";
-import { namesAtRoot } from "../../review/served-names.ts";
-import { createZoneTree } from "../../review/zone-tree.ts";
-import { endedCatalogs, idleSettings, reviewZones, unknownZones } from "../../review/zones.ts";
-import { withLookups } from "../../runtime-config/stored-lookups.ts";
-import { withStored } from "../../runtime-config/stored-steering.ts";
-import { STORE_FILE } from "../../store/database.ts";
-import { openStoreReader } from "../../store/reader.ts";
-import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import type { LastGood } from "../../threads/messages.ts";
+} from "../../reconciler/review/addresses.ts";
+import {
+  addEffects,
+  noEffects,
+  strandedAliases,
+  targetsIn,
+} from "../../reconciler/review/aliases.ts";
+import { namesAtRoot } from "../../reconciler/review/served-names.ts";
+import { createZoneTree } from "../../reconciler/review/zone-tree.ts";
+import {
+  endedCatalogs,
+  idleSettings,
+  reviewZones,
+  unknownZones,
+} from "../../reconciler/review/zones.ts";
+import { createMemory } from "../../runtime/dataplane/memory.ts";
+import { readTable } from "../../runtime/dataplane/saved/read-table.ts";
+import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
+import { loadConfig, loadConfigText } from "../../state/config/load.ts";
+import { STORE_FILE } from "../../state/store/database.ts";
+import { openStoreReader } from "../../state/store/reader.ts";
+import { readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
+import type { PresentHealth } from "../../steering/planning/lost-addresses.ts";
+import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { readArchive } from "./archive.ts";
 import type { Placement } from "./unpack.ts";
 

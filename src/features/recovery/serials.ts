@@ -5,27 +5,27 @@
  */
 
 import { existsSync } from "node:fs";
-import { readZone } from "../../compile/zone.ts";
-import type { Loaded } from "../../config/load.ts";
-import { Type } from "../../dns/iana.ts";
-import { isSignedFile, laterSerial, rrsetsAt, serialOf } from "../../merge/records/judge.ts";
-import { plainState } from "../../resource/changes.ts";
-import { hasOwnFile } from "../../resource/roles.ts";
-import { printServer, type ServerAddress } from "../../resource/server-address.ts";
-import type { Zone } from "../../resource/types.ts";
-import { createStoredZones } from "../../runtime-config/stored-zones.ts";
-import { updatesPath } from "../../state-files/updates-file.ts";
-import type { RaisedSerial } from "../../store/raise-serials.ts";
-import { openStoreReader, type StoreReader } from "../../store/reader.ts";
-import { nextCount } from "../../store/transaction.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { serialAdd, serialNewer, soaSerial } from "../../dns/zone/serial.ts";
+import { readZone } from "../../reconciler/compile/zone.ts";
+import { createStoredZones } from "../../reconciler/desired/stored-zones.ts";
+import type { Loaded } from "../../state/config/load.ts";
+import { updatesPath } from "../../state/files/updates-file.ts";
+import { isSignedFile, laterSerial, rrsetsAt, serialOf } from "../../state/merge/records/judge.ts";
+import type { RaisedSerial } from "../../state/store/raise-serials.ts";
+import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
+import { nextCount } from "../../state/store/transaction.ts";
 import {
   apexOfScope,
   NO_FILE,
   readZoneHead,
   ZONE_SCOPES,
   zoneScope,
-} from "../../store/zone-rows.ts";
-import { serialAdd, serialNewer, soaSerial } from "../../zone/serial.ts";
+} from "../../state/store/zone-rows.ts";
+import { plainState } from "../../steering/resource/changes.ts";
+import { hasOwnFile } from "../../steering/resource/roles.ts";
+import { printServer, type ServerAddress } from "../../steering/resource/server-address.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 import { askSerials, readSerials } from "./known-serials.ts";
 import { replacedFolders } from "./state-files.ts";
 

@@ -5,7 +5,7 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { KEYS_FOLDER } from "../../keys/key-folder.ts";
+import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
 
 /** The files and folders that a backup takes as they are. The store and `cluster` need more care. */
 const COPIED = [

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The output of backup, restore and recovery. */
-import { listText } from "../../base/list-text.ts";
+import { listText } from "../../base/common/list-text.ts";
 import type { RecoveryPlan } from "../../cluster/raft/recover.ts";
-import type { VerbContext } from "../../terminal/context.ts";
-import { printable } from "../../terminal/table.ts";
+import type { VerbContext } from "../../runtime/terminal/context.ts";
+import { printable } from "../../runtime/terminal/table.ts";
 import type { Access } from "./access.ts";
 import type { BackupReport } from "./backup.ts";
 import type { RestoreReport } from "./restore.ts";

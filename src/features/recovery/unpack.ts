@@ -15,12 +15,12 @@ import {
 } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { syncFolder } from "../../state-files/write-file.ts";
-import { openForReading } from "../../store/database.ts";
-import { KEYS_FOLDER } from "../../system/credentials.ts";
-import { makeFolder } from "../../system/folder.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { KEYS_FOLDER } from "../../base/system/credentials.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import { syncFolder } from "../../state/files/write-file.ts";
+import { openForReading } from "../../state/store/database.ts";
 import { BadArchive, type Content, type Manifest, memberName, readArchive } from "./archive.ts";
 import { isKept, isReplaced, namesIn, REPLACED } from "./state-files.ts";
 

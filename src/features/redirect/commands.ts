@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth select`: the endpoints that a client would be sent to. */
 
-import { addressCheck, nameCheck, typeCheck } from "../../terminal/checks.ts";
-import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
-import { ask, type ServerContext } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import { ofServer } from "../../terminal/verb-rows.ts";
+import { addressCheck, nameCheck, typeCheck } from "../../runtime/terminal/checks.ts";
+import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
+import { ask, type ServerContext } from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { ofServer } from "../../runtime/terminal/verb-rows.ts";
 
 const verbs: readonly Verb[] = [
   {

@@ -9,13 +9,13 @@
  */
 
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { typeNumber } from "../../dns/iana.ts";
-import { isNameText } from "../../dns/names.ts";
-import type { SelectDocument } from "../../documents/documents.ts";
-import { parseAddress } from "../../geo/prefix.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { one, questionName, type RouteRow, routeOf } from "../../http/route.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { typeNumber } from "../../dns/protocol/iana.ts";
+import { isNameText } from "../../dns/protocol/names.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { one, questionName, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import type { SelectDocument } from "../../state/documents/documents.ts";
+import { parseAddress } from "../../steering/geo/prefix.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

@@ -9,8 +9,8 @@
  *       replaced.
  */
 
-import { createOrder, type Place, placeOf } from "../../base/order.ts";
-import type { SelectDocument } from "../../documents/documents.ts";
+import { createOrder, type Place, placeOf } from "../../base/common/order.ts";
+import type { SelectDocument } from "../../state/documents/documents.ts";
 
 /** Clients of some pages that are busy at the same time; each takes about a kilobyte. */
 const SELECTIONS_MAX = 10_000;

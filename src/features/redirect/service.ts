@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Chooses the endpoints of a client for programs that do not use DNS, with a cache. */
-import type { SelectDocument } from "../../documents/documents.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
-import { currentEpoch, currentRoot } from "../../table/publish.ts";
+
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import { currentEpoch, currentRoot } from "../../serving/table/publish.ts";
+import type { SelectDocument } from "../../state/documents/documents.ts";
 import { rememberSelections } from "./selections.ts";
 
 export interface SelectService extends Service {

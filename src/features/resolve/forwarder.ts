@@ -2,7 +2,7 @@
 /**
  * Answers queries for forwarded zones: from the cache, or by asking upstream resolvers.
  *
- * The threads that answer read the same cache (src/answer/cached.ts). They hand over the queries for
+ * The threads that answer read the same cache (src/serving/answer/cached.ts). They hand over the queries for
  * zones without data that it does not answer.
  *
  * Invariants
@@ -15,30 +15,30 @@
  */
 
 import { randomInt } from "node:crypto";
-import type { WantedZone } from "../../dataplane/transfer-link.ts";
-import { Rcode, Type } from "../../dns/iana.ts";
-import type { Message } from "../../dns/message.ts";
-import { labelCount, lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import {
-  type AnswerCache,
-  type Cached,
-  type CacheKey,
-  createAnswerCache,
-} from "../../forward/cache.ts";
-import { type CachedAnswer, keepAnswer, writeAnswer } from "../../forward/reply.ts";
 import {
   COUNTER_FORWARD_ASKED,
   COUNTER_FORWARD_CACHED,
   COUNTER_FORWARD_FAILED,
   COUNTER_FORWARD_REFUSED,
   COUNTER_FORWARD_STALE,
-} from "../../layout/gen/counters.ts";
-import type { Upstream, UpstreamQuery } from "../../net/upstream.ts";
-import { firstAnswer } from "../../net/upstream.ts";
-import { monotonicMs } from "../../system/clock.ts";
-import { checksOf, mayAsk } from "../../threads/transfer/asker.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
-import type { Asked, Handler } from "../../threads/transfer/requests.ts";
+} from "../../base/layout/gen/counters.ts";
+import { monotonicMs } from "../../base/system/clock.ts";
+import { Rcode, Type } from "../../dns/protocol/iana.ts";
+import type { Message } from "../../dns/protocol/message.ts";
+import { labelCount, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { Upstream, UpstreamQuery } from "../../runtime/net/upstream.ts";
+import { firstAnswer } from "../../runtime/net/upstream.ts";
+import { checksOf, mayAsk } from "../../runtime/threads/transfer/asker.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import type { Asked, Handler } from "../../runtime/threads/transfer/requests.ts";
+import {
+  type AnswerCache,
+  type Cached,
+  type CacheKey,
+  createAnswerCache,
+} from "../../serving/forward/cache.ts";
+import { type CachedAnswer, keepAnswer, writeAnswer } from "../../serving/forward/reply.ts";
 import { createUpstreams } from "./upstreams.ts";
 
 const SWEEP_MS = 3_600_000;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Status and metrics of the resolvers of forwarded zones, as the transfer thread reports them. */
 
-import { warned } from "../../documents/symptom.ts";
-import { type UpstreamStatus, upstreamStatuses } from "../../documents/upstreams.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
-import { type Family, family } from "../../telemetry/metrics.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import { warned } from "../../state/documents/symptom.ts";
+import { type UpstreamStatus, upstreamStatuses } from "../../state/documents/upstreams.ts";
 
 export const service = defineService("resolve", ({ loop }): Service => {
   let reported: readonly UpstreamStatus[] = [];

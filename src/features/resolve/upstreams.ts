@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The upstream resolvers of all forwarded zones. */
 
-import { createFilter } from "../../base/sorted-list.ts";
-import type { TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
-import { createUpstream, type Upstream } from "../../net/upstream.ts";
-import { apexOf } from "../../resource/changes.ts";
-import { printServer } from "../../resource/server-address.ts";
-import type { Forwarding } from "../../resource/types.ts";
-import { monotonicMs } from "../../system/clock.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
+import { createFilter } from "../../base/common/sorted-list.ts";
+import { monotonicMs } from "../../base/system/clock.ts";
+import type { TransferWanted, WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import { createUpstream, type Upstream } from "../../runtime/net/upstream.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import { apexOf } from "../../steering/resource/changes.ts";
+import { printServer } from "../../steering/resource/server-address.ts";
+import type { Forwarding } from "../../steering/resource/types.ts";
 
 /** Longer than an upstream may take, so that what came of the query is in the report. */
 const REPORT_MS = 3500;

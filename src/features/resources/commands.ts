@@ -1,8 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that read and change steering resources. Each kind has the same five, and endpoints have `replace`. */
-import { type ResourceKind, resourceKinds } from "../../resource/overlay/keys.ts";
-import { type Verb as AnyVerb, type Commands, lazy, withActions } from "../../terminal/command.ts";
-import { type ArgumentRow, type OptionRow, ofServer } from "../../terminal/verb-rows.ts";
+
+import {
+  type Verb as AnyVerb,
+  type Commands,
+  lazy,
+  withActions,
+} from "../../runtime/terminal/command.ts";
+import { type ArgumentRow, type OptionRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
+import { type ResourceKind, resourceKinds } from "../../steering/resource/overlay/keys.ts";
 import type { Action, ChangeCall, ResourceActions } from "./run.ts";
 
 const run = lazy(async () => (await import("./run.ts")).runAction);

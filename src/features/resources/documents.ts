@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the API about steering resources. */
 import * as z from "zod";
-import { deferLooseObject } from "../../base/deferred-object.ts";
-import type { Plain } from "../../base/plain.ts";
-import { databaseChangeShape } from "../../documents/schema-databases.ts";
-import { impactShape } from "../../documents/schema-impact.ts";
-import { resourceKinds } from "../../resource/overlay/keys.ts";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
+import type { Plain } from "../../base/common/plain.ts";
+import { databaseChangeShape } from "../../state/documents/schema-databases.ts";
+import { impactShape } from "../../state/documents/schema-impact.ts";
+import { resourceKinds } from "../../steering/resource/overlay/keys.ts";
 
 const text = z.string();
 
-/** Its schema is that of azimuth.yaml. Over gRPC it is JSON text (src/api/grpc/proto.ts). */
+/** Its schema is that of azimuth.yaml. Over gRPC it is JSON text (src/app/api/grpc/proto.ts). */
 export const writtenField = (doc: string) =>
   z.unknown().meta({ description: `${doc} Over gRPC: JSON text.`, "x-json": true });
 

@@ -4,17 +4,17 @@
  * thousands of clients, so it runs in a thread of its own, which gets only what the change concerns.
  */
 
-import { indexById } from "../../base/remembered.ts";
-import { sameLargeValues } from "../../base/same-value.ts";
-import type { NodeConfig } from "../../config/node.ts";
-import type { SigningZone } from "../../offline/to-be-signed.ts";
-import { findChangedPolicies, reachOf } from "../../resource/chain.ts";
-import { resourceOf } from "../../resource/changes.ts";
-import { dnssecOf } from "../../resource/signing.ts";
-import { sampleNames } from "../../resource/steered-names.ts";
-import type { DesiredState, SteeredName } from "../../resource/types.ts";
-import type { Refusal } from "../../terminal/actions.ts";
-import { runOnce } from "../../threads/run-once.ts";
+import { indexById } from "../../base/common/remembered.ts";
+import { sameLargeValues } from "../../base/common/same-value.ts";
+import type { SigningZone } from "../../reconciler/offline/to-be-signed.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { runOnce } from "../../runtime/threads/run-once.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import { findChangedPolicies, reachOf } from "../../steering/resource/chain.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
+import { dnssecOf } from "../../steering/resource/signing.ts";
+import { sampleNames } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, SteeredName } from "../../steering/resource/types.ts";
 import type { TrialReport } from "./types.ts";
 
 type States = readonly [before: DesiredState, after: DesiredState];

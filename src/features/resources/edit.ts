@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Turns the changes of a request into rows. Whether the result is valid is not checked here. */
-import { tagsIn } from "../../http/condition.ts";
-import type { Merged } from "../../merge/steering/merge.ts";
-import { settleRow } from "../../merge/steering/settle-row.ts";
-import { isSame, mergeValues, rowValueIn } from "../../merge/steering/three-way.ts";
-import { ID_PATTERN } from "../../resource/decode/decode.ts";
+import { tagsIn } from "../../runtime/http/condition.ts";
+import type { Merged } from "../../state/merge/steering/merge.ts";
+import { settleRow } from "../../state/merge/steering/settle-row.ts";
+import { isSame, mergeValues, rowValueIn } from "../../state/merge/steering/three-way.ts";
+import { ID_PATTERN } from "../../steering/resource/decode/decode.ts";
 import {
   isChange,
   keyOf,
@@ -15,8 +15,8 @@ import {
   type ResourceKey,
   resourceText,
   wholeOf,
-} from "../../resource/overlay/keys.ts";
-import { lacksLoad } from "../../resource/overlay/lists.ts";
+} from "../../steering/resource/overlay/keys.ts";
+import { lacksLoad } from "../../steering/resource/overlay/lists.ts";
 import {
   baseOf,
   endpointsOf,
@@ -28,11 +28,11 @@ import {
   valueIn,
   withValues,
   writtenName,
-} from "../../resource/overlay/view.ts";
-import { decodeName } from "../../resource/overlay/zone-names.ts";
-import { pathText, valueAt } from "../../resource/place.ts";
-import { suggestionText } from "../../resource/suggest.ts";
-import { canonicalText, isMapping, mergePatch } from "../../resource/written.ts";
+} from "../../steering/resource/overlay/view.ts";
+import { decodeName } from "../../steering/resource/overlay/zone-names.ts";
+import { pathText, valueAt } from "../../steering/resource/place.ts";
+import { suggestionText } from "../../steering/resource/suggest.ts";
+import { canonicalText, isMapping, mergePatch } from "../../steering/resource/written.ts";
 import { keysIn, type Readable, tagOf } from "./read.ts";
 import { type Refused, type ResourceChange, refused } from "./types.ts";
 

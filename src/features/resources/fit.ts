@@ -4,27 +4,27 @@
  * names that do not fit their zone, maps that cannot be built, and too many plans.
  */
 
-import { type Fault, severityOf } from "../../base/faults.ts";
-import { compileMap } from "../../compile/map.ts";
-import { readZone } from "../../compile/zone.ts";
-import type { Memory } from "../../dataplane/memory.ts";
-import { Type, typeNumber } from "../../dns/iana.ts";
-import { nameFromText } from "../../dns/names.ts";
-import { PROVIDERS_MAX } from "../../geo/providers.ts";
-import type { FieldError } from "../../http/problem.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { resourceOf, zoneAt } from "../../resource/changes.ts";
-import { checkPlanRows } from "../../resource/check/check.ts";
-import { pathOfKey, type ResourceKey } from "../../resource/overlay/keys.ts";
-import { pathText, placeNowhere } from "../../resource/place.ts";
-import { namesAt } from "../../resource/steered-names.ts";
-import type { DesiredState, GeoMap, SteeredName } from "../../resource/types.ts";
-import { budgetExcess, budgetOf } from "../../sign/budget.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { sourceZone, zoneNode, zoneSoa } from "../../table/zone-records.ts";
-import { isSteeredAway } from "../../zone/exclusion.ts";
-import { masterFile } from "../../zone/master.ts";
-import type { RRset } from "../../zone/records.ts";
+import { type Fault, severityOf } from "../../base/common/faults.ts";
+import { Type, typeNumber } from "../../dns/protocol/iana.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { isSteeredAway } from "../../dns/zone/exclusion.ts";
+import { masterFile } from "../../dns/zone/master.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { compileMap } from "../../reconciler/compile/map.ts";
+import { readZone } from "../../reconciler/compile/zone.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Memory } from "../../runtime/dataplane/memory.ts";
+import type { FieldError } from "../../runtime/http/problem.ts";
+import { budgetExcess, budgetOf } from "../../serving/sign/budget.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceZone, zoneNode, zoneSoa } from "../../serving/table/zone-records.ts";
+import { PROVIDERS_MAX } from "../../steering/geo/providers.ts";
+import { resourceOf, zoneAt } from "../../steering/resource/changes.ts";
+import { checkPlanRows } from "../../steering/resource/check/check.ts";
+import { pathOfKey, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
+import { pathText, placeNowhere } from "../../steering/resource/place.ts";
+import { namesAt } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, GeoMap, SteeredName } from "../../steering/resource/types.ts";
 
 const isError = (one: Fault): boolean => severityOf(one) === "error";
 

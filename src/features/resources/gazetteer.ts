@@ -13,11 +13,11 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 import { Reader, type Response } from "maxmind";
-import { countries } from "../../base/countries.ts";
-import { packagedFile } from "../../compile/builtin-map.ts";
-import { distanceKm } from "../../geo/distance.ts";
-import { stateCode } from "../../geo/states.ts";
-import { readRecord } from "../../mmdb/record.ts";
+import { countries } from "../../base/common/countries.ts";
+import { packagedFile } from "../../reconciler/compile/builtin-map.ts";
+import { distanceKm } from "../../steering/geo/distance.ts";
+import { stateCode } from "../../steering/geo/states.ts";
+import { readRecord } from "../../steering/mmdb/record.ts";
 
 export interface Place {
   /** Proposed for its POP. */

@@ -3,16 +3,21 @@
  * What an API caller may not reach through a steering resource: files of the server, code, its
  * credentials, and the content of services in its network.
  */
-import { probeChoiceOf } from "../../base/probe.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { includesRole, type Role } from "../../documents/roles.ts";
-import { probeFor } from "../../health/endpoint-probe.ts";
-import { planLoads } from "../../health/load-targets.ts";
-import { keyOf, type Override, pathOfKey, type ResourceKind } from "../../resource/overlay/keys.ts";
-import type { View } from "../../resource/overlay/view.ts";
-import { type Path, pathText, valueAt } from "../../resource/place.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import type { WrittenSection } from "../../resource/written.ts";
+import { probeChoiceOf } from "../../base/common/probe.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { includesRole, type Role } from "../../state/documents/roles.ts";
+import { probeFor } from "../../steering/health/endpoint-probe.ts";
+import { planLoads } from "../../steering/health/load-targets.ts";
+import {
+  keyOf,
+  type Override,
+  pathOfKey,
+  type ResourceKind,
+} from "../../steering/resource/overlay/keys.ts";
+import type { View } from "../../steering/resource/overlay/view.ts";
+import { type Path, pathText, valueAt } from "../../steering/resource/place.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { WrittenSection } from "../../steering/resource/written.ts";
 import { type Refused, refused } from "./types.ts";
 
 /** Keys whose values name a file. A strategy is a file with code. */

@@ -5,12 +5,17 @@
  * Nothing that the cluster serves may break by it, and no name may lose its addresses.
  */
 
-import { type Merged, merge, wantedCopies } from "../../merge/steering/merge.ts";
-import { isChange, keyOf, type Override, type Overrides } from "../../resource/overlay/keys.ts";
-import { RowMap } from "../../resource/overlay/row-map.ts";
-import { valueIn } from "../../resource/overlay/view.ts";
-import { canonicalText } from "../../resource/written.ts";
-import { type Put, steeringWrites } from "../../store/steering-rows.ts";
+import { type Merged, merge, wantedCopies } from "../../state/merge/steering/merge.ts";
+import { type Put, steeringWrites } from "../../state/store/steering-rows.ts";
+import {
+  isChange,
+  keyOf,
+  type Override,
+  type Overrides,
+} from "../../steering/resource/overlay/keys.ts";
+import { RowMap } from "../../steering/resource/overlay/row-map.ts";
+import { valueIn } from "../../steering/resource/overlay/view.ts";
+import { canonicalText } from "../../steering/resource/written.ts";
 import { refuseFiles } from "./guards.ts";
 import { lossesOf, type Present, steeredPart } from "./prepare.ts";
 

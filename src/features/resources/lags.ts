@@ -10,13 +10,14 @@
  * Example: version 3 adds a policy that this server suspends, and version 4 adds a POP. Until the POP is published there
  * are two lags: the failure of version 3 alone, and one without a reason since version 4.
  */
-import type { Merged } from "../../merge/steering/merge.ts";
-import type { Serving, ServingView } from "../../reconcile/serving.ts";
-import { keyOf } from "../../resource/overlay/keys.ts";
-import { faultText } from "../../runtime-config/unserved-text.ts";
-import { failureOfOneChange, type Lag, STEERING_WAIT_MS } from "../../store/progress.ts";
-import { STEERING_SCOPE } from "../../store/steering-rows.ts";
-import type { Row } from "../../store/transaction.ts";
+
+import type { Serving, ServingView } from "../../reconciler/core/serving.ts";
+import { faultText } from "../../reconciler/desired/unserved-text.ts";
+import type { Merged } from "../../state/merge/steering/merge.ts";
+import { failureOfOneChange, type Lag, STEERING_WAIT_MS } from "../../state/store/progress.ts";
+import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
+import type { Row } from "../../state/store/transaction.ts";
+import { keyOf } from "../../steering/resource/overlay/keys.ts";
 
 export const NOT_COMBINED = "the server has no usable configuration or store, see `azimuth status`";
 

@@ -4,12 +4,16 @@
  * send clients to endpoints that were removed by API, and the saved table alone would not fail over.
  */
 
-import type { PackedMap } from "../../base/packed-map.ts";
-import { SortedMap } from "../../base/sorted-map.ts";
-import { NO_OVERRIDES, type Override, type Overrides } from "../../resource/overlay/keys.ts";
-import { RowMap } from "../../resource/overlay/row-map.ts";
-import { RELEASED_NAMES_MAX } from "../../resource/steered-names.ts";
-import { stateFile } from "../../state-files/state-file.ts";
+import type { PackedMap } from "../../base/common/packed-map.ts";
+import { SortedMap } from "../../base/common/sorted-map.ts";
+import { stateFile } from "../../state/files/state-file.ts";
+import {
+  NO_OVERRIDES,
+  type Override,
+  type Overrides,
+} from "../../steering/resource/overlay/keys.ts";
+import { RowMap } from "../../steering/resource/overlay/row-map.ts";
+import { RELEASED_NAMES_MAX } from "../../steering/resource/steered-names.ts";
 
 const rowsFile = stateFile<Overrides>("resources.json", {
   sizeMax: 256 * 1024 * 1024,

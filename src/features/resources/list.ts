@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The list of steering resources. A part of it costs what it has, however many steered names there are. */
-import { LIMIT_MAX, longPageReply, type PageQuery, pageReply } from "../../http/paging.ts";
-import type { Reply } from "../../http/problem.ts";
+import { LIMIT_MAX, longPageReply, type PageQuery, pageReply } from "../../runtime/http/paging.ts";
+import type { Reply } from "../../runtime/http/problem.ts";
 import {
   fullId,
   type ResourceKey,
   type ResourceKind,
   resourceKinds,
-} from "../../resource/overlay/keys.ts";
+} from "../../steering/resource/overlay/keys.ts";
 import type { ResourceDocument } from "./documents.ts";
 import { differsFromFiles, keysIn, namesByZone, type Readable, resourceIn } from "./read.ts";
 import type { Resource } from "./types.ts";

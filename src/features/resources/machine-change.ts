@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds, replaces or removes a machine: one change of the resources of machine-plan.ts. */
-import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { attempts } from "../../system/attempts.ts";
+
+import { attempts } from "../../base/system/attempts.ts";
+import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { openGazetteer } from "./gazetteer.ts";
 import type { Addition, MachineResult, Replacement } from "./machine-documents.ts";
 import { type PlanContext, planAddition, planRemoval, planReplacement } from "./machine-plan.ts";

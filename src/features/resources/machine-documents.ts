@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The requests that add, replace and remove a machine in one step, and their reply. */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { type ResultDocument, resultShape } from "./documents.ts";
 import { addressesField, type PlacedAddress, placedShape, poolField } from "./name-documents.ts";
 

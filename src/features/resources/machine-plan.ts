@@ -6,12 +6,12 @@
  *   no-inherited-drain   A new machine gets a new id, and not the `drain` of the old one. The forced state of the
  *                        old id stays, so an undo brings the old machine back drained.
  */
-import { normaliseAddress } from "../../base/address.ts";
-import { firstLines } from "../../base/list-text.ts";
-import { byCode } from "../../resource/decode/decode-rows.ts";
-import { fullId, type ResourceKey } from "../../resource/overlay/keys.ts";
-import { endpointsOf } from "../../resource/overlay/view.ts";
-import type { Written } from "../../resource/written.ts";
+import { normaliseAddress } from "../../base/common/address.ts";
+import { firstLines } from "../../base/common/list-text.ts";
+import { byCode } from "../../steering/resource/decode/decode-rows.ts";
+import { fullId, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
+import { endpointsOf } from "../../steering/resource/overlay/view.ts";
+import type { Written } from "../../steering/resource/written.ts";
 import type { Gazetteer } from "./gazetteer.ts";
 import type { Addition, Replacement } from "./machine-documents.ts";
 import type { PlacedAddress } from "./name-documents.ts";

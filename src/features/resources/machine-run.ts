@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth endpoint add`, `replace` and `remove` with addresses, and `remove --prune` of any resource. */
-import { normaliseAddress } from "../../base/address.ts";
-import type { Call, Outcome } from "../../terminal/command.ts";
+import { normaliseAddress } from "../../base/common/address.ts";
+import type { Call, Outcome } from "../../runtime/terminal/command.ts";
 import { type ResultDocument, resultShape } from "./documents.ts";
 import { MACHINES_PATH, type MachineResult, machineResultShape } from "./machine-documents.ts";
 import {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steers a name in one step: one change of the resources of name-plan.ts, which replaces the name's addresses. */
-import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import type { ResourceKey } from "../../resource/overlay/keys.ts";
-import { valueIn } from "../../resource/overlay/view.ts";
-import { attempts } from "../../system/attempts.ts";
+
+import { attempts } from "../../base/system/attempts.ts";
+import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
+import { valueIn } from "../../steering/resource/overlay/view.ts";
 import { openGazetteer } from "./gazetteer.ts";
 import type { NameRequest, NameResult } from "./name-documents.ts";
 import { changesOf, sharePool, wishOf } from "./name-plan.ts";

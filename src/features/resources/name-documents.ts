@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The request that steers a name in one step, and its reply. */
 import * as z from "zod";
-import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
-import type { Plain } from "../../base/plain.ts";
-import { destinationShape } from "../../planning/report-shapes.ts";
+import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
+import type { Plain } from "../../base/common/plain.ts";
+import { destinationShape } from "../../steering/planning/report-shapes.ts";
 import { type ResultDocument, resultShape } from "./documents.ts";
 
 export const NAMES_PATH = "/api/v1/steered-names";

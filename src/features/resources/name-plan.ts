@@ -7,10 +7,10 @@
  * Invariant
  *   only-adds   No resource is changed or replaced. An id that is taken gets a number.
  */
-import type { ResourceKey } from "../../resource/overlay/keys.ts";
-import { endpointsOf, type Sections } from "../../resource/overlay/view.ts";
-import { valueAt } from "../../resource/place.ts";
-import { BUILTIN_MAP, type Written, type WrittenSection } from "../../resource/written.ts";
+import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
+import { endpointsOf, type Sections } from "../../steering/resource/overlay/view.ts";
+import { valueAt } from "../../steering/resource/place.ts";
+import { BUILTIN_MAP, type Written, type WrittenSection } from "../../steering/resource/written.ts";
 import type { Gazetteer } from "./gazetteer.ts";
 import { ADDRESSES_MAX, type NameRequest } from "./name-documents.ts";
 import {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth steer add` with addresses or a pool: shows who goes where, asks, and steers the name. */
-import { describeSharedPool } from "../../base/shared-pool-text.ts";
-import type { Call, Outcome } from "../../terminal/command.ts";
-import { cell, tableText } from "../../terminal/table.ts";
+import { describeSharedPool } from "../../base/common/shared-pool-text.ts";
+import type { Call, Outcome } from "../../runtime/terminal/command.ts";
+import { cell, tableText } from "../../runtime/terminal/table.ts";
 import { NAMES_PATH, type NameResult, nameResultShape } from "./name-documents.ts";
 import { addressesText, joinParts, linesText, probesText, warningLines } from "./result-text.ts";
 import { parseAddresses, runStep, type StepOptions } from "./step-run.ts";

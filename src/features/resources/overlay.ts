@@ -4,16 +4,20 @@
  * without steered names come and go, and a server without overrides computes nothing.
  */
 
-import { remembered } from "../../base/remembered.ts";
-import { createFilter } from "../../base/sorted-list.ts";
-import { type Merged, merge } from "../../merge/steering/merge.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode/decode-rows.ts";
-import { type CombineContext, type Earlier, withCombined } from "../../resource/overlay/combine.ts";
-import type { Overrides } from "../../resource/overlay/keys.ts";
-import { RowMap } from "../../resource/overlay/row-map.ts";
-import { viewOfFiles } from "../../resource/overlay/view.ts";
-import type { DesiredState, Zone } from "../../resource/types.ts";
+import { remembered } from "../../base/common/remembered.ts";
+import { createFilter } from "../../base/common/sorted-list.ts";
+import { type Merged, merge } from "../../state/merge/steering/merge.ts";
+import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { byCode } from "../../steering/resource/decode/decode-rows.ts";
+import {
+  type CombineContext,
+  type Earlier,
+  withCombined,
+} from "../../steering/resource/overlay/combine.ts";
+import type { Overrides } from "../../steering/resource/overlay/keys.ts";
+import { RowMap } from "../../steering/resource/overlay/row-map.ts";
+import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
 export interface Overlay {
   /** `state`: what the files and the zones of the API say. `revision`: that of the files in a cluster. */

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gives addresses their POPs by the names of places, and finds ids that are free. */
-import { normaliseAddress } from "../../base/address.ts";
-import type { FieldError } from "../../http/problem.ts";
-import type { Sections } from "../../resource/overlay/view.ts";
-import type { Written } from "../../resource/written.ts";
+import { normaliseAddress } from "../../base/common/address.ts";
+import type { FieldError } from "../../runtime/http/problem.ts";
+import type { Sections } from "../../steering/resource/overlay/view.ts";
+import type { Written } from "../../steering/resource/written.ts";
 import { type Gazetteer, kmBetween, type Place } from "./gazetteer.ts";
 import type { GivenAddress, PlacedAddress } from "./name-documents.ts";
 

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds pools and endpoints as they are written: by a steered name, or by an address. */
-import { normaliseAddress } from "../../base/address.ts";
-import { listText } from "../../base/list-text.ts";
-import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
+import { normaliseAddress } from "../../base/common/address.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { keyText, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import {
   endpointsOf,
   referencesOf,
   type Sections,
   type View,
   valueIn,
-} from "../../resource/overlay/view.ts";
-import { valueAt } from "../../resource/place.ts";
-import { suggestionText } from "../../resource/suggest.ts";
+} from "../../steering/resource/overlay/view.ts";
+import { valueAt } from "../../steering/resource/place.ts";
+import { suggestionText } from "../../steering/resource/suggest.ts";
 import type { Readable } from "./read.ts";
 import { nameKey } from "./replies.ts";
 import { type Refused, refused } from "./types.ts";

@@ -1,15 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks a change of steering resources as a whole, and gives its transaction. */
 
-import { listText } from "../../base/list-text.ts";
-import type { Memory } from "../../dataplane/memory.ts";
-import { Type } from "../../dns/iana.ts";
-import { adjustWrittenRows } from "../../merge/steering/after-export.ts";
-import { type Merged, merge, wantedCopies } from "../../merge/steering/merge.ts";
-import { lostAddresses, presentHealth, type Version } from "../../planning/lost-addresses.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { withZones, zoneAbove, zoneAt } from "../../resource/changes.ts";
-import { CombineCache, type CombineContext, combine } from "../../resource/overlay/combine.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { reviewAddresses, steeredTypes } from "../../reconciler/review/addresses.ts";
+import { warnOfForcedStates } from "../../reconciler/review/changed-endpoints.ts";
+import { givesAddress, NEEDS_FORCE } from "../../reconciler/review/records.ts";
+import { type ServedNames, servedNames } from "../../reconciler/review/served-names.ts";
+import { reviewZones } from "../../reconciler/review/zones.ts";
+import type { Memory } from "../../runtime/dataplane/memory.ts";
+import type { TableImage } from "../../serving/table/table-image.ts";
+import { adjustWrittenRows } from "../../state/merge/steering/after-export.ts";
+import { type Merged, merge, wantedCopies } from "../../state/merge/steering/merge.ts";
+import { STEERING_SCOPE, steeringWrites, withRows } from "../../state/store/steering-rows.ts";
+import type { Range } from "../../state/store/transaction.ts";
+import {
+  lostAddresses,
+  presentHealth,
+  type Version,
+} from "../../steering/planning/lost-addresses.ts";
+import { withZones, zoneAbove, zoneAt } from "../../steering/resource/changes.ts";
+import {
+  CombineCache,
+  type CombineContext,
+  combine,
+} from "../../steering/resource/overlay/combine.ts";
 import {
   keyAt,
   keyOf,
@@ -18,20 +34,12 @@ import {
   type Overrides,
   pathOfKey,
   resourceText,
-} from "../../resource/overlay/keys.ts";
-import { type View, valueIn, withOverrides } from "../../resource/overlay/view.ts";
-import { applyPeriods } from "../../resource/periods.ts";
-import { type Path, pathText } from "../../resource/place.ts";
-import { lostToRolloutText } from "../../resource/staged.ts";
-import type { DesiredState, Zone } from "../../resource/types.ts";
-import { reviewAddresses, steeredTypes } from "../../review/addresses.ts";
-import { warnOfForcedStates } from "../../review/changed-endpoints.ts";
-import { givesAddress, NEEDS_FORCE } from "../../review/records.ts";
-import { type ServedNames, servedNames } from "../../review/served-names.ts";
-import { reviewZones } from "../../review/zones.ts";
-import { STEERING_SCOPE, steeringWrites, withRows } from "../../store/steering-rows.ts";
-import type { Range } from "../../store/transaction.ts";
-import type { TableImage } from "../../table/table-image.ts";
+} from "../../steering/resource/overlay/keys.ts";
+import { type View, valueIn, withOverrides } from "../../steering/resource/overlay/view.ts";
+import { applyPeriods } from "../../steering/resource/periods.ts";
+import { type Path, pathText } from "../../steering/resource/place.ts";
+import { lostToRolloutText } from "../../steering/resource/staged.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { type Edit, type EditInput, editResources } from "./edit.ts";
 import { budgetErrors, nameErrors, steeringErrors } from "./fit.ts";
 import { refuseFiles, refuseRequests } from "./guards.ts";
@@ -150,7 +158,7 @@ function lostToRollout(
 ): string[] {
   if (staged === null) return [];
 
-  // The zones of the API are not among these files. src/live-review/rollout.ts judges the zone of a name.
+  // The zones of the API are not among these files. src/reconciler/live-review/rollout.ts judges the zone of a name.
   const isKnown = ({ kind, parent }: ResourceChange): boolean =>
     kind !== "names" || zoneAt(staged.files.state, parent) !== undefined;
   const keys = changes.filter((key) => isKnown(key) && !key.reset);

@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a revision would do to the steering resources that were changed by API. */
 
-import { listText } from "../../base/list-text.ts";
-import { conflictLines, type Merged, merge } from "../../merge/steering/merge.ts";
-import { isRolledPast } from "../../merge/steering/seen.ts";
-import { isRollback, withZones, zoneAt } from "../../resource/changes.ts";
-import { CombineCache } from "../../resource/overlay/combine.ts";
-import { isChange, keyOf, type Overrides, resourceText } from "../../resource/overlay/keys.ts";
-import { viewOfFiles } from "../../resource/overlay/view.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import { writtenRows } from "../../resource/written.ts";
-import type { NextRevision, RevisionEffects } from "../../service-host/service.ts";
+import { listText } from "../../base/common/list-text.ts";
+import type { NextRevision, RevisionEffects } from "../../reconciler/service-host/service.ts";
+import { conflictLines, type Merged, merge } from "../../state/merge/steering/merge.ts";
+import { isRolledPast } from "../../state/merge/steering/seen.ts";
+import { isRollback, withZones, zoneAt } from "../../steering/resource/changes.ts";
+import { CombineCache } from "../../steering/resource/overlay/combine.ts";
+import {
+  isChange,
+  keyOf,
+  type Overrides,
+  resourceText,
+} from "../../steering/resource/overlay/keys.ts";
+import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import { writtenRows } from "../../steering/resource/written.ts";
 import { type Present, steeredPart } from "./prepare.ts";
 
 /** Not the next number, which a withdrawn rollout may have had: rows win against that revision alone. */

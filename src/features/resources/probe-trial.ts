@@ -7,23 +7,23 @@
  *   admin-only     A dry run is not in the audit log, and its reply tells what a service has answered. So
  *                  nothing is sent for a caller who may not set probes.
  */
-import { hasTls, isOutside } from "../../base/probe.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { includesRole, type Role } from "../../documents/roles.ts";
+import { hasTls, isOutside } from "../../base/common/probe.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { listChangedPools, type States } from "../../reconciler/review/changed-endpoints.ts";
+import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { createSecrets, createTokens } from "../../runtime/net/token-file.ts";
+import { includesRole, type Role } from "../../state/documents/roles.ts";
 import {
   addressWithPort,
   type EndpointTargets,
   planTargets,
   probeIdOf,
-} from "../../health/targets.ts";
-import { newTrack, type Track } from "../../health/track.ts";
-import type { ProbeTarget } from "../../health/types.ts";
-import { type EndpointVerdict, judgeEndpoint } from "../../health/verdict.ts";
-import { createAuthorities } from "../../net/authorities.ts";
-import { createSecrets, createTokens } from "../../net/token-file.ts";
-import type { ProbeResult, ProbeRunner } from "../../plugins/probe.ts";
-import type { Pool } from "../../resource/types.ts";
-import { listChangedPools, type States } from "../../review/changed-endpoints.ts";
+} from "../../steering/health/targets.ts";
+import { newTrack, type Track } from "../../steering/health/track.ts";
+import type { ProbeTarget } from "../../steering/health/types.ts";
+import { type EndpointVerdict, judgeEndpoint } from "../../steering/health/verdict.ts";
+import type { ProbeResult, ProbeRunner } from "../../steering/plugins/probe.ts";
+import type { Pool } from "../../steering/resource/types.ts";
 import type { TriedProbe } from "./documents.ts";
 
 /** As many as one request may have addresses. They are sent at the same time. */
@@ -113,13 +113,13 @@ function listKeys(targets: EndpointTargets | undefined): string[] {
 }
 
 async function sendProbes(targets: ReadonlySet<ProbeTarget>) {
-  const { startProbes } = await import("../../plugins/registry.ts");
+  const { startProbes } = await import("../../steering/plugins/registry.ts");
   const secureContext = createAuthorities();
   const runner = startProbes({
     secureContext,
     tokenOf: createTokens(),
     secretOf: createSecrets(),
-    loadIcmp: async () => (await import("../../dataplane/icmp.ts")).createIcmp(),
+    loadIcmp: async () => (await import("../../runtime/dataplane/icmp.ts")).createIcmp(),
   });
   // No connection is kept.
   runner.retain(new Set());

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads steering resources: their values as they are served, and where each comes from. */
 
-import { entriesOf, type PackedMap } from "../../base/packed-map.ts";
-import { digestTag } from "../../http/condition.ts";
-import type { Merged } from "../../merge/steering/merge.ts";
-import { isSame } from "../../merge/steering/three-way.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { byCode } from "../../resource/decode/decode-rows.ts";
+import { entriesOf, type PackedMap } from "../../base/common/packed-map.ts";
+import { digestTag } from "../../runtime/http/condition.ts";
+import type { Merged } from "../../state/merge/steering/merge.ts";
+import { isSame } from "../../state/merge/steering/three-way.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { byCode } from "../../steering/resource/decode/decode-rows.ts";
 import {
   isChange,
   keyOf,
@@ -14,11 +14,11 @@ import {
   type ResourceKey,
   type ResourceKind,
   wholeOf,
-} from "../../resource/overlay/keys.ts";
-import { RowMap } from "../../resource/overlay/row-map.ts";
-import { endpointsOf, valueIn } from "../../resource/overlay/view.ts";
-import { packedNames } from "../../resource/steered-names.ts";
-import { canonicalText } from "../../resource/written.ts";
+} from "../../steering/resource/overlay/keys.ts";
+import { RowMap } from "../../steering/resource/overlay/row-map.ts";
+import { endpointsOf, valueIn } from "../../steering/resource/overlay/view.ts";
+import { packedNames } from "../../steering/resource/steered-names.ts";
+import { canonicalText } from "../../steering/resource/written.ts";
 import type { Resource } from "./types.ts";
 
 export type Readable = Pick<Merged, "files" | "view" | "rows" | "held" | "suspended">;

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the routes of resources share: the key of a name, and outcomes as replies. */
-import { listAbsent } from "../../base/absent-text.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { fieldReply, problemReply, type Reply } from "../../http/problem.ts";
-import { ERRORS_MAX } from "../../http/route.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { keyText, type ResourceKey } from "../../resource/overlay/keys.ts";
-import { valueIn } from "../../resource/overlay/view.ts";
-import { readHistory } from "../../store/history-rows.ts";
-import type { StoreReader } from "../../store/reader.ts";
+import { listAbsent } from "../../base/common/absent-text.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { fieldReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { ERRORS_MAX } from "../../runtime/http/route.ts";
+import { readHistory } from "../../state/store/history-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { keyText, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
+import { valueIn } from "../../steering/resource/overlay/view.ts";
 import type { ResultDocument } from "./documents.ts";
 import { NOT_COMBINED } from "./lags.ts";
 import { documentOf } from "./list.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The result of a change of resources, or of its dry run, as text for people. */
-import { absentLines } from "../../base/absent-text.ts";
-import { KIND_WORDS, type ResourceKind } from "../../resource/overlay/keys.ts";
-import { cell, paint, printable, tableText } from "../../terminal/table.ts";
+import { absentLines } from "../../base/common/absent-text.ts";
+import { cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
+import { KIND_WORDS, type ResourceKind } from "../../steering/resource/overlay/keys.ts";
 import { impactText } from "../impact/text.ts";
 import { whatIfText } from "../what-if/text.ts";
 import type { ResourceDocument, ResultDocument } from "./documents.ts";

@@ -2,9 +2,9 @@
 /** Routes that read and change steering resources. One set of routes serves all kinds. */
 
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { pageQuery } from "../../http/paging.ts";
-import { fieldReply, jsonReply, type Reply } from "../../http/problem.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { pageQuery } from "../../runtime/http/paging.ts";
+import { fieldReply, jsonReply, type Reply } from "../../runtime/http/problem.ts";
 import {
   CHANGED,
   list,
@@ -14,9 +14,9 @@ import {
   type RouteRequest,
   type RouteRow,
   routeOf,
-} from "../../http/route.ts";
-import { type ResourceKey, resourceKinds } from "../../resource/overlay/keys.ts";
-import { BUILTIN_MAP, isMapping } from "../../resource/written.ts";
+} from "../../runtime/http/route.ts";
+import { type ResourceKey, resourceKinds } from "../../steering/resource/overlay/keys.ts";
+import { BUILTIN_MAP, isMapping } from "../../steering/resource/written.ts";
 import { ID_DOC, kindField, resourceShape, resultShape, writtenField } from "./documents.ts";
 import { missing } from "./edit.ts";
 import { documentOf, listReply } from "./list.ts";

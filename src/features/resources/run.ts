@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of the commands for steering resources. */
 import { parse, stringify } from "yaml";
-import { normaliseAddress } from "../../base/address.ts";
-import { hasError } from "../../base/faults.ts";
-import { readConfigFile } from "../../config/load.ts";
-import { parseYaml } from "../../config/yaml.ts";
-import type { ResourceKind } from "../../resource/overlay/keys.ts";
-import { isMapping, mergePatch, type Written } from "../../resource/written.ts";
-import type { Refusal } from "../../terminal/actions.ts";
-import { type Call, type Outcome, pathOf, withServer } from "../../terminal/command.ts";
-import { askForChange, type ChangeFlags } from "../../terminal/confirm.ts";
-import { refuse } from "../../terminal/context.ts";
-import { ask, type Question } from "../../terminal/request.ts";
-import { cell, tableText } from "../../terminal/table.ts";
+import { normaliseAddress } from "../../base/common/address.ts";
+import { hasError } from "../../base/common/faults.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { type Call, type Outcome, pathOf, withServer } from "../../runtime/terminal/command.ts";
+import { askForChange, type ChangeFlags } from "../../runtime/terminal/confirm.ts";
+import { refuse } from "../../runtime/terminal/context.ts";
+import { ask, type Question } from "../../runtime/terminal/request.ts";
+import { cell, tableText } from "../../runtime/terminal/table.ts";
+import { readConfigFile } from "../../state/config/load.ts";
+import { parseYaml } from "../../state/config/yaml.ts";
+import type { ResourceKind } from "../../steering/resource/overlay/keys.ts";
+import { isMapping, mergePatch, type Written } from "../../steering/resource/written.ts";
 import {
   type ResourceDocument,
   type ResultDocument,

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
 
-import { warned } from "../../documents/symptom.ts";
-import { createOverridesAfterExport } from "../../merge/steering/after-export.ts";
-import { findEndpointsAt } from "../../planning/machines.ts";
-import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
-import type { Staged } from "../../resource/staged.ts";
-import { writtenRows } from "../../resource/written.ts";
-import type { StoreChanges } from "../../runtime-config/store.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
+import type { StoreChanges } from "../../reconciler/desired/store.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { warned } from "../../state/documents/symptom.ts";
+import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
+import { findEndpointsAt } from "../../steering/planning/machines.ts";
+import type { ResourceKey, ResourceKind } from "../../steering/resource/overlay/keys.ts";
+import type { Staged } from "../../steering/resource/staged.ts";
+import { writtenRows } from "../../steering/resource/written.ts";
 import type { Changes } from "./changes.ts";
 import { createLastRows } from "./last-rows.ts";
 import { previewRevision } from "./preview.ts";

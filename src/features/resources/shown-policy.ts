@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Who goes where under one policy of a dry run: by region for a map, and by continent for a table. */
 
-import { continents } from "../../base/countries.ts";
-import { groupRegions, type RegionGroups, withTraffic } from "../../planning/destinations.ts";
-import type { Destination } from "../../planning/report-shapes.ts";
-import type { SteeringCore } from "../../planning/state.ts";
+import { continents } from "../../base/common/countries.ts";
+import {
+  groupRegions,
+  type RegionGroups,
+  withTraffic,
+} from "../../steering/planning/destinations.ts";
+import type { Destination } from "../../steering/planning/report-shapes.ts";
+import type { SteeringCore } from "../../steering/planning/state.ts";
 import type { ContinentRow } from "./name-documents.ts";
 
 export interface ShownPolicy {

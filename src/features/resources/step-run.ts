@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that do a task in one step: each shows its preview, asks, and makes one change. */
-import { absentLines } from "../../base/absent-text.ts";
-import { addressFromText } from "../../base/address.ts";
-import type { Method } from "../../terminal/client.ts";
-import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
-import { ask, printRefusal, printUnreadable, request } from "../../terminal/request.ts";
-import { isColoured, isConfirmed } from "../../terminal/terminal.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { absentLines } from "../../base/common/absent-text.ts";
+import { addressFromText } from "../../base/common/address.ts";
+import type { Method } from "../../runtime/terminal/client.ts";
+import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
+import { ask, printRefusal, printUnreadable, request } from "../../runtime/terminal/request.ts";
+import { isColoured, isConfirmed } from "../../runtime/terminal/terminal.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import type { ResultDocument } from "./documents.ts";
 import type { GivenAddress } from "./name-documents.ts";
 import { DRY_RUN_TEXT, linesText, warningLines } from "./result-text.ts";

@@ -7,21 +7,21 @@
  *       are not served after a start. If the store cannot be read, the last rows count (last-rows.ts).
  */
 
-import { reasonOf } from "../../base/reason.ts";
-import { signingOf } from "../../config/node/section.ts";
-import { createOverridesAfterExport } from "../../merge/steering/after-export.ts";
-import type { Merged } from "../../merge/steering/merge.ts";
-import { NO_OVERRIDES, type Overrides } from "../../resource/overlay/keys.ts";
-import { RowMap } from "../../resource/overlay/row-map.ts";
-import { viewOfFiles } from "../../resource/overlay/view.ts";
-import type { Staged } from "../../resource/staged.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import type { StoreChanges } from "../../runtime-config/store.ts";
-import { combineContext } from "../../runtime-config/stored-steering.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { Lag } from "../../store/progress.ts";
-import { STEERING_SCOPE, steeringRows, withRows } from "../../store/steering-rows.ts";
-import type { Row } from "../../store/transaction.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { StoreChanges } from "../../reconciler/desired/store.ts";
+import { combineContext } from "../../reconciler/desired/stored-steering.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
+import type { Merged } from "../../state/merge/steering/merge.ts";
+import type { Lag } from "../../state/store/progress.ts";
+import { STEERING_SCOPE, steeringRows, withRows } from "../../state/store/steering-rows.ts";
+import type { Row } from "../../state/store/transaction.ts";
+import { NO_OVERRIDES, type Overrides } from "../../steering/resource/overlay/keys.ts";
+import { RowMap } from "../../steering/resource/overlay/row-map.ts";
+import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
+import type { Staged } from "../../steering/resource/staged.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
 import { SteeringLags } from "./lags.ts";
 import { readLastRows } from "./last-rows.ts";
 import { createOverlay } from "./overlay.ts";

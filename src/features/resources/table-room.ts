@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds before a change whether the table has room for its maps, policies and endpoints. */
 
-import { remembered } from "../../base/remembered.ts";
-import { sameValue } from "../../base/same-value.ts";
-import type { FieldError } from "../../http/problem.ts";
-import { ENDPOINT_SIZE, POLICY_SIZE } from "../../layout/gen/table.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { resourceOf } from "../../resource/changes.ts";
-import type { DesiredState, Endpoint, GeoMap } from "../../resource/types.ts";
-import { BARE_MAP_SIZE, describeShortage, measureRoom } from "../../table/room.ts";
-import type { TableImage } from "../../table/table-image.ts";
+import { remembered } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { ENDPOINT_SIZE, POLICY_SIZE } from "../../base/layout/gen/table.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { FieldError } from "../../runtime/http/problem.ts";
+import { BARE_MAP_SIZE, describeShortage, measureRoom } from "../../serving/table/room.ts";
+import type { TableImage } from "../../serving/table/table-image.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
+import type { DesiredState, Endpoint, GeoMap } from "../../steering/resource/types.ts";
 
 /** Measured with the databases that come with the program, for a map that is like none in the table. */
 const USUAL_MAP_MIB = { builtin: 14.5, other: 12 };

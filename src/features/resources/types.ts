@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources and their changes, as the service takes and gives them. */
-import type { WhatIfReport } from "../../documents/databases.ts";
-import type { Impact } from "../../documents/documents.ts";
-import type { Role } from "../../documents/roles.ts";
-import type { FieldError } from "../../http/problem.ts";
-import type { ResourceKey } from "../../resource/overlay/keys.ts";
-import type { SteeredNames } from "../../resource/types.ts";
-import type { Written } from "../../resource/written.ts";
-import type { Author } from "../../store/history-rows.ts";
-import type { Unserved } from "../../store/progress.ts";
-import type { Transaction } from "../../store/transaction.ts";
+
+import type { FieldError } from "../../runtime/http/problem.ts";
+import type { WhatIfReport } from "../../state/documents/databases.ts";
+import type { Impact } from "../../state/documents/documents.ts";
+import type { Role } from "../../state/documents/roles.ts";
+import type { Author } from "../../state/store/history-rows.ts";
+import type { Unserved } from "../../state/store/progress.ts";
+import type { Transaction } from "../../state/store/transaction.ts";
+import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
+import type { SteeredNames } from "../../steering/resource/types.ts";
+import type { Written } from "../../steering/resource/written.ts";
 import type { TriedProbe } from "./documents.ts";
 import type { ShownPolicy } from "./shown-policy.ts";
 

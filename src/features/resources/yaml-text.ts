@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the text of a resource by the rules of azimuth.yaml, for clients that have no parser. */
-import { severityOf } from "../../base/faults.ts";
-import { parseYaml } from "../../config/yaml.ts";
-import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { ERRORS_MAX } from "../../http/route.ts";
+import { severityOf } from "../../base/common/faults.ts";
+import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { ERRORS_MAX } from "../../runtime/http/route.ts";
+import { parseYaml } from "../../state/config/yaml.ts";
 
 export function parsedReply(yaml: string): Reply {
   const { value, faults } = parseYaml("yaml", Buffer.from(yaml));

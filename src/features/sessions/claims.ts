@@ -6,8 +6,8 @@
  *   token-first  UserInfo only fills the gaps of the ID token.
  *   one-source   An address is verified by the claims that came with it, and by no others.
  */
-import type { OidcConfig } from "../../config/node/api.ts";
-import { isPlainText } from "../../planning/forced-order.ts";
+import type { OidcConfig } from "../../state/config/node/api.ts";
+import { isPlainText } from "../../steering/planning/forced-order.ts";
 import { NAME_MAX, type Person } from "./person.ts";
 
 export type Claims = Readonly<Record<string, unknown>>;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for sessions: `azimuth session <verb>`. Their handlers are in run.ts. */
-import { type Commands, lazy } from "../../terminal/command.ts";
-import { ofServer } from "../../terminal/verb-rows.ts";
+import { type Commands, lazy } from "../../runtime/terminal/command.ts";
+import { ofServer } from "../../runtime/terminal/verb-rows.ts";
 
 const handlers = () => import("./run.ts");
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A person who signs in, and the role of that person's groups. */
-import type { OidcConfig, Permission } from "../../config/node/api.ts";
-import { roles } from "../../documents/roles.ts";
+import type { OidcConfig, Permission } from "../../state/config/node/api.ts";
+import { roles } from "../../state/documents/roles.ts";
 
 export interface Person {
   /** The provider's id, which never changes and is never given to somebody else. */

@@ -3,9 +3,9 @@
  * Says why a sign-in has failed, and what to do. The errors of the library hold tokens in their causes,
  * so only these texts go to the browser and the log.
  */
-import { reasonOf } from "../../base/reason.ts";
-import type { OidcConfig } from "../../config/node/api.ts";
-import { readProxyState } from "../../net/http-client.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { readProxyState } from "../../runtime/net/http-client.ts";
+import type { OidcConfig } from "../../state/config/node/api.ts";
 
 export class SignInFailure extends Error {
   /** Of the page that shows it. */

@@ -10,9 +10,9 @@
  */
 import { hash } from "node:crypto";
 import * as client from "openid-client";
-import type { OidcConfig } from "../../config/node/api.ts";
-import { createAuthorities } from "../../net/authorities.ts";
-import { readBody, sendRequest } from "../../net/http-client.ts";
+import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { readBody, sendRequest } from "../../runtime/net/http-client.ts";
+import type { OidcConfig } from "../../state/config/node/api.ts";
 import { hasAllNames, hasGroups, readPerson } from "./claims.ts";
 import type { Person } from "./person.ts";
 import { explainFailure, SignInFailure, unreachable } from "./provider-failure.ts";

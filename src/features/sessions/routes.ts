@@ -1,7 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes that list and end sessions. */
-import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { list, noQuery, one, type RouteRequest, type RouteRow, routeOf } from "../../http/route.ts";
+import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import {
+  list,
+  noQuery,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../runtime/http/route.ts";
 import { NAME_MAX } from "./person.ts";
 import { type SessionDocument, type SignOut, sessionShape, signOutShape } from "./schemas.ts";
 import { type SessionService, service } from "./service.ts";

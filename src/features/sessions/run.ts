@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth session`. */
-import { countedText, missingText } from "../../base/coverage-text.ts";
+import { countedText, missingText } from "../../base/common/coverage-text.ts";
 import { EARLIER } from "../../cluster/fixed-texts.ts";
-import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
-import { ask } from "../../terminal/request.ts";
-import { cell, printable, tableText } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
+import { ask } from "../../runtime/terminal/request.ts";
+import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { type SessionDocument, type SignOut, sessionShape, signOutShape } from "./schemas.ts";
 
 const HEADINGS = ["USER", "ROLE", "FROM", "STARTED", "EXPIRES"];

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of sessions. */
 import * as z from "zod";
-import { deferLooseObject } from "../../base/deferred-object.ts";
-import type { Plain } from "../../base/plain.ts";
-import { roles } from "../../documents/roles.ts";
-import { coverageShape } from "../../documents/survey.ts";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
+import type { Plain } from "../../base/common/plain.ts";
+import { roles } from "../../state/documents/roles.ts";
+import { coverageShape } from "../../state/documents/survey.ts";
 
 const text = z.string();
 

@@ -8,12 +8,12 @@
  */
 import { randomUUID } from "node:crypto";
 import { getCluster } from "../../cluster/access.ts";
-import type { OidcConfig } from "../../config/node/api.ts";
-import { addSum, type Coverage, type Sums, sumOf } from "../../documents/survey.ts";
-import { createTokens, readClientSecret } from "../../net/token-file.ts";
-import type { Committed } from "../../runtime-config/store.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { putText } from "../../store/transaction.ts";
+import type { Committed } from "../../reconciler/desired/store.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { createTokens, readClientSecret } from "../../runtime/net/token-file.ts";
+import type { OidcConfig } from "../../state/config/node/api.ts";
+import { addSum, type Coverage, type Sums, sumOf } from "../../state/documents/survey.ts";
+import { putText } from "../../state/store/transaction.ts";
 import type { Person } from "./person.ts";
 import { createSessionTable, type Session, type SessionTable } from "./table.ts";
 

@@ -9,7 +9,7 @@
  *   secret-is-hashed Only the browser has the secret. Lists show an id that gives no access.
  */
 import { hash, randomBytes } from "node:crypto";
-import type { OidcConfig, Permission } from "../../config/node/api.ts";
+import type { OidcConfig, Permission } from "../../state/config/node/api.ts";
 import { findPermission, type Person } from "./person.ts";
 
 /** Times are UNIX time in milliseconds. */

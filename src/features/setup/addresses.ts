@@ -4,10 +4,10 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import { lastAddress, listenText, type PeerAddress } from "../../config/listen.ts";
-import type { NodeConfig } from "../../config/node.ts";
-import { acceptsTcp } from "../../net/accepts-tcp.ts";
-import { claimAddresses, whyMissing } from "../../threads/claim.ts";
+import { acceptsTcp } from "../../runtime/net/accepts-tcp.ts";
+import { claimAddresses, whyMissing } from "../../runtime/threads/claim.ts";
+import { lastAddress, listenText, type PeerAddress } from "../../state/config/listen.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
 
 const CLUSTER_PORT = 5301;
 const CONNECT_MS = 5000;

@@ -2,8 +2,7 @@
 /** The commands that set up a server and a cluster. They work on this machine. */
 
 import { SERVER_NAME } from "../../cluster/identity/token.ts";
-import { parseListen } from "../../config/listen.ts";
-import { durationCheck, must, serverAddressCheck } from "../../terminal/checks.ts";
+import { durationCheck, must, serverAddressCheck } from "../../runtime/terminal/checks.ts";
 import {
   type Call,
   type Commands,
@@ -11,9 +10,10 @@ import {
   type Verb,
   withActions,
   withConfig,
-} from "../../terminal/command.ts";
-import { refuse } from "../../terminal/context.ts";
-import { config, json, type OptionRow } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/command.ts";
+import { refuse } from "../../runtime/terminal/context.ts";
+import { config, json, type OptionRow } from "../../runtime/terminal/verb-rows.ts";
+import { parseListen } from "../../state/config/listen.ts";
 import type { AgentSetupOptions } from "./install-agent.ts";
 import type { SetupOptions } from "./site.ts";
 import type { XdpOptions } from "./xdp/obstacles.ts";

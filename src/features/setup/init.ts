@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth init`. */
 import { isIP } from "node:net";
-import { isLoopback, type ListenAddress, listenText } from "../../config/listen.ts";
-import { findOwnAddress } from "../../config/node/cluster.ts";
-import type { Call } from "../../terminal/command.ts";
-import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import type { Call } from "../../runtime/terminal/command.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import { isLoopback, type ListenAddress, listenText } from "../../state/config/listen.ts";
+import { findOwnAddress } from "../../state/config/node/cluster.ts";
 import { hasPort, isOwnAddress, quoteAddress, splitAddress, usualAddress } from "./addresses.ts";
 import { asFounder, invitation, invitationText } from "./invite.ts";
 import {

@@ -3,15 +3,15 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { readOptions } from "../../agent/agent.ts";
-import { listListeners } from "../../agent/latencies.ts";
-import type { AgentOptions } from "../../agent/options.ts";
-import type { Report } from "../../agent/report.ts";
-import { KEYS_FOLDER } from "../../system/credentials.ts";
-import { makeFolder } from "../../system/folder.ts";
-import { type Call, pathOf } from "../../terminal/command.ts";
-import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { KEYS_FOLDER } from "../../base/system/credentials.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import { type Call, pathOf } from "../../runtime/terminal/command.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import { readOptions } from "../../steering/agent/agent.ts";
+import { listListeners } from "../../steering/agent/latencies.ts";
+import type { AgentOptions } from "../../steering/agent/options.ts";
+import type { Report } from "../../steering/agent/report.ts";
 import { waitFor, writeConfig } from "./start.ts";
 import { AGENT_CONFIG, canUseSystemd, handOverKey, startAgentService } from "./systemd.ts";
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth invite --list` and `--revoke`. */
-import { listText } from "../../base/list-text.ts";
+import { listText } from "../../base/common/list-text.ts";
 import { askCluster } from "../../cluster/client.ts";
 import type { InviteQuestion, ListedInvitation } from "../../cluster/identity/invitations.ts";
 import { parseToken, secretHash, shortInvitationId } from "../../cluster/identity/token.ts";
-import { ROLES } from "../../store/member-rows.ts";
-import type { Call } from "../../terminal/command.ts";
-import { jsonText } from "../../terminal/context.ts";
-import { cell, tableText } from "../../terminal/table.ts";
-import { isColoured } from "../../terminal/terminal.ts";
+import type { Call } from "../../runtime/terminal/command.ts";
+import { jsonText } from "../../runtime/terminal/context.ts";
+import { cell, tableText } from "../../runtime/terminal/table.ts";
+import { isColoured } from "../../runtime/terminal/terminal.ts";
+import { ROLES } from "../../state/store/member-rows.ts";
 import { type SetupOptions, type Site, warn } from "./site.ts";
 import { socketOf } from "./start.ts";
 

@@ -10,13 +10,13 @@ import { issue, makeAuthority, makeKey, publicKeyOf } from "../../cluster/identi
 import { isIssued } from "../../cluster/identity/files.ts";
 import type { Invited } from "../../cluster/identity/invitations.ts";
 import { membersText } from "../../cluster/identity/roster.ts";
-import { listenText } from "../../config/listen.ts";
-import { parseDuration } from "../../planning/forced-order.ts";
-import type { Member, Role } from "../../store/member-rows.ts";
-import type { Call } from "../../terminal/command.ts";
-import { jsonText } from "../../terminal/context.ts";
-import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import type { Call } from "../../runtime/terminal/command.ts";
+import { jsonText } from "../../runtime/terminal/context.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import { listenText } from "../../state/config/listen.ts";
+import type { Member, Role } from "../../state/store/member-rows.ts";
+import { parseDuration } from "../../steering/planning/forced-order.ts";
 import {
   isOwnAddress,
   quoteAddress,

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { createServer, isIP } from "node:net";
 import { join } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
+import { reasonOf } from "../../base/common/reason.ts";
 import { askVoter, NO_VOTER, Refused, type Voter } from "../../cluster/identity/caller.ts";
 import { makeKey, publicKeyOf } from "../../cluster/identity/certificates.ts";
 import { identityPath, readIdentity } from "../../cluster/identity/files.ts";
@@ -21,13 +21,13 @@ import {
   secretHash,
   signJoin,
 } from "../../cluster/identity/token.ts";
-import { listenText } from "../../config/listen.ts";
-import { findOwnAddress } from "../../config/node/cluster.ts";
-import { conditionOf, progressOf } from "../../revision/progress.ts";
-import type { Member, Role } from "../../store/member-rows.ts";
-import type { Call } from "../../terminal/command.ts";
-import { request } from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
+import type { Call } from "../../runtime/terminal/command.ts";
+import { request } from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { listenText } from "../../state/config/listen.ts";
+import { findOwnAddress } from "../../state/config/node/cluster.ts";
+import { conditionOf, progressOf } from "../../state/revision/progress.ts";
+import type { Member, Role } from "../../state/store/member-rows.ts";
 import {
   canConnect,
   isOwnAddress,

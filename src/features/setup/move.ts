@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth move`. The server's part is in ../cluster/raft/moves.ts. */
-import { listText } from "../../base/list-text.ts";
+import { listText } from "../../base/common/list-text.ts";
 import { askCluster } from "../../cluster/client.ts";
 import { isIssued } from "../../cluster/identity/files.ts";
 import { membersText, openRoster } from "../../cluster/identity/roster.ts";
 import { isMoving, saveMove } from "../../cluster/raft/moves.ts";
-import { isLoopback, listenText } from "../../config/listen.ts";
-import { findOwnAddress } from "../../config/node/cluster.ts";
-import type { NodeConfig } from "../../config/node.ts";
-import type { Call } from "../../terminal/command.ts";
-import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import type { Call } from "../../runtime/terminal/command.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import { isLoopback, listenText } from "../../state/config/listen.ts";
+import { findOwnAddress } from "../../state/config/node/cluster.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
 import {
   canConnect,
   isOwnAddress,

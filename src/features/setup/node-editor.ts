@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Edits this server's own options, and keeps the rest of the file as it is. */
-import { parseYaml } from "../../config/yaml.ts";
-import { isMapping, type Written } from "../../resource/written.ts";
+import { parseYaml } from "../../state/config/yaml.ts";
+import { isMapping, type Written } from "../../steering/resource/written.ts";
 import { editYaml } from "../export/yaml-edit.ts";
 
 export type Path = readonly string[];

@@ -4,9 +4,14 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { identityPath } from "../../cluster/identity/files.ts";
 import { saveMove } from "../../cluster/raft/moves.ts";
-import { isLoopback, type ListenAddress, lastAddress, listenText } from "../../config/listen.ts";
-import { contains, parseAddress, parsePrefix } from "../../geo/prefix.ts";
-import { API_CERTIFICATE_NAME, coversName } from "../../net/self-signed.ts";
+import { API_CERTIFICATE_NAME, coversName } from "../../runtime/net/self-signed.ts";
+import {
+  isLoopback,
+  type ListenAddress,
+  lastAddress,
+  listenText,
+} from "../../state/config/listen.ts";
+import { contains, parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
 import { hasPort, isOwnAddress, splitAddress, usualAddress, voterAddress } from "./addresses.ts";
 import { NodeEditor, type Path } from "./node-editor.ts";
 import { actAsOwner, loadText } from "./site.ts";

@@ -2,7 +2,7 @@
 /** Lets the sockets of the service hold the queries of a restart, as the Debian package does (deploy/debian/30-azimuth.conf). */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
+import { reasonOf } from "../../base/common/reason.ts";
 
 /** The default of node.udp.bufferKiB. Octets. */
 const BUFFER_SIZE = 4096 * 1024;

@@ -15,13 +15,13 @@ import {
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { askCluster } from "../../cluster/client.ts";
-import { CONTROL_SOCKET_NAME } from "../../http/socket.ts";
-import { type ClusterDocument } from "../../revision/documents.ts";
-import { beginFile } from "../../state-files/write-file.ts";
-import { LOG_NAME } from "../../telemetry/log-file.ts";
-import type { Call } from "../../terminal/command.ts";
-import { request } from "../../terminal/request.ts";
-import { serverIn } from "../../threads/claim.ts";
+import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
+import { LOG_NAME } from "../../runtime/telemetry/log-file.ts";
+import type { Call } from "../../runtime/terminal/command.ts";
+import { request } from "../../runtime/terminal/request.ts";
+import { serverIn } from "../../runtime/threads/claim.ts";
+import { beginFile } from "../../state/files/write-file.ts";
+import { type ClusterDocument } from "../../state/revision/documents.ts";
 import { requirePorts } from "./addresses.ts";
 import { makeState, type Site } from "./site.ts";
 import {

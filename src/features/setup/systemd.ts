@@ -15,9 +15,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { KEYS_FOLDER } from "../../system/credentials.ts";
-import { makeFolder } from "../../system/folder.ts";
-import type { Actions } from "../../terminal/actions.ts";
+import { KEYS_FOLDER } from "../../base/system/credentials.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import type { Actions } from "../../runtime/terminal/actions.ts";
 import { raiseBufferLimit } from "./socket-buffers.ts";
 import { listSystemdFiles, type SystemdFile } from "./units.ts";
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tells operators whose estimate of demand is in use, and which load reports are doubted. */
-import type { Status } from "../../documents/documents.ts";
-import { type DoubtedSite, doubtedSites, doubtText } from "../../planning/estimate.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { type Family, family, single } from "../../telemetry/metrics.ts";
-import type { TransitionRing } from "../../telemetry/transitions.ts";
+
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
+import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import type { Status } from "../../state/documents/documents.ts";
+import { type DoubtedSite, doubtedSites, doubtText } from "../../steering/planning/estimate.ts";
 
 /** Doubts that are warnings of their own. */
 const WARNINGS_MAX = 5;

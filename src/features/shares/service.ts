@@ -5,11 +5,15 @@
  * overload.
  */
 
-import { counterBlock } from "../../dataplane/memory.ts";
-import { answersByCell, answersByPart, watchTallies } from "../../dataplane/tallies.ts";
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import type { Loop } from "../../job-loop/loop.ts";
-import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
+import { COUNTER_DROPPED_LATE } from "../../base/layout/gen/counters.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import { counterBlock } from "../../runtime/dataplane/memory.ts";
+import { answersByCell, answersByPart, watchTallies } from "../../runtime/dataplane/tallies.ts";
+import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import type { ControlData } from "../../runtime/threads/messages.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
 import {
   fadeShares,
   type PopShare,
@@ -17,11 +21,7 @@ import {
   SHARE_STEP_MS,
   type ShareWatch,
   watchShares,
-} from "../../planning/shares.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
-import type { MetricName } from "../../telemetry/metric-rows/index.ts";
-import { type Family, family } from "../../telemetry/metrics.ts";
-import type { ControlData } from "../../threads/messages.ts";
+} from "../../steering/planning/shares.ts";
 import { watchEstimate } from "./estimate-watch.ts";
 import { createOverloadWatch } from "./overload.ts";
 

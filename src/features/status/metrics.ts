@@ -1,33 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The metrics of the process, the data plane and the table. Other services add their own. */
 
-import { isHidden } from "../../base/alias-id.ts";
-import { runStart } from "../../base/runs.ts";
-import { counterBlock, type Memory } from "../../dataplane/memory.ts";
-import { tableUse } from "../../dataplane/publisher.ts";
-import { countingReaders, readersEnd } from "../../dataplane/reader-counts.ts";
-import { answersByPart, answersByPop, type Tallies } from "../../dataplane/tallies.ts";
-import type { ThreadReport, XdpStatus } from "../../dataplane/threads.ts";
-import { answersByZone } from "../../dataplane/zone-tallies.ts";
-import { nameToText } from "../../dns/names.ts";
-import { histograms } from "../../layout/counters.ts";
-import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../layout/gen/control.ts";
-import { HISTOGRAM_ANSWER_TIME } from "../../layout/gen/counters.ts";
-import { refusedFileFamily, refusedFiles } from "../../reload/refused-files.ts";
-import { isBranch, policyOfBranch, wayOfBranch } from "../../resource/shares.ts";
-import type { Host } from "../../service-host/service.ts";
-import { zoneCounts } from "../../service-host/zone-counts.ts";
-import { version } from "../../system/version.ts";
-import { currentEpoch } from "../../table/publish.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { runStart } from "../../base/common/runs.ts";
+import { histograms } from "../../base/layout/counters.ts";
+import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../base/layout/gen/control.ts";
+import { HISTOGRAM_ANSWER_TIME } from "../../base/layout/gen/counters.ts";
+import { version } from "../../base/system/version.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { refusedFileFamily, refusedFiles } from "../../reconciler/reload/refused-files.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { zoneCounts } from "../../reconciler/service-host/zone-counts.ts";
+import { counterBlock, type Memory } from "../../runtime/dataplane/memory.ts";
+import { tableUse } from "../../runtime/dataplane/publisher.ts";
+import { countingReaders, readersEnd } from "../../runtime/dataplane/reader-counts.ts";
+import { answersByPart, answersByPop, type Tallies } from "../../runtime/dataplane/tallies.ts";
+import type { ThreadReport, XdpStatus } from "../../runtime/dataplane/threads.ts";
+import { answersByZone } from "../../runtime/dataplane/zone-tallies.ts";
 import {
   counterFamilies,
   durationSamples,
   type Family,
   family,
   single,
-} from "../../telemetry/metrics.ts";
-import { processFamilies } from "../../telemetry/process.ts";
-import type { ListeningReport } from "../../threads/messages.ts";
+} from "../../runtime/telemetry/metrics.ts";
+import { processFamilies } from "../../runtime/telemetry/process.ts";
+import type { ListeningReport } from "../../runtime/threads/messages.ts";
+import { currentEpoch } from "../../serving/table/publish.ts";
+import { isBranch, policyOfBranch, wayOfBranch } from "../../steering/resource/shares.ts";
 import { socketDrops } from "./socket-drops.ts";
 import { byInterface } from "./xdp.ts";
 

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whether the server works (`/healthz`) and may take traffic (`/readyz`), and its own warnings. */
 
-import type { Memory } from "../../dataplane/memory.ts";
-import type { ThreadReport } from "../../dataplane/threads.ts";
-import type { Condition } from "../../documents/documents.ts";
-import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../layout/gen/control.ts";
-import { READER_STATE_SERVING } from "../../layout/gen/enums.ts";
-import { placeWarnings } from "../../planning/places.ts";
-import { refusedFiles, refusedFileWarnings } from "../../reload/refused-files.ts";
-import { JOINING, ONLY_SAVED, refusedText } from "../../runtime-config/unserved-text.ts";
-import type { Host } from "../../service-host/service.ts";
-import { zoneCounts } from "../../service-host/zone-counts.ts";
-import { currentEpoch, OFFLINE, observedBy } from "../../table/publish.ts";
+import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../base/layout/gen/control.ts";
+import { READER_STATE_SERVING } from "../../base/layout/gen/enums.ts";
+import { JOINING, ONLY_SAVED, refusedText } from "../../reconciler/desired/unserved-text.ts";
+import { refusedFiles, refusedFileWarnings } from "../../reconciler/reload/refused-files.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { zoneCounts } from "../../reconciler/service-host/zone-counts.ts";
+import type { Memory } from "../../runtime/dataplane/memory.ts";
+import type { ThreadReport } from "../../runtime/dataplane/threads.ts";
+import { currentEpoch, OFFLINE, observedBy } from "../../serving/table/publish.ts";
+import type { Condition } from "../../state/documents/documents.ts";
+import { placeWarnings } from "../../steering/planning/places.ts";
 
 function condition(reasons: readonly string[]): Condition {
   return { ok: reasons.length === 0, reasons };

@@ -2,9 +2,8 @@
 /** Routes for monitoring: metrics, health, readiness and status. */
 
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import type { Condition } from "../../documents/documents.ts";
-import { jsonReply, type Reply, textReply } from "../../http/problem.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { jsonReply, type Reply, textReply } from "../../runtime/http/problem.ts";
 import {
   ANONYMOUS,
   METRICS_MEDIA,
@@ -13,7 +12,8 @@ import {
   type RouteRequest,
   type RouteRow,
   routeOf,
-} from "../../http/route.ts";
+} from "../../runtime/http/route.ts";
+import type { Condition } from "../../state/documents/documents.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

@@ -1,27 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The state of the whole server: health, readiness, status and metrics, with the parts of all services. */
 
-import { errorsOf, type Fault } from "../../base/faults.ts";
+import { errorsOf, type Fault } from "../../base/common/faults.ts";
+import { COUNTER_DROPPED_LATE } from "../../base/layout/gen/counters.ts";
+import { version } from "../../base/system/version.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { counterBlock } from "../../dataplane/memory.ts";
-import { tableUse } from "../../dataplane/publisher.ts";
-import { countingReaders, queriesOf } from "../../dataplane/reader-counts.ts";
-import type { ThreadReport, XdpStatus } from "../../dataplane/threads.ts";
-import type { Condition, Status, ThreadStatus } from "../../documents/documents.ts";
-import type { Loop } from "../../job-loop/loop.ts";
-import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
-import type { EndpointCounts } from "../../planning/report-shapes.ts";
-import { served } from "../../planning/state.ts";
-import { phaseOf } from "../../reconcile/serving.ts";
-import { watchCertificates } from "../../reload/expiries.ts";
-import { faultLine } from "../../runtime-config/unserved-text.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { createZoneReadiness } from "../../service-host/zone-readiness.ts";
-import { shownEndpoints } from "../../steer/endpoints.ts";
-import { version } from "../../system/version.ts";
-import { digestText } from "../../table/digest.ts";
-import { currentEpoch, OFFLINE, observedBy } from "../../table/publish.ts";
-import { exposition, withBaseUnits } from "../../telemetry/metrics.ts";
+import { phaseOf } from "../../reconciler/core/serving.ts";
+import { faultLine } from "../../reconciler/desired/unserved-text.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import { watchCertificates } from "../../reconciler/reload/expiries.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { createZoneReadiness } from "../../reconciler/service-host/zone-readiness.ts";
+import { counterBlock } from "../../runtime/dataplane/memory.ts";
+import { tableUse } from "../../runtime/dataplane/publisher.ts";
+import { countingReaders, queriesOf } from "../../runtime/dataplane/reader-counts.ts";
+import type { ThreadReport, XdpStatus } from "../../runtime/dataplane/threads.ts";
+import { exposition, withBaseUnits } from "../../runtime/telemetry/metrics.ts";
+import { digestText } from "../../serving/table/digest.ts";
+import { currentEpoch, OFFLINE, observedBy } from "../../serving/table/publish.ts";
+import type { Condition, Status, ThreadStatus } from "../../state/documents/documents.ts";
+import type { EndpointCounts } from "../../steering/planning/report-shapes.ts";
+import { served } from "../../steering/planning/state.ts";
+import { shownEndpoints } from "../../steering/rules/endpoints.ts";
 import { type Reported, servedZones, serverMetrics, staleSince } from "./metrics.ts";
 import { dataWarnings, live, readiness, whyNotReady } from "./readiness.ts";
 import { socketDrops } from "./socket-drops.ts";

@@ -7,7 +7,7 @@
  */
 import { readFileSync } from "node:fs";
 import { endianness } from "node:os";
-import { parseAddress } from "../../geo/prefix.ts";
+import { parseAddress } from "../../steering/geo/prefix.ts";
 
 const FILES = ["/proc/net/udp", "/proc/net/udp6"] as const;
 

@@ -1,19 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with the server itself, for the list of troubles. The feature zones reports the zones. */
 
-import { type Fault, severityOf } from "../../base/faults.ts";
-import { remembered } from "../../base/remembered.ts";
-import { tableUse } from "../../dataplane/publisher.ts";
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import { findSteeringPolicies } from "../../planning/in-service.ts";
-import { placeWarnings } from "../../planning/places.ts";
-import type { ConfigurationState } from "../../reload/configuration.ts";
-import { expiriesOf } from "../../reload/expiries.ts";
-import { refusedFiles } from "../../reload/refused-files.ts";
-import { listRefutedUnused } from "../../resource/check/check.ts";
-import { type DesiredState } from "../../resource/types.ts";
-import { faultText, JOINING, ONLY_SAVED, refusedText } from "../../runtime-config/unserved-text.ts";
-import type { Host } from "../../service-host/service.ts";
+import { type Fault, severityOf } from "../../base/common/faults.ts";
+import { remembered } from "../../base/common/remembered.ts";
+import {
+  faultText,
+  JOINING,
+  ONLY_SAVED,
+  refusedText,
+} from "../../reconciler/desired/unserved-text.ts";
+import type { ConfigurationState } from "../../reconciler/reload/configuration.ts";
+import { expiriesOf } from "../../reconciler/reload/expiries.ts";
+import { refusedFiles } from "../../reconciler/reload/refused-files.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { tableUse } from "../../runtime/dataplane/publisher.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
+import { findSteeringPolicies } from "../../steering/planning/in-service.ts";
+import { placeWarnings } from "../../steering/planning/places.ts";
+import { listRefutedUnused } from "../../steering/resource/check/check.ts";
+import { type DesiredState } from "../../steering/resource/types.ts";
 import { type Reported, staleSince } from "./metrics.ts";
 import { xdpWarnings } from "./xdp.ts";
 import type { RecentXdp } from "./xdp-part.ts";

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The status of the XDP program: its interfaces and its counters. */
 
-import { counterBlock, type Memory } from "../../dataplane/memory.ts";
-import type { Readers } from "../../dataplane/reader-counts.ts";
-import type { XdpStatus } from "../../dataplane/threads.ts";
-import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../dataplane/xdp/program.ts";
-import type { XdpDocument } from "../../documents/documents.ts";
-import { counters } from "../../layout/counters.ts";
-import { COUNTER_QUERIES_UDP, COUNTER_XDP_ANSWERS } from "../../layout/gen/counters.ts";
-import type { Family } from "../../telemetry/metrics.ts";
+import { counters } from "../../base/layout/counters.ts";
+import { COUNTER_QUERIES_UDP, COUNTER_XDP_ANSWERS } from "../../base/layout/gen/counters.ts";
+import { counterBlock, type Memory } from "../../runtime/dataplane/memory.ts";
+import type { Readers } from "../../runtime/dataplane/reader-counts.ts";
+import type { XdpStatus } from "../../runtime/dataplane/threads.ts";
+import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../runtime/dataplane/xdp/program.ts";
+import type { Family } from "../../runtime/telemetry/metrics.ts";
+import type { XdpDocument } from "../../state/documents/documents.ts";
 import type { XdpCounts } from "./xdp-part.ts";
 
 const NONE = new Float64Array(XDP_OUTCOME_WORDS);

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for policies and pools as they are served. */
-import { type Scope, scopeField } from "../../documents/survey.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { rankedQuery, rankedReply } from "../../http/ranked.ts";
-import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
-import { scopeQuery, withCoverage } from "../../http/scope.ts";
+
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { rankedQuery, rankedReply } from "../../runtime/http/ranked.ts";
+import { list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { scopeQuery, withCoverage } from "../../runtime/http/scope.ts";
+import { type Scope, scopeField } from "../../state/documents/survey.ts";
 import { policySummaryShape, poolSummaryShape } from "./schemas.ts";
 import { type Steering, service } from "./service.ts";
 

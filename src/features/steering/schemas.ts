@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the API about policies and pools as they are served. */
 import * as z from "zod";
-import { deferLooseObject } from "../../base/deferred-object.ts";
-import type { Plain } from "../../base/plain.ts";
-import { countsShape } from "../../planning/report-shapes.ts";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
+import type { Plain } from "../../base/common/plain.ts";
+import { countsShape } from "../../steering/planning/report-shapes.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gives the summaries of policies and pools. It does nothing until they are asked for. */
-import type { Traffic } from "../../planning/traffic.ts";
-import { roundRate } from "../../planning/traffic.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
+
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import type { Traffic } from "../../steering/planning/traffic.ts";
+import { roundRate } from "../../steering/planning/traffic.ts";
 import type { ImpactService } from "../impact/service.ts";
 import { service as impactService } from "../impact/service.ts";
 import type { PolicySummary, PoolSummary } from "./schemas.ts";

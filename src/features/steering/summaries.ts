@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Summaries of policies and pools. What depends on the configuration alone is kept until it changes. */
 
-import { isHidden } from "../../base/alias-id.ts";
-import { groupKeys, type PackedMap } from "../../base/packed-map.ts";
-import { remembered } from "../../base/remembered.ts";
-import type { Ranked } from "../../http/ranked.ts";
-import { type EndpointSummary, summaryOf } from "../../planning/endpoint-summary.ts";
-import type { EndpointCounts } from "../../planning/report-shapes.ts";
-import { served } from "../../planning/state.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { namedBy, reachOf } from "../../resource/chain.ts";
-import { stepsOf } from "../../resource/shares.ts";
-import { isPacked } from "../../resource/steered-names.ts";
-import type { DesiredState, GeoMatch, Policy, Steering } from "../../resource/types.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { groupKeys, type PackedMap } from "../../base/common/packed-map.ts";
+import { remembered } from "../../base/common/remembered.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Ranked } from "../../runtime/http/ranked.ts";
+import { type EndpointSummary, summaryOf } from "../../steering/planning/endpoint-summary.ts";
+import type { EndpointCounts } from "../../steering/planning/report-shapes.ts";
+import { served } from "../../steering/planning/state.ts";
+import { namedBy, reachOf } from "../../steering/resource/chain.ts";
+import { stepsOf } from "../../steering/resource/shares.ts";
+import { isPacked } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, GeoMatch, Policy, Steering } from "../../steering/resource/types.ts";
 import type { PolicySummary, PoolSummary } from "./schemas.ts";
 
 /** Ids of other resources in an entry of a list, and in a document by itself. */

@@ -5,20 +5,20 @@
  */
 
 import { basename, parse } from "node:path";
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import type { Loop } from "../../job-loop/loop.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import { defineService } from "../../reconciler/service-host/service.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import { STRATEGY_ANSWER_MS, strategyFiles } from "../../runtime/threads/strategy-thread.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
 import {
   keepScores,
   mergeScores,
   type StrategyQuestion,
   strategyQuestions,
   wantedStrategies,
-} from "../../planning/strategies.ts";
-import { defineService } from "../../service-host/service.ts";
-import type { Log } from "../../telemetry/log.ts";
-import { type Family, family } from "../../telemetry/metrics.ts";
-import type { TransitionRing } from "../../telemetry/transitions.ts";
-import { STRATEGY_ANSWER_MS, strategyFiles } from "../../threads/strategy-thread.ts";
+} from "../../steering/planning/strategies.ts";
 import {
   closeFile,
   createStrategyFile,

@@ -14,11 +14,11 @@
 import { hash } from "node:crypto";
 import { basename } from "node:path";
 import type { Worker } from "node:worker_threads";
-import { reasonOf } from "../../base/reason.ts";
-import type { StrategyQuestion } from "../../planning/strategies.ts";
-import type { StrategyAnswer } from "../../plugins/strategy.ts";
-import { readRegular } from "../../system/file.ts";
-import { type StrategyReport, startStrategyThread } from "../../threads/strategy-thread.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { type StrategyReport, startStrategyThread } from "../../runtime/threads/strategy-thread.ts";
+import type { StrategyQuestion } from "../../steering/planning/strategies.ts";
+import type { StrategyAnswer } from "../../steering/plugins/strategy.ts";
 
 /** G3: the first wait and the longest. Milliseconds. */
 const RETRY_MS = 5000;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Puts the journal of one zone into the store. Until then it is served on top (src/compile/journal.ts).
+ * Puts the journal of one zone into the store. Until then it is served on top (src/reconciler/compile/journal.ts).
  *
  * Invariants
  *   J1  Records, serial and the mark of the journal are one transaction. The losses are on disk before it,
@@ -15,15 +15,22 @@
 import { renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
-import { mergeJournal } from "../../merge/records/journal.ts";
-import { laterSerial, serialOf } from "../../merge/records/judge.ts";
-import type { Prepared } from "../../runtime-config/store.ts";
-import type { Host } from "../../service-host/service.ts";
-import { updatesPath } from "../../state-files/updates-file.ts";
-import { syncFolder } from "../../state-files/write-file.ts";
-import type { Merged } from "../../store/journal-merge.ts";
-import { type JournalMark, type JournalRest, markKey, putMark } from "../../store/journal-rows.ts";
-import { nextCount, type Write } from "../../store/transaction.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
+import type { Prepared } from "../../reconciler/desired/store.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { updatesPath } from "../../state/files/updates-file.ts";
+import { syncFolder } from "../../state/files/write-file.ts";
+import { mergeJournal } from "../../state/merge/records/journal.ts";
+import { laterSerial, serialOf } from "../../state/merge/records/judge.ts";
+import type { Merged } from "../../state/store/journal-merge.ts";
+import {
+  type JournalMark,
+  type JournalRest,
+  markKey,
+  putMark,
+} from "../../state/store/journal-rows.ts";
+import { nextCount, type Write } from "../../state/store/transaction.ts";
 import {
   FILE_KEY,
   ownerKeys,
@@ -33,9 +40,7 @@ import {
   readZoneHead,
   SERIAL_KEY,
   zoneScope,
-} from "../../store/zone-rows.ts";
-import { makeFolder } from "../../system/folder.ts";
-import { serialNewer } from "../../zone/serial.ts";
+} from "../../state/store/zone-rows.ts";
 import { rrsetLines, type Unmerged } from "./unmerged.ts";
 
 /** Below the state folder: journals that were taken over. Nothing reads them. */

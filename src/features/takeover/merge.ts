@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the steps of merging a replaced store share, and their way of writing. */
 import { setTimeout as pause } from "node:timers/promises";
-import { TSIG_SCOPE } from "../../runtime-config/stored-keys.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import type { Transaction } from "../../store/transaction.ts";
-import type { LastGood } from "../../threads/messages.ts";
+import { TSIG_SCOPE } from "../../reconciler/desired/stored-keys.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import type { Transaction } from "../../state/store/transaction.ts";
 import type { Takeover } from "./journals.ts";
 
 export interface Merge extends Takeover {
   /** The file of the replaced store, and its reader. */
   readonly name: string;
   readonly old: StoreReader;
-  /** The configuration of the cluster, which is not in force here yet (src/runtime-config/joining.ts). */
+  /** The configuration of the cluster, which is not in force here yet (src/reconciler/desired/joining.ts). */
   readonly loaded: LastGood;
   /** Lines for the operator. */
   readonly lost: string[];

@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones of a replaced store: those that the cluster lacks are copied, and the others get the RRsets that fit. */
 import { setImmediate as turn } from "node:timers/promises";
-import { createPool, runInPool } from "../../compile/pool.ts";
-import type { ReplacedRows, ReplacedRowsJob } from "../../compile/replaced-rows.ts";
-import { laterSerial } from "../../merge/records/judge.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { isPrimary } from "../../resource/roles.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import { decodeStoredZone, ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
-import type { LiveRow } from "../../store/reader.ts";
-import { decodeCounter, nextCount, type Write } from "../../store/transaction.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
+import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
+import type { ReplacedRows, ReplacedRowsJob } from "../../reconciler/compile/replaced-rows.ts";
+import { decodeStoredZone, ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
+import { laterSerial } from "../../state/merge/records/judge.ts";
+import type { LiveRow } from "../../state/store/reader.ts";
+import { decodeCounter, nextCount, type Write } from "../../state/store/transaction.ts";
 import {
   apexOfScope,
   LAST_SERIALS_SCOPE,
@@ -24,8 +22,10 @@ import {
   writesOfRemovedZone,
   ZONE_SCOPES,
   zoneScope,
-} from "../../store/zone-rows.ts";
-import { serialNewer } from "../../zone/serial.ts";
+} from "../../state/store/zone-rows.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
 import { readStates } from "../catalogs/rows.ts";
 import { batched, type Merge, noteLost, type Step, write } from "./merge.ts";
 import { rrsetLines } from "./unmerged.ts";

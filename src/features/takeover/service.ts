@@ -5,15 +5,15 @@
  */
 
 import { existsSync } from "node:fs";
-import { reasonOf } from "../../base/reason.ts";
-import { warned } from "../../documents/symptom.ts";
-import { hasOwnFile } from "../../resource/roles.ts";
-import type { ZoneSerial } from "../../revision/served.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { findJournals, updatesPath } from "../../state-files/updates-file.ts";
-import { replacedStores } from "../../store/database.ts";
-import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
-import { serialNewer } from "../../zone/serial.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { warned } from "../../state/documents/symptom.ts";
+import { findJournals, updatesPath } from "../../state/files/updates-file.ts";
+import type { ZoneSerial } from "../../state/revision/served.ts";
+import { replacedStores } from "../../state/store/database.ts";
+import { readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
+import { hasOwnFile } from "../../steering/resource/roles.ts";
 import type { Takeover } from "./journals.ts";
 import { openUnmerged } from "./unmerged.ts";
 

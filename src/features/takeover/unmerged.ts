@@ -6,13 +6,13 @@
 import { hash } from "node:crypto";
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { typeText } from "../../dns/iana.ts";
-import { nameToText } from "../../dns/names.ts";
-import { writePieces } from "../../state-files/write-file.ts";
-import { makeFolder } from "../../system/folder.ts";
-import type { Log } from "../../telemetry/log.ts";
-import { linesOf } from "../../zone/master.ts";
-import type { RRset } from "../../zone/records.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import { typeText } from "../../dns/protocol/iana.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { linesOf } from "../../dns/zone/master.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { writePieces } from "../../state/files/write-file.ts";
 
 const FOLDER = "unmerged";
 const ENDING = ".txt";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists, makes and revokes tokens. These changes are not in the history, so no undo reaches them. */
 import { hash, randomBytes } from "node:crypto";
-import { isLoopback } from "../../config/listen.ts";
-import { NO_ACCESS } from "../../config/node/api.ts";
-import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { Unserved } from "../../store/progress.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { isLoopback } from "../../state/config/listen.ts";
+import { NO_ACCESS } from "../../state/config/node/api.ts";
+import type { Unserved } from "../../state/store/progress.ts";
 import {
   hasName,
   isExpired,

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for tokens: `azimuth token <verb>`. Their handlers are in run.ts. */
-import { roles } from "../../documents/roles.ts";
-import { durationCheck } from "../../terminal/checks.ts";
-import { type Commands, lazy } from "../../terminal/command.ts";
-import { ofServer } from "../../terminal/verb-rows.ts";
+
+import { durationCheck } from "../../runtime/terminal/checks.ts";
+import { type Commands, lazy } from "../../runtime/terminal/command.ts";
+import { ofServer } from "../../runtime/terminal/verb-rows.ts";
+import { roles } from "../../state/documents/roles.ts";
 
 const handlers = () => import("./run.ts");
 

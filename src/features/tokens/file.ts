@@ -3,7 +3,7 @@
  * The hashes of all revoked tokens that this server has seen: `revoked-tokens.json` in the state
  * folder. A restore leaves this file alone, so an older store cannot make them valid again.
  */
-import { parseRows, stateFile } from "../../state-files/state-file.ts";
+import { parseRows, stateFile } from "../../state/files/state-file.ts";
 
 export const REVOKED_FILE_NAME = "revoked-tokens.json";
 const VERSION = 1;

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes that list, make and revoke tokens. */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { roles } from "../../documents/roles.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
-import { DURATION_WORDS, parseDuration } from "../../planning/forced-order.ts";
-import { ID_PATTERN } from "../../resource/decode/decode.ts";
-import { rightsField } from "../../resource/schema/schema-rights.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { roles } from "../../state/documents/roles.ts";
+import { DURATION_WORDS, parseDuration } from "../../steering/planning/forced-order.ts";
+import { ID_PATTERN } from "../../steering/resource/decode/decode.ts";
+import { rightsField } from "../../steering/resource/schema/schema-rights.ts";
 import { addToken, listTokens, revokeToken } from "./changes.ts";
 import { newTokenShape, revocationShape, tokenShape } from "./schemas.ts";
 import { service } from "./service.ts";

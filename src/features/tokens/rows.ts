@@ -5,10 +5,10 @@
  * A revoked token keeps its row. The store forgets deleted rows after a while, and a server that
  * joins with an old copy would then add the token again.
  */
-import { type Role, roles } from "../../documents/roles.ts";
-import type { Rights } from "../../resource/types.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import type { Put, Transaction } from "../../store/transaction.ts";
+import { type Role, roles } from "../../state/documents/roles.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import type { Put, Transaction } from "../../state/store/transaction.ts";
+import type { Rights } from "../../steering/resource/types.ts";
 
 export const TOKEN_SCOPE = "api-tokens";
 

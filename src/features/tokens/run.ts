@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth token`. */
-import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
-import { ask } from "../../terminal/request.ts";
-import { cell, printable, tableText } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
+import { ask } from "../../runtime/terminal/request.ts";
+import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { newTokenShape, revocationShape, type TokenDocument, tokenShape } from "./schemas.ts";
 
 const PATH = "/api/v1/tokens";

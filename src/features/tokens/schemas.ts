@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of tokens. */
 import * as z from "zod";
-import { deferLooseObject } from "../../base/deferred-object.ts";
-import type { Plain } from "../../base/plain.ts";
-import { roles } from "../../documents/roles.ts";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
+import type { Plain } from "../../base/common/plain.ts";
+import { roles } from "../../state/documents/roles.ts";
 
 const text = z.string();
 const texts = z.array(text);

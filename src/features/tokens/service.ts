@@ -6,11 +6,11 @@
  *   revoked-for-good  A token that this server has once seen revoked is refused, whatever the store
  *       says later. If the store has it as valid, as after a restore, it is revoked there again.
  */
-import { reasonOf } from "../../base/reason.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { logProblem } from "../../state-files/state-file.ts";
-import { scheduleWrites } from "../../state-files/write-schedule.ts";
-import type { Lag } from "../../store/progress.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { logProblem } from "../../state/files/state-file.ts";
+import { scheduleWrites } from "../../state/files/write-schedule.ts";
+import type { Lag } from "../../state/store/progress.ts";
 import { REVOKED_FILE_NAME, revokedFile, writeRevoked } from "./file.ts";
 import {
   isExpired,

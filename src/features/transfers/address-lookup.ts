@@ -5,7 +5,7 @@
  * It uses c-ares and not getaddrinfo, whose few threads also write the files of this process.
  */
 import type { Resolver } from "node:dns/promises";
-import { parseServer, type ServerAddress } from "../../resource/server-address.ts";
+import { parseServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 
 export interface AddressLookup {
   /** IPv4 and IPv6 addresses; none if the lookup fails. Without `resolvers` those of the system are asked. */

@@ -11,10 +11,10 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { decode, encode } from "@msgpack/msgpack";
-import type { CopyQuestion, WantedZone } from "../../dataplane/transfer-link.ts";
-import type { SavedZone } from "../../state-files/saved-zone.ts";
-import { FILE_SIZE_MAX } from "../../system/file.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
+import { FILE_SIZE_MAX } from "../../base/system/file.ts";
+import type { CopyQuestion, WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import type { SavedZone } from "../../state/files/saved-zone.ts";
 import { checkReceived } from "./received.ts";
 import { draftOnDisk } from "./zone-draft.ts";
 

@@ -8,8 +8,8 @@
  *   same-turn   Callers go on in the turn that has replaced their files, so no change of the configuration
  *               comes between.
  */
-import { createFileSync } from "../../dataplane/sync-files.ts";
-import { syncFolder } from "../../state-files/write-file.ts";
+import { createFileSync } from "../../runtime/dataplane/sync-files.ts";
+import { syncFolder } from "../../state/files/write-file.ts";
 
 export interface Commit {
   /** The descriptor of the new file; null if that is on disk already. */

@@ -8,13 +8,19 @@
  *   S3  A name that waits for a resolver delays no other name.
  */
 import { networkInterfaces } from "node:os";
-import { addressText } from "../../base/address.ts";
-import { Type } from "../../dns/iana.ts";
-import { equalName, lowerName, nameFromText, nameToText, parentName } from "../../dns/names.ts";
-import type { Remote, ZoneTransfer } from "../../resource/types.ts";
-import type { TableViews } from "../../table/reader.ts";
-import { servedZone, type ZonePlace, zoneNode } from "../../table/zone-records.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
+import { addressText } from "../../base/common/address.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import {
+  equalName,
+  lowerName,
+  nameFromText,
+  nameToText,
+  parentName,
+} from "../../dns/protocol/names.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import type { TableViews } from "../../serving/table/reader.ts";
+import { servedZone, type ZonePlace, zoneNode } from "../../serving/table/zone-records.ts";
+import type { Remote, ZoneTransfer } from "../../steering/resource/types.ts";
 import { createAddressLookup } from "./address-lookup.ts";
 
 /** Of the NS records of a zone, and of the addresses of each. Whoever may write NS records chooses them. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends NOTIFY to other servers (RFC 1996): src/transfer/notify.ts with sockets and a clock.
+ * Sends NOTIFY to other servers (RFC 1996): src/serving/transfer/notify.ts with sockets and a clock.
  *
  * Each address has a socket of its own while anything is under way: datagrams for a dead neighbour
  * stay in the socket's buffer, and would block those for others. An answer is valid if its sender,
@@ -11,22 +11,22 @@
 
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
-import type { ZoneExchange } from "../../dataplane/transfer-link.ts";
-import { composeMessage } from "../../dns/compose.ts";
-import { Class, Opcode, Type } from "../../dns/iana.ts";
-import { isMessage, readMessage } from "../../dns/message.ts";
-import { equalName, nameFromText } from "../../dns/names.ts";
-import { createVerifier, type StreamVerifier, signRequest } from "../../dns/tsig.ts";
 import {
   COUNTER_NOTIFY_ACKNOWLEDGED,
   COUNTER_NOTIFY_FAILED,
   COUNTER_NOTIFY_REFUSED,
   COUNTER_NOTIFY_SENT,
-} from "../../layout/gen/counters.ts";
-import { tsigCrypto } from "../../net/tsig.ts";
-import type { Remote, ZoneTransfer } from "../../resource/types.ts";
-import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
-import { createNotifyPlan, type NotifyTask } from "../../transfer/notify.ts";
+} from "../../base/layout/gen/counters.ts";
+import { composeMessage } from "../../dns/protocol/compose.ts";
+import { Class, Opcode, Type } from "../../dns/protocol/iana.ts";
+import { isMessage, readMessage } from "../../dns/protocol/message.ts";
+import { equalName, nameFromText } from "../../dns/protocol/names.ts";
+import { createVerifier, type StreamVerifier, signRequest } from "../../dns/protocol/tsig.ts";
+import type { ZoneExchange } from "../../runtime/dataplane/transfer-link.ts";
+import { tsigCrypto } from "../../runtime/net/tsig.ts";
+import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
+import { createNotifyPlan, type NotifyTask } from "../../serving/transfer/notify.ts";
+import type { Remote, ZoneTransfer } from "../../steering/resource/types.ts";
 import { createNameServers, isNameServer } from "./name-servers.ts";
 import { createTlsSender, isNotifiedOverTls } from "./notify-tls.ts";
 

@@ -7,15 +7,15 @@
  * attempts.
  */
 
-import type { WantedZone } from "../../dataplane/transfer-link.ts";
-import { composeMessage } from "../../dns/compose.ts";
-import { Rcode, Type } from "../../dns/iana.ts";
-import type { Message } from "../../dns/message.ts";
-import { lowerName, nameToText } from "../../dns/names.ts";
-import { addressOf, askerOf, mayAsk } from "../../threads/transfer/asker.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
-import type { Asked, Handler } from "../../threads/transfer/requests.ts";
-import { soaSerial } from "../../zone/serial.ts";
+import { composeMessage } from "../../dns/protocol/compose.ts";
+import { Rcode, Type } from "../../dns/protocol/iana.ts";
+import type { Message } from "../../dns/protocol/message.ts";
+import { lowerName, nameToText } from "../../dns/protocol/names.ts";
+import { soaSerial } from "../../dns/zone/serial.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import { addressOf, askerOf, mayAsk } from "../../runtime/threads/transfer/asker.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import type { Asked, Handler } from "../../runtime/threads/transfer/requests.ts";
 import { primariesOf } from "./primaries.ts";
 import type { Secondaries } from "./secondaries.ts";
 

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends NOTIFY over TLS, on the connections that transfers use too (src/net/connections.ts).
+ * Sends NOTIFY over TLS, on the connections that transfers use too (src/runtime/net/connections.ts).
  *
  * It only carries messages: notifier.ts signs them, checks the answers, and repeats them as it does over UDP.
  * A start announces all zones at once, so the messages for one server share a few connections.
  */
-import { exchange } from "../../net/exchange.ts";
-import type { ServerAddress } from "../../resource/server-address.ts";
-import type { Remote } from "../../resource/types.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
-import { NOTIFY_WAIT_MS } from "../../transfer/notify.ts";
+import { exchange } from "../../runtime/net/exchange.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import { NOTIFY_WAIT_MS } from "../../serving/transfer/notify.ts";
+import type { ServerAddress } from "../../steering/resource/server-address.ts";
+import type { Remote } from "../../steering/resource/types.ts";
 
 /** For each server. They carry the 64 messages in flight before the first repeat, at round trips of up to 375 ms. */
 const CONNECTIONS_MAX = 8;

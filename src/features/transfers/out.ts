@@ -18,15 +18,9 @@
  *       secondaries may share an address.
  */
 
-import { addressFromText } from "../../base/address.ts";
-import { lookUp, withEntries } from "../../base/packed-map.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { nativePacker } from "../../dataplane/native-packer.ts";
-import type { AliasRecords, SentTransfer, WantedZone } from "../../dataplane/transfer-link.ts";
-import { EdnsOption, Rcode, Type } from "../../dns/iana.ts";
-import type { Message, ResourceRecord } from "../../dns/message.ts";
-import { equalName, lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { get32 } from "../../dns/sink.ts";
+import { addressFromText } from "../../base/common/address.ts";
+import { lookUp, withEntries } from "../../base/common/packed-map.ts";
+import { reasonOf } from "../../base/common/reason.ts";
 import {
   COUNTER_TRANSFER_ABORTED,
   COUNTER_TRANSFER_AXFR,
@@ -35,27 +29,37 @@ import {
   COUNTER_TRANSFER_RECORDS,
   COUNTER_TRANSFER_REFUSED,
   COUNTER_TRANSFER_SOA,
-} from "../../layout/gen/counters.ts";
-import { TRANSPORT_TLS, TRANSPORT_UDP } from "../../layout/gen/enums.ts";
-import { findRefusal } from "../../system/budget/room.ts";
-import { aliasOwners, aliasPolicies } from "../../table/alias-nodes.ts";
-import { hasOwnSignatures, isWholeInTable } from "../../table/flattened.ts";
-import type { ZoneCopy } from "../../table/zone-copy.ts";
-import { servedZone, zoneNode, zoneSoa } from "../../table/zone-records.ts";
-import { addressOf, mayAsk } from "../../threads/transfer/asker.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
-import type { Asked, Handler } from "../../threads/transfer/requests.ts";
-import { recordOf, soaInForce } from "../../threads/transfer/served-soa.ts";
-import { condense } from "../../transfer/difference.ts";
-import type { Flattened } from "../../transfer/hints.ts";
-import { entriesFrom } from "../../transfer/journal.ts";
-import { ixfrRecords, optOctets, packed } from "../../transfer/outgoing.ts";
-import { createPacker, type Packer } from "../../transfer/pack.ts";
-import { packShard } from "../../transfer/pack-shard.ts";
-import type { TransferRecord, TransferStep } from "../../transfer/receive.ts";
-import { axfrMessages, type WholeZone } from "../../transfer/wire.ts";
-import type { RRset } from "../../zone/records.ts";
-import { serialNewer, soaSerial } from "../../zone/serial.ts";
+} from "../../base/layout/gen/counters.ts";
+import { TRANSPORT_TLS, TRANSPORT_UDP } from "../../base/layout/gen/enums.ts";
+import { findRefusal } from "../../base/system/budget/room.ts";
+import { EdnsOption, Rcode, Type } from "../../dns/protocol/iana.ts";
+import type { Message, ResourceRecord } from "../../dns/protocol/message.ts";
+import { equalName, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { get32 } from "../../dns/protocol/sink.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { serialNewer, soaSerial } from "../../dns/zone/serial.ts";
+import { nativePacker } from "../../runtime/dataplane/native-packer.ts";
+import type {
+  AliasRecords,
+  SentTransfer,
+  WantedZone,
+} from "../../runtime/dataplane/transfer-link.ts";
+import { addressOf, mayAsk } from "../../runtime/threads/transfer/asker.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import type { Asked, Handler } from "../../runtime/threads/transfer/requests.ts";
+import { recordOf, soaInForce } from "../../runtime/threads/transfer/served-soa.ts";
+import { aliasOwners, aliasPolicies } from "../../serving/table/alias-nodes.ts";
+import { hasOwnSignatures, isWholeInTable } from "../../serving/table/flattened.ts";
+import type { ZoneCopy } from "../../serving/table/zone-copy.ts";
+import { servedZone, zoneNode, zoneSoa } from "../../serving/table/zone-records.ts";
+import { condense } from "../../serving/transfer/difference.ts";
+import type { Flattened } from "../../serving/transfer/hints.ts";
+import { entriesFrom } from "../../serving/transfer/journal.ts";
+import { ixfrRecords, optOctets, packed } from "../../serving/transfer/outgoing.ts";
+import { createPacker, type Packer } from "../../serving/transfer/pack.ts";
+import { packShard } from "../../serving/transfer/pack-shard.ts";
+import type { TransferRecord, TransferStep } from "../../serving/transfer/receive.ts";
+import { axfrMessages, type WholeZone } from "../../serving/transfer/wire.ts";
 import { createPlaces } from "./places.ts";
 import type { SentLog } from "./sent-log.ts";
 import { createCopies } from "./zone-copies.ts";

@@ -3,9 +3,9 @@
  * The servers from which a secondary zone is fetched. Each address of a remote is one of them,
  * because the addresses may be different machines with different versions.
  */
-import type { WantedZone } from "../../dataplane/transfer-link.ts";
-import type { ServerAddress } from "../../resource/server-address.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import type { ServerAddress } from "../../steering/resource/server-address.ts";
 
 export interface Primary {
   /** Id of the remote. */

@@ -4,18 +4,18 @@
  *
  * The addon checks a small, usual zone at once, which costs less than a message to another thread.
  * The compilers of the control thread check all others, and keep the result: when the file is in its
- * place, this result is served (src/compile/checked.ts). Other transfers go on meanwhile. Without a
+ * place, this result is served (src/reconciler/compile/checked.ts). Other transfers go on meanwhile. Without a
  * control thread the zone is compiled here, and everything else waits: receiving a zone must not
  * depend on another thread.
  */
-import { errorsOf, type Fault } from "../../base/faults.ts";
-import { hasNoFinding } from "../../compile/secondary-zone.ts";
-import { compileZone } from "../../compile/zone.ts";
-import type { ReceivedText, WantedZone } from "../../dataplane/transfer-link.ts";
-import { COUNTER_RECEIVED_UNSOUND } from "../../layout/gen/counters.ts";
-import { verifiesZonemd } from "../../resource/roles.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
-import type { ReceivedValue } from "../../zone/received.ts";
+import { errorsOf, type Fault } from "../../base/common/faults.ts";
+import { COUNTER_RECEIVED_UNSOUND } from "../../base/layout/gen/counters.ts";
+import type { ReceivedValue } from "../../dns/zone/received.ts";
+import { hasNoFinding } from "../../reconciler/compile/secondary-zone.ts";
+import { compileZone } from "../../reconciler/compile/zone.ts";
+import type { ReceivedText, WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import { verifiesZonemd } from "../../steering/resource/roles.ts";
 
 /** Faults of one received zone that are logged. */
 const FAULTS_REPORTED_MAX = 5;

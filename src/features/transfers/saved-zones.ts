@@ -9,19 +9,19 @@
  *   K3  A difference is appended only to the file as it was left here (zone-file.ts).
  */
 import { existsSync } from "node:fs";
-import { reasonOf } from "../../base/reason.ts";
-import type { WantedZone } from "../../dataplane/transfer-link.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sizeOf } from "../../base/system/file.ts";
+import type { Difference } from "../../dns/zone/appended.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
 import {
   type AppendableFile,
   readSavedZone,
   removeSavedZone,
   type SavedZone,
   writeSavedZone,
-} from "../../state-files/saved-zone.ts";
-import { writePieces } from "../../state-files/write-file.ts";
-import { sizeOf } from "../../system/file.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { Difference } from "../../zone/appended.ts";
+} from "../../state/files/saved-zone.ts";
+import { writePieces } from "../../state/files/write-file.ts";
 import { appendableFile, appendDifference } from "./zone-file.ts";
 
 /** From a failed write to the next attempt. */

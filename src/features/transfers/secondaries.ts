@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Manages all secondary zones of this server: it carries out the actions of their state machines
- * (src/transfer/secondary.ts).
+ * (src/serving/transfer/secondary.ts).
  *
  * A received zone becomes a master file in the state folder, which is checked, compiled and
  * published like any other. So a bad transfer is refused like a bad file, and after a restart the
@@ -24,24 +24,22 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../base/reason.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import type { TsigKey } from "../../dns/protocol/tsig.ts";
+import { serialNewer, soaSerial } from "../../dns/zone/serial.ts";
 import type {
   CopyQuestion,
   NotifiedZones,
   SecondaryStatus,
   WantedZone,
-} from "../../dataplane/transfer-link.ts";
-import { nameFromText } from "../../dns/names.ts";
-import type { TsigKey } from "../../dns/tsig.ts";
-import type { ZoneServer } from "../../net/exchange.ts";
-import { askSoa } from "../../net/zone-client.ts";
-import { apexOf } from "../../resource/changes.ts";
-import { isSecondary } from "../../resource/roles.ts";
-import type { SavedZone } from "../../state-files/saved-zone.ts";
-import { sourceZone } from "../../table/zone-records.ts";
-import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
-import { soaInForce } from "../../threads/transfer/served-soa.ts";
-import type { TransferRecord } from "../../transfer/receive.ts";
+} from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneServer } from "../../runtime/net/exchange.ts";
+import { askSoa } from "../../runtime/net/zone-client.ts";
+import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
+import { soaInForce } from "../../runtime/threads/transfer/served-soa.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
+import type { TransferRecord } from "../../serving/transfer/receive.ts";
 import {
   busyWith,
   createSecondary,
@@ -52,8 +50,10 @@ import {
   type SecondaryEffect,
   spreadRefresh,
   stepSecondary,
-} from "../../transfer/secondary.ts";
-import { serialNewer, soaSerial } from "../../zone/serial.ts";
+} from "../../serving/transfer/secondary.ts";
+import type { SavedZone } from "../../state/files/saved-zone.ts";
+import { apexOf } from "../../steering/resource/changes.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
 import { type Agenda, createAgenda } from "./agenda.ts";
 import { fetchCopy, readCopyPiece } from "./cluster-copies.ts";
 import { createPlaces, type Places } from "./places.ts";

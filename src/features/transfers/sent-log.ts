@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The last transfer of each zone to each client, for the operator. It is bounded, and lost with the thread. */
-import type { SentTransfer } from "../../dataplane/transfer-link.ts";
+import type { SentTransfer } from "../../runtime/dataplane/transfer-link.ts";
 
 export const CLIENTS_MAX = 16;
 /** Of one generation. Two are kept, so the oldest zones go together and at no cost. */

@@ -11,19 +11,28 @@
  *                 as primaries would otherwise pass it back and forth.
  */
 import { hash } from "node:crypto";
-import type { WantedZone } from "../../dataplane/transfer-link.ts";
-import { Opcode, Rcode } from "../../dns/iana.ts";
-import { isMessage, type Message, readMessage } from "../../dns/message.ts";
-import { lowerName, nameToText } from "../../dns/names.ts";
-import { get16 } from "../../dns/sink.ts";
-import { TRANSPORT_UDP } from "../../layout/gen/enums.ts";
-import { UDP_PLAIN_SIZE_MAX } from "../../layout/limits.ts";
-import { exchange } from "../../net/exchange.ts";
-import { addressOf, askerOf, checksOf, describeClient } from "../../threads/transfer/asker.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
-import { type Handler, replyTo, type UnknownKeyHandler } from "../../threads/transfer/requests.ts";
-import { dropJob, type SlowJob } from "../../threads/transfer/slow-jobs.ts";
-import { mayPass } from "../../transfer/access.ts";
+import { TRANSPORT_UDP } from "../../base/layout/gen/enums.ts";
+import { UDP_PLAIN_SIZE_MAX } from "../../base/layout/limits.ts";
+import { Opcode, Rcode } from "../../dns/protocol/iana.ts";
+import { isMessage, type Message, readMessage } from "../../dns/protocol/message.ts";
+import { lowerName, nameToText } from "../../dns/protocol/names.ts";
+import { get16 } from "../../dns/protocol/sink.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import { exchange } from "../../runtime/net/exchange.ts";
+import {
+  addressOf,
+  askerOf,
+  checksOf,
+  describeClient,
+} from "../../runtime/threads/transfer/asker.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import {
+  type Handler,
+  replyTo,
+  type UnknownKeyHandler,
+} from "../../runtime/threads/transfer/requests.ts";
+import { dropJob, type SlowJob } from "../../runtime/threads/transfer/slow-jobs.ts";
+import { mayPass } from "../../serving/transfer/access.ts";
 import { type Primary, primariesOf } from "./primaries.ts";
 
 /** Each has a connection to a primary. */

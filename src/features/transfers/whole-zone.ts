@@ -1,29 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Takes the records of a whole zone as they arrive: writes their text, and keeps them in the form that
- * the compiler needs (src/zone/received.ts).
+ * the compiler needs (src/dns/zone/received.ts).
  *
  * Invariants
  *   W1  The memory of all transfers together is bounded. A zone that finds no room is scanned from its
  *       text, as a small one is.
  */
-import { HELPER_SIZE_MIN } from "../../compile/pool.ts";
-import { readNativeRun } from "../../dataplane/native-runs.ts";
-import { currentAddon } from "../../dataplane/native-sources.ts";
-import type { WantedZone } from "../../dataplane/transfer-link.ts";
-import type { ReadRun } from "../../dns/message.ts";
-import { nameFromText } from "../../dns/names.ts";
-import { collectIfLarge } from "../../system/garbage.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
-import type { TransferRecord } from "../../transfer/receive.ts";
-import { createLineWriter } from "../../zone/line-writer.ts";
+
+import { collectIfLarge } from "../../base/system/garbage.ts";
+import type { ReadRun } from "../../dns/protocol/message.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { createLineWriter } from "../../dns/zone/line-writer.ts";
 import {
   type Collector,
   collect,
   collectedValue,
   createCollector,
   type ReceivedValue,
-} from "../../zone/received.ts";
+} from "../../dns/zone/received.ts";
+import { HELPER_SIZE_MIN } from "../../reconciler/compile/pool.ts";
+import { readNativeRun } from "../../runtime/dataplane/native-runs.ts";
+import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
+import type { TransferRecord } from "../../serving/transfer/receive.ts";
 import type { ZoneDraft } from "./zone-draft.ts";
 
 export interface WholeZone {

@@ -5,13 +5,13 @@
  * kept for a moment: making one is a fifth of the work of a transfer.
  */
 
-import { nameToText } from "../../dns/names.ts";
-import { requireRoom } from "../../system/budget/room.ts";
-import { findZoneHeader } from "../../table/find-zone.ts";
-import { segmentDigestAt, type TableViews } from "../../table/reader.ts";
-import { readZoneHeader } from "../../table/table-image.ts";
-import { copyZone, type ZoneCopy } from "../../table/zone-copy.ts";
-import { measureZone } from "../../table/zone-volume.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { findZoneHeader } from "../../serving/table/find-zone.ts";
+import { segmentDigestAt, type TableViews } from "../../serving/table/reader.ts";
+import { readZoneHeader } from "../../serving/table/table-image.ts";
+import { copyZone, type ZoneCopy } from "../../serving/table/zone-copy.ts";
+import { measureZone } from "../../serving/table/zone-volume.ts";
 
 /** Milliseconds. */
 const KEEP_MS = 5000;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The text of a zone while it is received: in a file beside that of the zone, or in memory. */
 import { dirname } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
-import { syncFile } from "../../dataplane/sync-files.ts";
-import type { ReceivedText } from "../../dataplane/transfer-link.ts";
-import { beginFile, type FileWriter } from "../../state-files/write-file.ts";
-import { FILE_SIZE_MAX } from "../../system/file.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { FILE_SIZE_MAX } from "../../base/system/file.ts";
+import { syncFile } from "../../runtime/dataplane/sync-files.ts";
+import type { ReceivedText } from "../../runtime/dataplane/transfer-link.ts";
+import { beginFile, type FileWriter } from "../../state/files/write-file.ts";
 import { commitTogether } from "./commit-groups.ts";
 
 export interface ZoneDraft {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Appends differences to the file of a large secondary zone (format: src/zone/appended.ts).
+ * Appends differences to the file of a large secondary zone (format: src/dns/zone/appended.ts).
  *
  * Invariants
  *   F1  Only a file with the size and time with which it was left gets a difference. So none follows
@@ -17,10 +17,10 @@ import {
   openSync,
   statSync,
 } from "node:fs";
-import type { AppendableFile } from "../../state-files/saved-zone.ts";
-import { sha256 } from "../../system/digest.ts";
-import { FILE_SIZE_MAX } from "../../system/file.ts";
-import { APPENDABLE_SIZE_MIN, type Difference, differenceText } from "../../zone/appended.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { FILE_SIZE_MAX } from "../../base/system/file.ts";
+import { APPENDABLE_SIZE_MIN, type Difference, differenceText } from "../../dns/zone/appended.ts";
+import type { AppendableFile } from "../../state/files/saved-zone.ts";
 
 const DIFFERENCES_SHARE_MAX = 1 / 2;
 

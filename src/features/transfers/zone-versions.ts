@@ -14,30 +14,35 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { sameOctets } from "../../base/octets.ts";
-import { JOURNAL_FOLDER, type WantedZone } from "../../dataplane/transfer-link.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
+import { sameOctets } from "../../base/common/octets.ts";
 import {
   COUNTER_JOURNAL_APPENDED,
   COUNTER_JOURNAL_DAMAGED,
   COUNTER_JOURNAL_RESTARTED,
-} from "../../layout/gen/counters.ts";
-import { ZONE_SERIAL } from "../../layout/gen/table.ts";
+} from "../../base/layout/gen/counters.ts";
+import { ZONE_SERIAL } from "../../base/layout/gen/table.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
+import { JOURNAL_FOLDER, type WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
+import {
+  changedZones,
+  findZoneHeader,
+  hasData,
+  headerWord,
+} from "../../serving/table/find-zone.ts";
+import { hasOwnSignatures, isWholeInTable } from "../../serving/table/flattened.ts";
+import { readZoneHeader, type ZoneHeader } from "../../serving/table/table-image.ts";
+import { differenceOf, haveSameRecords } from "../../serving/transfer/difference.ts";
+import { MARK_SIZE } from "../../serving/transfer/journal.ts";
 import {
   type JournalBounds,
   journalPath,
   openJournal,
   sweepJournals,
   type ZoneJournal,
-} from "../../state-files/journal-file.ts";
-import { sha256 } from "../../system/digest.ts";
-import { changedZones, findZoneHeader, hasData, headerWord } from "../../table/find-zone.ts";
-import { hasOwnSignatures, isWholeInTable } from "../../table/flattened.ts";
-import { readZoneHeader, type ZoneHeader } from "../../table/table-image.ts";
-import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
-import { differenceOf, haveSameRecords } from "../../transfer/difference.ts";
-import { MARK_SIZE } from "../../transfer/journal.ts";
-import { serialNewer } from "../../zone/serial.ts";
+} from "../../state/files/journal-file.ts";
 
 /** A secondary that was away for so many edits fetches the whole zone. */
 const JOURNAL_BOUNDS: JournalBounds = { octetsMax: 16 * 1024 * 1024, versionsMax: 256 };

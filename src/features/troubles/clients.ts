@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whom a trouble of steering affects: countries, where they go now, and steered names. */
 
-import { isHidden } from "../../base/alias-id.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import { planStates } from "../../layout/plan.ts";
-import { rowsInForce } from "../../planning/destinations.ts";
-import { listDrainedEntries, listLostEntries, listPassedPools } from "../../planning/in-service.ts";
-import { type PlannedWith, type PolicyRecord, served } from "../../planning/state.ts";
-import { roundRate, type Traffic } from "../../planning/traffic.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { policyOfBranch } from "../../resource/shares.ts";
-import { namesIn } from "../../resource/steered-names.ts";
-import type { DesiredState } from "../../resource/types.ts";
-import type { RegionPlan } from "../../steer/region-plan.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { planStates } from "../../base/layout/plan.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import { rowsInForce } from "../../steering/planning/destinations.ts";
+import {
+  listDrainedEntries,
+  listLostEntries,
+  listPassedPools,
+} from "../../steering/planning/in-service.ts";
+import { type PlannedWith, type PolicyRecord, served } from "../../steering/planning/state.ts";
+import { roundRate, type Traffic } from "../../steering/planning/traffic.ts";
+import { policyOfBranch } from "../../steering/resource/shares.ts";
+import { namesIn } from "../../steering/resource/steered-names.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import { countryOf } from "./earlier.ts";
 import { NAMED_MAX } from "./list.ts";
 import type { Noted } from "./onsets.ts";

@@ -12,9 +12,9 @@ import {
   type Survey,
   type SurveyPart,
   sumOf,
-} from "../../documents/survey.ts";
-import { severities } from "../../documents/trouble-kinds.ts";
-import { roundRate } from "../../planning/traffic.ts";
+} from "../../state/documents/survey.ts";
+import { severities } from "../../state/documents/trouble-kinds.ts";
+import { roundRate } from "../../steering/planning/traffic.ts";
 import { NAMED_MAX } from "./list.ts";
 import { type Clients, type Trouble, type TroublesDocument, troublesShape } from "./schemas.ts";
 

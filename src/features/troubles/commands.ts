@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth troubles`. */
-import { type Commands, withServer } from "../../terminal/command.ts";
-import { ask } from "../../terminal/request.ts";
-import { paint, printable } from "../../terminal/table.ts";
-import { ofServer } from "../../terminal/verb-rows.ts";
+import { type Commands, withServer } from "../../runtime/terminal/command.ts";
+import { ask } from "../../runtime/terminal/request.ts";
+import { paint, printable } from "../../runtime/terminal/table.ts";
+import { ofServer } from "../../runtime/terminal/verb-rows.ts";
 import type { Clients, Trouble, TroublesDocument } from "./schemas.ts";
 
 export const commands: Commands = {

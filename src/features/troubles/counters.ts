@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Symptoms that show only in the counters of the threads that answer. */
 
-import { counterBlock } from "../../dataplane/memory.ts";
-import { allAnswerTimes } from "../../dataplane/reader-counts.ts";
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import { DURATION_BOUNDS_MICROS } from "../../layout/counters.ts";
-import { COUNTER_VARIANTS_MISSING } from "../../layout/gen/counters.ts";
-import type { Host } from "../../service-host/service.ts";
+import { DURATION_BOUNDS_MICROS } from "../../base/layout/counters.ts";
+import { COUNTER_VARIANTS_MISSING } from "../../base/layout/gen/counters.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { counterBlock } from "../../runtime/dataplane/memory.ts";
+import { allAnswerTimes } from "../../runtime/dataplane/reader-counts.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
 
 /** Counts are compared over at least this time. Milliseconds. */
 const STEP_MS = 60_000;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds a full or read-only state folder before a change fails for it. */
 import { access, constants, statfs } from "node:fs/promises";
-import { reasonOf } from "../../base/reason.ts";
-import { type Symptom, warned } from "../../documents/symptom.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
 
 /** Each call gives the result of the one before, so a disk that hangs holds nothing up. */
 export function watchDisk(folder: string): () => readonly Symptom[] {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The traffic of POPs before a failure: the rates of regions, divided by the plans of some seconds ago. */
 
-import { isHidden } from "../../base/alias-id.ts";
-import { stripProvider } from "../../base/provider-region.ts";
-import { rowsInForce } from "../../planning/destinations.ts";
-import type { Traffic } from "../../planning/traffic.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { isBranch } from "../../resource/shares.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { stripProvider } from "../../base/common/provider-region.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { rowsInForce } from "../../steering/planning/destinations.ts";
+import type { Traffic } from "../../steering/planning/traffic.ts";
+import { isBranch } from "../../steering/resource/shares.ts";
 import type { Rates } from "./onsets.ts";
 import { createParts } from "./plans.ts";
 

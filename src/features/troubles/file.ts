@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the onsets of troubles over a restart: `troubles.json` in the state folder. */
-import { parseRows, type ReadStatus, stateFile } from "../../state-files/state-file.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
 import type { Onset, Rates } from "./onsets.ts";
 
 export const TROUBLES_FILE_NAME = "troubles.json";

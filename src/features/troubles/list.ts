@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Makes the list of troubles from the symptoms. Its size does not grow with their number. */
-import { type KindRow, severities, troubleKinds } from "../../documents/trouble-kinds.ts";
+import { type KindRow, severities, troubleKinds } from "../../state/documents/trouble-kinds.ts";
 import { type Book, idOf, type Noted } from "./onsets.ts";
 import type { Clients, Subject, Trouble } from "./schemas.ts";
 

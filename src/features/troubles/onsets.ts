@@ -7,8 +7,8 @@
  *   O2  What is found while the server is still learning its state may be older. It gets the onset
  *       that the last run has saved, or else one that is marked as not known.
  */
-import type { Symptom, Symptoms } from "../../documents/symptom.ts";
-import { type TroubleKind, troubleKinds } from "../../documents/trouble-kinds.ts";
+import type { Symptom, Symptoms } from "../../state/documents/symptom.ts";
+import { type TroubleKind, troubleKinds } from "../../state/documents/trouble-kinds.ts";
 
 /** Queries per second by country. */
 export type Rates = Readonly<Record<string, number>>;

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads from the plans in force which regions do not get what they would get on a good day. */
 
-import { planStates } from "../../layout/plan.ts";
-import { endpointFlags } from "../../layout/table.ts";
-import { createPopWeights, sharedBy } from "../../planning/destinations.ts";
-import type { PolicyRecord } from "../../planning/state.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import type { Line } from "../../steer/lines.ts";
-import type { RegionPlan } from "../../steer/region-plan.ts";
+import { planStates } from "../../base/layout/plan.ts";
+import { endpointFlags } from "../../base/layout/table.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import { createPopWeights, sharedBy } from "../../steering/planning/destinations.ts";
+import type { PolicyRecord } from "../../steering/planning/state.ts";
+import type { Line } from "../../steering/rules/lines.ts";
+import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 
 /** Indices of regions. */
 export interface Survey {

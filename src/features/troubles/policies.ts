@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The symptoms of policies, read from their plans in force. */
-import { isHidden } from "../../base/alias-id.ts";
-import { listText } from "../../base/list-text.ts";
-import { getOrCompute } from "../../base/remembered.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import { endpointFlags } from "../../layout/table.ts";
-import { ALL_DOWN, PENDING } from "../../planning/destinations.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { endpointFlags } from "../../base/layout/table.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import { ALL_DOWN, PENDING } from "../../steering/planning/destinations.ts";
 import {
   describeDrainedEntries,
   describePassedPool,
@@ -15,12 +16,11 @@ import {
   listEndpointsOf,
   listLostEntries,
   listPassedPools,
-} from "../../planning/in-service.ts";
-import type { PlannedWith, PolicyRecord } from "../../planning/state.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { isBranch } from "../../resource/shares.ts";
-import type { RegionPlan } from "../../steer/region-plan.ts";
-import { ways } from "../../steer/strength.ts";
+} from "../../steering/planning/in-service.ts";
+import type { PlannedWith, PolicyRecord } from "../../steering/planning/state.ts";
+import { isBranch } from "../../steering/resource/shares.ts";
+import type { RegionPlan } from "../../steering/rules/region-plan.ts";
+import { ways } from "../../steering/rules/strength.ts";
 import { NAMED_MAX } from "./list.ts";
 import { findRegions, surveyOf } from "./plans.ts";
 

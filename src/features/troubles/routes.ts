@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route of troubles. */
 
-import { jsonReply } from "../../http/problem.ts";
-import { mayRead } from "../../http/rights.ts";
-import { one, type RouteRow, routeOf } from "../../http/route.ts";
-import { scopeQuery } from "../../http/scope.ts";
+import { jsonReply } from "../../runtime/http/problem.ts";
+import { mayRead } from "../../runtime/http/rights.ts";
+import { one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { scopeQuery } from "../../runtime/http/scope.ts";
 import { troublesShape } from "./schemas.ts";
 import { service } from "./service.ts";
 

@@ -2,10 +2,10 @@
 /** The document of troubles. */
 
 import * as z from "zod";
-import { deferLooseObject } from "../../base/deferred-object.ts";
-import type { Plain } from "../../base/plain.ts";
-import { coverageShape } from "../../documents/survey.ts";
-import { severities, subjectKinds } from "../../documents/trouble-kinds.ts";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
+import type { Plain } from "../../base/common/plain.ts";
+import { coverageShape } from "../../state/documents/survey.ts";
+import { severities, subjectKinds } from "../../state/documents/trouble-kinds.ts";
 
 const text = z.string();
 const texts = z.array(text);

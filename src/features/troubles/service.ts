@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Opens the watch for troubles some seconds after the start, or for the first request. */
 
-import { reasonOf } from "../../base/reason.ts";
+import { reasonOf } from "../../base/common/reason.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import type { TroublesDocument } from "./schemas.ts";
 import type { Watch } from "./watch.ts";
 

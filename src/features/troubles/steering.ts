@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The symptoms of POPs, endpoints and policies. What an operator has forced is no failure. */
 
-import { getOrCompute } from "../../base/remembered.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import { endpointFlags } from "../../layout/table.ts";
-import { popsNearTarget } from "../../planning/endpoint-summary.ts";
-import { listAnsweredEndpoints, listUnreplacedEndpoints } from "../../planning/in-service.ts";
-import { type PolicyRecord, served } from "../../planning/state.ts";
-import type { CoreView } from "../../reconcile/state.ts";
-import { shownEndpoints, writtenId } from "../../steer/endpoints.ts";
-import { ALL_FAMILIES } from "../../steer/overlay.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { endpointFlags } from "../../base/layout/table.ts";
+import type { CoreView } from "../../reconciler/core/state.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import { popsNearTarget } from "../../steering/planning/endpoint-summary.ts";
+import {
+  listAnsweredEndpoints,
+  listUnreplacedEndpoints,
+} from "../../steering/planning/in-service.ts";
+import { type PolicyRecord, served } from "../../steering/planning/state.ts";
+import { shownEndpoints, writtenId } from "../../steering/rules/endpoints.ts";
+import { ALL_FAMILIES } from "../../steering/rules/overlay.ts";
 import { createParts, movedFrom } from "./plans.ts";
 import { policySymptoms } from "./policies.ts";
 

@@ -3,14 +3,14 @@
  * Asks all services for their symptoms: every few seconds, after a change of state, and for a request.
  * These looks only note onsets. Words and the affected clients are made for requests alone.
  */
-import { reasonOf } from "../../base/reason.ts";
-import type { Symptoms } from "../../documents/symptom.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
-import type { Traffic } from "../../planning/traffic.ts";
-import type { Host } from "../../service-host/service.ts";
-import { logProblem } from "../../state-files/state-file.ts";
-import { scheduleWrites } from "../../state-files/write-schedule.ts";
-import { version } from "../../system/version.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { version } from "../../base/system/version.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
+import type { Symptoms } from "../../state/documents/symptom.ts";
+import { logProblem } from "../../state/files/state-file.ts";
+import { scheduleWrites } from "../../state/files/write-schedule.ts";
+import type { Traffic } from "../../steering/planning/traffic.ts";
 import { service as impact } from "../impact/service.ts";
 import { clientsOf } from "./clients.ts";
 import { watchCounters } from "./counters.ts";

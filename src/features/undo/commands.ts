@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth changes` and `azimuth undo`. Their handlers are in run.ts. */
-import { must, nameCheck } from "../../terminal/checks.ts";
-import { type Commands, lazy } from "../../terminal/command.ts";
-import { ofServer } from "../../terminal/verb-rows.ts";
+import { must, nameCheck } from "../../runtime/terminal/checks.ts";
+import { type Commands, lazy } from "../../runtime/terminal/command.ts";
+import { ofServer } from "../../runtime/terminal/verb-rows.ts";
 
 const handlers = () => import("./run.ts");
 

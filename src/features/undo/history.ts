@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The changes of the history in words, and which of them are undone. */
-import { listText } from "../../base/list-text.ts";
-import { rdataToText } from "../../dns/rdata.ts";
-import { rrsetText } from "../../merge/records/judge.ts";
-import { resourceText } from "../../resource/overlay/keys.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { rdataToText } from "../../dns/protocol/rdata.ts";
+import { rrsetText } from "../../state/merge/records/judge.ts";
 import {
   type FormerResource,
   type FormerSet,
@@ -11,9 +10,10 @@ import {
   type PastChange,
   readHistory,
   rrsetOf,
-} from "../../store/history-rows.ts";
-import type { StoreReader } from "../../store/reader.ts";
-import { nameOfKey } from "../../store/zone-rows.ts";
+} from "../../state/store/history-rows.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { nameOfKey } from "../../state/store/zone-rows.ts";
+import { resourceText } from "../../steering/resource/overlay/keys.ts";
 import type { PastChangeDocument } from "./schemas.ts";
 
 export interface Listed extends PastChange {

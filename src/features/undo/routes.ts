@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes that list the last changes, and take one back. */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import {
   list,
   one,
@@ -10,8 +11,7 @@ import {
   type RouteRequest,
   type RouteRow,
   routeOf,
-} from "../../http/route.ts";
-import type { Host } from "../../service-host/service.ts";
+} from "../../runtime/http/route.ts";
 import { apexIn } from "../zones/requests.ts";
 import { concerns, documentOf, isInEffect, listChanges } from "./history.ts";
 import { pastChangeShape } from "./schemas.ts";

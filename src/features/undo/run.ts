@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth changes` and `azimuth undo`. */
-import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
-import { jsonText } from "../../terminal/context.ts";
-import { ask, fetchDocument, printUnreadable } from "../../terminal/request.ts";
-import { cell, printable, tableText } from "../../terminal/table.ts";
-import { isConfirmed } from "../../terminal/terminal.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { type Call, type Outcome, withServer } from "../../runtime/terminal/command.ts";
+import { jsonText } from "../../runtime/terminal/context.ts";
+import { ask, fetchDocument, printUnreadable } from "../../runtime/terminal/request.ts";
+import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
+import { isConfirmed } from "../../runtime/terminal/terminal.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { type PastChangeDocument, pastChangeShape } from "./schemas.ts";
 
 const COLUMNS = ["id", "time", "by", "change", "note"].map((heading) => ({ heading }));

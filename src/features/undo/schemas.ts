@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A change of the history, as the API shows it. */
 import * as z from "zod";
-import { deferLooseObject } from "../../base/deferred-object.ts";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
 
 export const pastChangeShape = deferLooseObject(() => ({
   id: z.string().describe("Id of the change. It is the same on all servers of a cluster."),

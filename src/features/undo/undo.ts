@@ -8,17 +8,17 @@
  *                        sets an address to .1, and change 2 sets it to .2. The undo of change 1 is refused.
  */
 
-import { nameAuthor, type RouteRequest } from "../../http/route.ts";
-import { hasPrimaries } from "../../resource/zone-settings.ts";
-import type { Host } from "../../service-host/service.ts";
+import { attempts } from "../../base/system/attempts.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { nameAuthor, type RouteRequest } from "../../runtime/http/route.ts";
 import {
   hasLaterNotes,
   type PastChange,
   rrsetOf,
   writesOfNotes,
-} from "../../store/history-rows.ts";
-import { nameOfKey } from "../../store/zone-rows.ts";
-import { attempts } from "../../system/attempts.ts";
+} from "../../state/store/history-rows.ts";
+import { nameOfKey } from "../../state/store/zone-rows.ts";
+import { hasPrimaries } from "../../steering/resource/zone-settings.ts";
 import { service as resourceService } from "../resources/service.ts";
 import type { ChangeOptions, PreparedChange, Refused, ResourceChange } from "../resources/types.ts";
 import { refused, type ZoneOptions, type ZoneOutcome } from "../zones/resource.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Chooses the rows of release-changes.ts for an upgrade, and finds the endpoints and policies that a row concerns. */
-import { isHidden } from "../../base/alias-id.ts";
-import { probeChoiceOf } from "../../base/probe.ts";
-import { indexById } from "../../base/remembered.ts";
-import { reachOf } from "../../resource/chain.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { probeChoiceOf } from "../../base/common/probe.ts";
+import { indexById } from "../../base/common/remembered.ts";
+import { reachOf } from "../../steering/resource/chain.ts";
 import type { SavedUpgrade } from "./file.ts";
 import { isEarlierRelease } from "./previous-release.ts";
 import { RELEASE_CHANGES, type ReleaseChange, type Setting } from "./release-changes.ts";

@@ -6,18 +6,18 @@
  * a while, and the server that answers at the end, old or new, reports the result.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../documents/documents.ts";
-import { must } from "../../terminal/checks.ts";
-import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
-import { jsonText } from "../../terminal/context.ts";
+import { must } from "../../runtime/terminal/checks.ts";
+import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
+import { jsonText } from "../../runtime/terminal/context.ts";
 import {
   printRefusal,
   printUnreadable,
   request,
   type ServerContext,
-} from "../../terminal/request.ts";
-import { printable } from "../../terminal/table.ts";
-import { exitCodes, ofServer } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
+import { UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../state/documents/documents.ts";
 import { describeDifference } from "./difference-text.ts";
 
 const PATH = "/api/v1/upgrade";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A difference from an earlier release as one line, for the command, the log and the troubles. */
-import type { UpgradeDifference } from "../../documents/documents.ts";
+import type { UpgradeDifference } from "../../state/documents/documents.ts";
 
 const NAMED_MAX = 20;
 

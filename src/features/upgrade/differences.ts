@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Applies the rows of release-changes.ts to what this server serves, and finds the names that each concerns. */
-import { isHidden } from "../../base/alias-id.ts";
-import { nameFromText } from "../../dns/names.ts";
-import type { UpgradeDifference } from "../../documents/documents.ts";
-import { namesIn, policiesIn } from "../../resource/steered-names.ts";
-import type { Host } from "../../service-host/service.ts";
-import { aliasOwners } from "../../table/alias-nodes.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { sourceZone } from "../../table/zone-records.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { aliasOwners } from "../../serving/table/alias-nodes.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
+import type { UpgradeDifference } from "../../state/documents/documents.ts";
+import { namesIn, policiesIn } from "../../steering/resource/steered-names.ts";
 import { findAffected, listChanges } from "./affected.ts";
 import type { SavedUpgrade } from "./file.ts";
 import { readSetting } from "./setting.ts";

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `upgrade.json` in the state folder: the last upgrade, and what is treated differently since. */
-import type { UpgradeDifference } from "../../documents/documents.ts";
-import { stateFile } from "../../state-files/state-file.ts";
-import { version } from "../../system/version.ts";
+
+import { version } from "../../base/system/version.ts";
+import type { UpgradeDifference } from "../../state/documents/documents.ts";
+import { stateFile } from "../../state/files/state-file.ts";
 import { isEarlierRelease } from "./previous-release.ts";
 
 export const UPGRADE_FILE_NAME = "upgrade.json";

@@ -5,25 +5,25 @@
  * Invariant
  *   L1  Each loss names a step after which it is gone, and that step keeps the answers as they are.
  */
-import { aliasOf } from "../../base/alias-id.ts";
-import { listText } from "../../base/list-text.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { nameToText } from "../../dns/names.ts";
-import { changedFields, isDeleted } from "../../merge/settings/home.ts";
-import { served } from "../../planning/state.ts";
-import { DEFAULTS, withDefaults } from "../../resource/added-lists.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { isChange, keyOf, resourceText } from "../../resource/overlay/keys.ts";
-import { hasOwnFile, isSecondary } from "../../resource/roles.ts";
-import { readStored } from "../../runtime-config/stored-steering.ts";
-import type { Host } from "../../service-host/service.ts";
-import { peekSavedZone } from "../../state-files/saved-zone.ts";
-import { type IndexedEndpoint, shownEndpoints } from "../../steer/endpoints.ts";
-import { apexOfScope, RRSET_KEYS, readZoneHead, ZONE_SCOPES } from "../../store/zone-rows.ts";
-import { signedZones } from "../../table/find-zone.ts";
-import { currentRoot } from "../../table/publish.ts";
-import type { Ability } from "../../threads/abilities.ts";
+import { aliasOf } from "../../base/common/alias-id.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { readStored } from "../../reconciler/desired/stored-steering.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { Ability } from "../../runtime/threads/abilities.ts";
+import { signedZones } from "../../serving/table/find-zone.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { peekSavedZone } from "../../state/files/saved-zone.ts";
+import { changedFields, isDeleted } from "../../state/merge/settings/home.ts";
+import { apexOfScope, RRSET_KEYS, readZoneHead, ZONE_SCOPES } from "../../state/store/zone-rows.ts";
+import { served } from "../../steering/planning/state.ts";
+import { DEFAULTS, withDefaults } from "../../steering/resource/added-lists.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { isChange, keyOf, resourceText } from "../../steering/resource/overlay/keys.ts";
+import { hasOwnFile, isSecondary } from "../../steering/resource/roles.ts";
+import { type IndexedEndpoint, shownEndpoints } from "../../steering/rules/endpoints.ts";
 
 interface Loss {
   readonly what: string;

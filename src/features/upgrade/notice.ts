@@ -6,12 +6,12 @@
  * zones and endpoints of the API, the cluster and discovery. The list is made once: names that are added later
  * have never been treated in another way.
  */
-import { reasonOf } from "../../base/reason.ts";
-import type { UpgradeStatus } from "../../documents/documents.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import type { Host } from "../../service-host/service.ts";
-import { logProblem } from "../../state-files/state-file.ts";
-import { version } from "../../system/version.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { version } from "../../base/system/version.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { UpgradeStatus } from "../../state/documents/documents.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import { logProblem } from "../../state/files/state-file.ts";
 import { describeDifference } from "./difference-text.ts";
 import { findDifferences } from "./differences.ts";
 import { type SavedUpgrade, UPGRADE_FILE_NAME, upgradeFile, writeUpgrade } from "./file.ts";

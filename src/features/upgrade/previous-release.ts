@@ -2,13 +2,13 @@
 /** Finds the release that last used a state folder. Those before 0.5.0 did not note their version, but left traces. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { SAVED_TABLE_NAME } from "../../dataplane/saved/saved-name.ts";
-import { readLastGoodWriter } from "../../reload/last-good.ts";
-import { FILES_FOLDER, UPGRADED_FILE } from "../../revision/revision.ts";
-import { savedRules } from "../../service-host/saved-steering.ts";
-import { readFileStart } from "../../system/file.ts";
-import { IMAGE_HEADER_SIZE, readImageLayout } from "../../table/image.ts";
-import { LAYOUT_OF_CANDIDATES } from "../../table/migrate.ts";
+import { readFileStart } from "../../base/system/file.ts";
+import { readLastGoodWriter } from "../../reconciler/reload/last-good.ts";
+import { savedRules } from "../../reconciler/service-host/saved-steering.ts";
+import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
+import { IMAGE_HEADER_SIZE, readImageLayout } from "../../serving/table/image.ts";
+import { LAYOUT_OF_CANDIDATES } from "../../serving/table/migrate.ts";
+import { FILES_FOLDER, UPGRADED_FILE } from "../../state/revision/revision.ts";
 
 /**
  * Null for a new folder. To be called before the first configuration is saved. A single server of 0.4.0

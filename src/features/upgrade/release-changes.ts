@@ -4,16 +4,16 @@
  * Each change of behaviour in the changelog has a row here, if a server can tell that it applies.
  */
 
-import { isHidden } from "../../base/alias-id.ts";
-import { hasHeaders, hasTls, isOutside } from "../../base/probe.ts";
-import { remembered } from "../../base/remembered.ts";
-import type { NodeConfig } from "../../config/node.ts";
-import { hadOtherArea } from "../../geo/routes.ts";
-import type { Region } from "../../geo/types.ts";
-import type { DesiredState, Endpoint, Policy, Pool, Probe } from "../../resource/types.ts";
-import type { DiscoverySource } from "../../resource/types-sources.ts";
-import { isFlattened } from "../../steer/flatten.ts";
-import { CAP_NET_RAW } from "../../system/capabilities.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { hasHeaders, hasTls, isOutside } from "../../base/common/probe.ts";
+import { remembered } from "../../base/common/remembered.ts";
+import { CAP_NET_RAW } from "../../base/system/capabilities.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import { hadOtherArea } from "../../steering/geo/routes.ts";
+import type { Region } from "../../steering/geo/types.ts";
+import type { DesiredState, Endpoint, Policy, Pool, Probe } from "../../steering/resource/types.ts";
+import type { DiscoverySource } from "../../steering/resource/types-sources.ts";
+import { isFlattened } from "../../steering/rules/flatten.ts";
 
 /** What the rows need to know of a server. */
 export interface Setting {

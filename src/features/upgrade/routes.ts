@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for upgrades, in which a running server hands over to a new one. */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { UPGRADE_WAIT_SECS } from "../../documents/documents.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import { noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";
+import { UPGRADE_WAIT_SECS } from "../../state/documents/documents.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks the main thread to start a new program (src/server/upgrade), keeps the result, and lists losses and differences. */
+/** Asks the main thread to start a new program (src/app/server/upgrade), keeps the result, and lists losses and differences. */
 
 import { randomUUID } from "node:crypto";
-import { noUpgrade, type UpgradeRequest, type UpgradeStatus } from "../../documents/documents.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
-import { version } from "../../system/version.ts";
-import type { Ability } from "../../threads/abilities.ts";
+import { version } from "../../base/system/version.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import type { Ability } from "../../runtime/threads/abilities.ts";
+import {
+  noUpgrade,
+  type UpgradeRequest,
+  type UpgradeStatus,
+} from "../../state/documents/documents.ts";
 // Not imported later: by then the new program may have replaced the files of this one.
 import { findLosses } from "./losses.ts";
 import { UpgradeNotice } from "./notice.ts";

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gathers what the rows of release-changes.ts ask about this server: from its table, its files and its machine. */
 import { networkInterfaces } from "node:os";
-import { Type } from "../../dns/iana.ts";
-import { nameFromText, nameToText, parentName } from "../../dns/names.ts";
-import { type Header, readHeader, readLine } from "../../geo/latency-lines.ts";
-import { SEGMENT_LENGTH } from "../../layout/gen/table.ts";
-import { served } from "../../planning/state.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { isPrimary } from "../../resource/roles.ts";
-import type { DesiredState, Zone } from "../../resource/types.ts";
-import type { Host } from "../../service-host/service.ts";
-import { isKeyState } from "../../sign/key-state.ts";
-import { KEY_SCOPES, readKeyRow } from "../../store/key-rows.ts";
-import { findLedger } from "../../system/budget/ledger.ts";
-import { measureReserve, measureResident } from "../../system/budget/room.ts";
-import { listAmbientCapabilities } from "../../system/capabilities.ts";
-import { readFileStart } from "../../system/file.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { describeShortage, measureRoom } from "../../table/room.ts";
-import { sourceZone, zoneNode, zoneRRsets } from "../../table/zone-records.ts";
+import { SEGMENT_LENGTH } from "../../base/layout/gen/table.ts";
+import { findLedger } from "../../base/system/budget/ledger.ts";
+import { measureReserve, measureResident } from "../../base/system/budget/room.ts";
+import { listAmbientCapabilities } from "../../base/system/capabilities.ts";
+import { readFileStart } from "../../base/system/file.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { nameFromText, nameToText, parentName } from "../../dns/protocol/names.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { isKeyState } from "../../serving/sign/key-state.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { describeShortage, measureRoom } from "../../serving/table/room.ts";
+import { sourceZone, zoneNode, zoneRRsets } from "../../serving/table/zone-records.ts";
+import { KEY_SCOPES, readKeyRow } from "../../state/store/key-rows.ts";
+import { type Header, readHeader, readLine } from "../../steering/geo/latency-lines.ts";
+import { served } from "../../steering/planning/state.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import type { Setting } from "./release-changes.ts";
 
 export function readSetting(host: Host): Setting {

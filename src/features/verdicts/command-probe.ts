@@ -11,10 +11,10 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
-import { PROGRAM_NAME } from "../../base/probe.ts";
-import { reasonOf } from "../../base/reason.ts";
-import type { ProbeTarget } from "../../health/types.ts";
-import { CAP_NET_RAW, dropCapabilities } from "../../system/capabilities.ts";
+import { PROGRAM_NAME } from "../../base/common/probe.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { CAP_NET_RAW, dropCapabilities } from "../../base/system/capabilities.ts";
+import type { ProbeTarget } from "../../steering/health/types.ts";
 import type { Finding, OutsideRunner } from "./finding.ts";
 import { killGroup, type Notice, type Order } from "./launcher.ts";
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for the verdicts of `push` probes: `azimuth verdict <verb>`. */
-import { absentLines } from "../../base/absent-text.ts";
-import { durationCheck, must, reasonCheck } from "../../terminal/checks.ts";
-import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
-import { ask, type ServerContext } from "../../terminal/request.ts";
-import { cell, printable, tableText } from "../../terminal/table.ts";
-import { exitCodes, type GroupRow, ofServer } from "../../terminal/verb-rows.ts";
+import { absentLines } from "../../base/common/absent-text.ts";
+import { durationCheck, must, reasonCheck } from "../../runtime/terminal/checks.ts";
+import { type Call, type Commands, type Verb, withServer } from "../../runtime/terminal/command.ts";
+import { ask, type ServerContext } from "../../runtime/terminal/request.ts";
+import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
+import { exitCodes, type GroupRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import type { VerdictStatus } from "./service.ts";
 
 const PATH = "/api/v1/verdicts";

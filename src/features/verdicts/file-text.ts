@@ -7,10 +7,10 @@
  */
 
 import { parse } from "yaml";
-import { reasonOf } from "../../base/reason.ts";
-import { subjectOf, type Verdict } from "../../health/outside.ts";
-import { isPlainText, REASON_MAX } from "../../planning/forced-order.ts";
-import { shownMessage } from "../../resource/secrets.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { subjectOf, type Verdict } from "../../steering/health/outside.ts";
+import { isPlainText, REASON_MAX } from "../../steering/planning/forced-order.ts";
+import { shownMessage } from "../../steering/resource/secrets.ts";
 
 /** By subject. */
 export type Verdicts = ReadonlyMap<string, Verdict>;

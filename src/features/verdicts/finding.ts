@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the kinds `file` and `command` have in common in the prober. */
-import type { ProbeTarget } from "../../health/types.ts";
+import type { ProbeTarget } from "../../steering/health/types.ts";
 
 export interface Finding {
   /** unknown: there is no verdict about it. abstained: this server cannot find out. */

@@ -1,17 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for the verdicts of `push` probes. */
 import * as z from "zod";
-import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
-import { subjectOf, type Verdict } from "../../health/outside.ts";
-import { pageQuery, pageReply } from "../../http/paging.ts";
-import { jsonReply, problemReply } from "../../http/problem.ts";
-import { errorsReply, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
+import { pageQuery, pageReply } from "../../runtime/http/paging.ts";
+import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
+import {
+  errorsReply,
+  list,
+  noQuery,
+  one,
+  type RouteRow,
+  routeOf,
+} from "../../runtime/http/route.ts";
+import { subjectOf, type Verdict } from "../../steering/health/outside.ts";
 import {
   DURATION_WORDS,
   isPlainText,
   parseDuration,
   REASON_MAX,
-} from "../../planning/forced-order.ts";
+} from "../../steering/planning/forced-order.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);

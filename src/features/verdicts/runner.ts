@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the probes of the kinds `file` and `command` in the prober. Each kind is loaded when it is first used. */
-import type { ProbeTarget } from "../../health/types.ts";
-import type { ProbeResult } from "../../plugins/probe.ts";
+import type { ProbeTarget } from "../../steering/health/types.ts";
+import type { ProbeResult } from "../../steering/plugins/probe.ts";
 import type { CommandOptions } from "./command-probe.ts";
 import type { OutsideRunner } from "./finding.ts";
 

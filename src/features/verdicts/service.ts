@@ -7,15 +7,15 @@
  * renewal: otherwise a lost majority would take out all endpoints that send heartbeats.
  */
 
-import { plainId } from "../../base/staged-id.ts";
+import { plainId } from "../../base/common/staged-id.ts";
 import { getCluster } from "../../cluster/access.ts";
-import { isPushed, type Verdict, verdictOn } from "../../health/outside.ts";
-import { probeIdOf, type TargetPlan } from "../../health/targets.ts";
-import type { Outcome, ProbeTarget } from "../../health/types.ts";
-import { served } from "../../planning/state.ts";
-import { createLeases, type Leases, leaseHost } from "../../service-host/leases.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import { type Family, family } from "../../telemetry/metrics.ts";
+import { createLeases, type Leases, leaseHost } from "../../reconciler/service-host/leases.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import { isPushed, type Verdict, verdictOn } from "../../steering/health/outside.ts";
+import { probeIdOf, type TargetPlan } from "../../steering/health/targets.ts";
+import type { Outcome, ProbeTarget } from "../../steering/health/types.ts";
+import { served } from "../../steering/planning/state.ts";
 import { createUnshared, type UnsharedVerdicts } from "./unshared.ts";
 import type { StoredVerdict, Writer, Written } from "./writer.ts";
 

@@ -9,7 +9,7 @@
  *   U2  One is forgotten when its row is written, or RETURN_MS after the cluster is back. Until a stored
  *       lease that is only kept by the pause has ended too, the later verdict still hides it.
  */
-import type { Lease, Leases } from "../../service-host/leases.ts";
+import type { Lease, Leases } from "../../reconciler/service-host/leases.ts";
 import type { Changes, StoredVerdict } from "./writer.ts";
 
 /** Time for senders to repeat their verdicts. Milliseconds. */

@@ -10,10 +10,10 @@
  *   F4  The system clock only gives the age at the first look. After that the monotonic clock counts.
  */
 import { statSync } from "node:fs";
-import { reasonOf } from "../../base/reason.ts";
-import { verdictOn } from "../../health/outside.ts";
-import type { ProbeTarget } from "../../health/types.ts";
-import { readRegular } from "../../system/file.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { verdictOn } from "../../steering/health/outside.ts";
+import type { ProbeTarget } from "../../steering/health/types.ts";
 import { parseVerdicts, type Verdicts } from "./file-text.ts";
 import type { Finding, OutsideRunner } from "./finding.ts";
 

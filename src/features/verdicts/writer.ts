@@ -11,10 +11,10 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { listAbsent } from "../../base/absent-text.ts";
-import type { Verdict } from "../../health/outside.ts";
-import type { Committed } from "../../runtime-config/store.ts";
-import type { Lease, LeaseHost, Leases } from "../../service-host/leases.ts";
+import { listAbsent } from "../../base/common/absent-text.ts";
+import type { Committed } from "../../reconciler/desired/store.ts";
+import type { Lease, LeaseHost, Leases } from "../../reconciler/service-host/leases.ts";
+import type { Verdict } from "../../steering/health/outside.ts";
 
 export interface StoredVerdict extends Verdict {
   /** The token or certificate that has sent it; "" for none. */

@@ -4,16 +4,20 @@
  * their queue. Nothing waits for a receiver, so a slow or missing one causes no delay.
  */
 
-import type { WebhookConfig } from "../../config/node/telemetry.ts";
-import { type Symptom, warned } from "../../documents/symptom.ts";
-import { createAuthorities } from "../../net/authorities.ts";
-import { readWebhookSecret } from "../../reload/keyring.ts";
-import { defineService, type Service } from "../../service-host/service.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { Family } from "../../telemetry/metrics.ts";
-import type { Transition } from "../../telemetry/transitions.ts";
-import { postWebhook } from "../../telemetry/webhook.ts";
-import { createWebhookQueue, isWanted, type WebhookQueue } from "../../telemetry/webhook-queue.ts";
+import { readWebhookSecret } from "../../reconciler/reload/keyring.ts";
+import { defineService, type Service } from "../../reconciler/service-host/service.ts";
+import { createAuthorities } from "../../runtime/net/authorities.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { Family } from "../../runtime/telemetry/metrics.ts";
+import type { Transition } from "../../runtime/telemetry/transitions.ts";
+import { postWebhook } from "../../runtime/telemetry/webhook.ts";
+import {
+  createWebhookQueue,
+  isWanted,
+  type WebhookQueue,
+} from "../../runtime/telemetry/webhook-queue.ts";
+import type { WebhookConfig } from "../../state/config/node/telemetry.ts";
+import { type Symptom, warned } from "../../state/documents/symptom.ts";
 
 export interface Webhooks {
   configured(wanted: readonly WebhookConfig[]): void;

@@ -4,9 +4,9 @@
  * equal. With the picker `name` they are not, so there each client asks for one of them, and for a name
  * of its own under a wildcard.
  */
-import { hashLabel, mixHash } from "../../base/hash.ts";
-import { reachOf } from "../../resource/chain.ts";
-import type { Policy, SteeredName } from "../../resource/types.ts";
+import { hashLabel, mixHash } from "../../base/common/hash.ts";
+import { reachOf } from "../../steering/resource/chain.ts";
+import type { Policy, SteeredName } from "../../steering/resource/types.ts";
 
 /** Names that stand for all those under a wildcard. */
 const WILDCARD_NAMES = 500;

@@ -8,9 +8,18 @@
  * Damaged packets are passed over, too, since the last one of a capture is often incomplete.
  */
 
-import { EdnsOption } from "../../dns/iana.ts";
-import { isMessage, type Question, readClientSubnet, readMessage } from "../../dns/message.ts";
-import { type OctetReader, PIECE_SIZE_MAX, readerOfOctets } from "../../system/octet-reader.ts";
+import {
+  type OctetReader,
+  PIECE_SIZE_MAX,
+  readerOfOctets,
+} from "../../base/system/octet-reader.ts";
+import { EdnsOption } from "../../dns/protocol/iana.ts";
+import {
+  isMessage,
+  type Question,
+  readClientSubnet,
+  readMessage,
+} from "../../dns/protocol/message.ts";
 
 /** What stands before the IP header, by the number of the link type (tcpdump.org/linktypes.html). */
 const LINK_HEADERS: Readonly<Record<number, number>> = {

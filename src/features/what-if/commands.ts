@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that try a configuration before it is in force. */
 
-import { parseMoment } from "../../resource/moment.ts";
-import { must, percentCheck, timeCheck } from "../../terminal/checks.ts";
+import { must, percentCheck, timeCheck } from "../../runtime/terminal/checks.ts";
 import {
   type Call,
   type Commands,
@@ -11,11 +10,18 @@ import {
   type Verb,
   withActions,
   withConfig,
-} from "../../terminal/command.ts";
-import { printDocument, refuse } from "../../terminal/context.ts";
-import { findDistrust } from "../../terminal/remote.ts";
-import { printable } from "../../terminal/table.ts";
-import { color, config, configArgument, exitCodes, json } from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/command.ts";
+import { printDocument, refuse } from "../../runtime/terminal/context.ts";
+import { findDistrust } from "../../runtime/terminal/remote.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import {
+  color,
+  config,
+  configArgument,
+  exitCodes,
+  json,
+} from "../../runtime/terminal/verb-rows.ts";
+import { parseMoment } from "../../steering/resource/moment.ts";
 import { percent, testText, whatIfText } from "./text.ts";
 
 /** Imported on first use. */

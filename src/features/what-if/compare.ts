@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compares what the clients of some names get in two trials. */
-import { getOrCompute, remembered } from "../../base/remembered.ts";
-import type { WhatIfCase, WhatIfMove } from "../../documents/databases.ts";
-import { SITE_REGION } from "../../geo/location.ts";
-import type { SteeredName } from "../../resource/types.ts";
-import type { MapNetworks } from "../../table/map-networks.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import type { MapNetworks } from "../../serving/table/map-networks.ts";
+import type { WhatIfCase, WhatIfMove } from "../../state/documents/databases.ts";
+import { SITE_REGION } from "../../steering/geo/location.ts";
+import type { SteeredName } from "../../steering/resource/types.ts";
 import { asksSite } from "./expectations.ts";
 import type { SampleClient } from "./samples.ts";
 import { createSampleAsker } from "./shared-samples.ts";

@@ -4,8 +4,8 @@
  * utilisation of the POPs.
  */
 
-import type { SteeredName } from "../../resource/types.ts";
-import { capacityOf } from "../../steer/sites.ts";
+import type { SteeredName } from "../../steering/resource/types.ts";
+import { capacityOf } from "../../steering/rules/sites.ts";
 import type { SampleClient } from "./samples.ts";
 import { createSampleAsker } from "./shared-samples.ts";
 import type { Trial } from "./trial.ts";

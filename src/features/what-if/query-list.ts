@@ -5,9 +5,9 @@
  * `sort | uniq -c`, a spreadsheet column and the output of a packet analyser all work. Lines without
  * an address, such as headings, are counted and skipped.
  */
-import { textOf } from "../../base/text.ts";
-import { type Address, parseLogged, parsePrefix } from "../../geo/prefix.ts";
-import { readRegular } from "../../system/file.ts";
+import { textOf } from "../../base/common/text.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { type Address, parseLogged, parsePrefix } from "../../steering/geo/prefix.ts";
 import { capturedClients, isCapture } from "./capture.ts";
 import type { SampleClient } from "./samples.ts";
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Judges the choice of POPs by round trips that the operator has measured. */
-import { textOf } from "../../base/text.ts";
-import { LATENCY_SIZE_MAX } from "../../compile/map.ts";
-import type { RoundTrips } from "../../documents/databases.ts";
-import { percentileOf, readMeasurements } from "../../geo/latency.ts";
-import { networkAround } from "../../geo/resolvers.ts";
-import { readRegular } from "../../system/file.ts";
-import type { Refusal } from "../../terminal/actions.ts";
+import { textOf } from "../../base/common/text.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { LATENCY_SIZE_MAX } from "../../reconciler/compile/map.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import type { RoundTrips } from "../../state/documents/databases.ts";
+import { percentileOf, readMeasurements } from "../../steering/geo/latency.ts";
+import { networkAround } from "../../steering/geo/resolvers.ts";
 import type { TrialAnswer } from "./trial-answers.ts";
 
 export interface MeasuredNetwork {

@@ -8,10 +8,10 @@
  * better data can provide a list of clients (`query-list.ts`).
  */
 
-import { getOrCompute } from "../../base/remembered.ts";
-import { v4Octets } from "../../geo/prefix.ts";
-import { usedLeaves } from "../../geo/sizes.ts";
-import type { MapNetworks } from "../../table/map-networks.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import type { MapNetworks } from "../../serving/table/map-networks.ts";
+import { v4Octets } from "../../steering/geo/prefix.ts";
+import { usedLeaves } from "../../steering/geo/sizes.ts";
 
 export interface SampleClient {
   /** 4 or 16 octets. */

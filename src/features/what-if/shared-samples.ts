@@ -5,11 +5,11 @@
  * Policies with the same options and the same plan for a region differ only in their hash seeds. Single
  * clients get other endpoints, but the parts are the same. So the clients of a region ask once for each plan.
  */
-import { getOrCompute } from "../../base/remembered.ts";
-import { rowsInForce, textOf } from "../../planning/destinations.ts";
-import { namedBy } from "../../resource/chain.ts";
-import type { SteeredName } from "../../resource/types.ts";
-import type { RegionPlan } from "../../steer/region-plan.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { rowsInForce, textOf } from "../../steering/planning/destinations.ts";
+import { namedBy } from "../../steering/resource/chain.ts";
+import type { SteeredName } from "../../steering/resource/types.ts";
+import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import type { SampleClient } from "./samples.ts";
 import type { Trial } from "./trial.ts";
 

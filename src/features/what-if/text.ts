@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The reports of `what-if` and `test` as text for people. */
 
-import { policyText } from "../../base/alias-id.ts";
-import { getOrCompute } from "../../base/remembered.ts";
-import type { WhatIfCase, WhatIfReport } from "../../documents/databases.ts";
-import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
+import { policyText } from "../../base/common/alias-id.ts";
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { type Cell, cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
+import type { WhatIfCase, WhatIfReport } from "../../state/documents/databases.ts";
 import type { TestReport } from "./expectations.ts";
 
 /** Names that a heading lists; of more it gives the number. */

@@ -3,8 +3,8 @@
  * The answers of a tried configuration for one name, in a form that `what-if` can compare: with their
  * data, and also where the name is not steered.
  */
-import { addressFromText, addressText } from "../../base/address.ts";
-import type { Endpoint, SteeredName } from "../../resource/types.ts";
+import { addressFromText, addressText } from "../../base/common/address.ts";
+import type { Endpoint, SteeredName } from "../../steering/resource/types.ts";
 import type { Trial } from "./trial.ts";
 
 /** One endpoint of an answer, or one record of the zone file. */

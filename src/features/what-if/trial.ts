@@ -5,39 +5,39 @@
  * load.
  */
 
-import { explain } from "../../answer/explain.ts";
-import { createSelector, type Selection } from "../../answer/select.ts";
-import { isHidden } from "../../base/alias-id.ts";
-import type { Fault } from "../../base/faults.ts";
-import { getOrCompute, indexById } from "../../base/remembered.ts";
-import { type Distrust, findCheckoutBounds } from "../../config/bounds.ts";
-import type { NodeConfig } from "../../config/node.ts";
-import { atSite, serverPlace } from "../../config/site.ts";
-import { composeQuery } from "../../dns/compose.ts";
-import { typeNumber, typeText } from "../../dns/iana.ts";
-import { isMessage, readMessage } from "../../dns/message.ts";
-import { nameFromText, nameToText } from "../../dns/names.ts";
-import { rdataToText } from "../../dns/rdata.ts";
-import { byResource, type LoadFact } from "../../health/load.ts";
-import type { ForcedState } from "../../health/verdict.ts";
+import { isHidden } from "../../base/common/alias-id.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { getOrCompute, indexById } from "../../base/common/remembered.ts";
+import { composeQuery } from "../../dns/protocol/compose.ts";
+import { typeNumber, typeText } from "../../dns/protocol/iana.ts";
+import { isMessage, readMessage } from "../../dns/protocol/message.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { rdataToText } from "../../dns/protocol/rdata.ts";
 import {
   type Compiled,
   type CompileOptions,
   compileAll,
   compileLoaded,
-} from "../../offline/compiled.ts";
-import { createScorer } from "../../offline/offline-strategies.ts";
-import { namesToBeSigned, type SigningZone } from "../../offline/to-be-signed.ts";
-import { configuredSubjects, findSubject } from "../../planning/forced-order.ts";
-import { applyPeriods } from "../../resource/periods.ts";
-import { placeNowhere } from "../../resource/place.ts";
-import { namesIn } from "../../resource/steered-names.ts";
-import type { DesiredState, SteeredName } from "../../resource/types.ts";
-import { kernelOver } from "../../service-host/explainer.ts";
-import { aliasOwners } from "../../table/alias-nodes.ts";
-import { type MapNetworks, networksOf } from "../../table/map-networks.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { sourceZone } from "../../table/zone-records.ts";
+} from "../../reconciler/offline/compiled.ts";
+import { createScorer } from "../../reconciler/offline/offline-strategies.ts";
+import { namesToBeSigned, type SigningZone } from "../../reconciler/offline/to-be-signed.ts";
+import { kernelOver } from "../../reconciler/service-host/explainer.ts";
+import { explain } from "../../serving/answer/explain.ts";
+import { createSelector, type Selection } from "../../serving/answer/select.ts";
+import { aliasOwners } from "../../serving/table/alias-nodes.ts";
+import { type MapNetworks, networksOf } from "../../serving/table/map-networks.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
+import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import { atSite, serverPlace } from "../../state/config/site.ts";
+import { byResource, type LoadFact } from "../../steering/health/load.ts";
+import type { ForcedState } from "../../steering/health/verdict.ts";
+import { configuredSubjects, findSubject } from "../../steering/planning/forced-order.ts";
+import { applyPeriods } from "../../steering/resource/periods.ts";
+import { placeNowhere } from "../../steering/resource/place.ts";
+import { namesIn } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, SteeredName } from "../../steering/resource/types.ts";
 import { type AskedName, createIsByName, ownerFor } from "./asked-names.ts";
 import type { SampleClient } from "./samples.ts";
 

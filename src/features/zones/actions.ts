@@ -4,17 +4,21 @@
 import { realpathSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
-import type { Condition, ZoneAction } from "../../documents/documents.ts";
-import type { Loop } from "../../job-loop/loop.ts";
-import type { EditReview } from "../../live-review/edits.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { isPrimary } from "../../resource/roles.ts";
-import type { DesiredState, Zone } from "../../resource/types.ts";
-import { isInside, SHARED_FOLDER } from "../../revision/revision.ts";
-import type { ControlTransfer } from "../../runtime-config/transfer.ts";
-import { faultLine, keylessLines, STILL_COMPILING } from "../../runtime-config/unserved-text.ts";
-import { ORDER_WAIT_MS, waitUntil } from "../../service-host/settled.ts";
-import { forgetSetbacks } from "../../system/budget/setbacks.ts";
+import { forgetSetbacks } from "../../base/system/budget/setbacks.ts";
+import type { ControlTransfer } from "../../reconciler/desired/transfer.ts";
+import {
+  faultLine,
+  keylessLines,
+  STILL_COMPILING,
+} from "../../reconciler/desired/unserved-text.ts";
+import type { Loop } from "../../reconciler/jobs/loop.ts";
+import type { EditReview } from "../../reconciler/live-review/edits.ts";
+import { ORDER_WAIT_MS, waitUntil } from "../../reconciler/service-host/settled.ts";
+import type { Condition, ZoneAction } from "../../state/documents/documents.ts";
+import { isInside, SHARED_FOLDER } from "../../state/revision/revision.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
 export interface ZoneActions {
   /** See ZoneService.zoneAction. */

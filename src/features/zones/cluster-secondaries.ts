@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the secondary zones of a cluster in step: connects NOTIFY and the comparison of serials to the server. */
 
-import { reasonOf } from "../../base/reason.ts";
+import { reasonOf } from "../../base/common/reason.ts";
 import { type Cluster, getCluster } from "../../cluster/access.ts";
-import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import type { SurveyPart, SurveyQuestion } from "../../documents/survey.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import type { ClusterDocument } from "../../revision/documents.ts";
-import { describeSerials, type ServerReport } from "../../revision/served.ts";
-import type { TransferNotice } from "../../runtime-config/transfer.ts";
-import type { Host } from "../../service-host/service.ts";
+import type { TransferNotice } from "../../reconciler/desired/transfer.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import type { SurveyPart, SurveyQuestion } from "../../state/documents/survey.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+import type { ClusterDocument } from "../../state/revision/documents.ts";
+import { describeSerials, type ServerReport } from "../../state/revision/served.ts";
 import { SerialComparison, SerialDigests } from "./serial-comparison.ts";
 import { SharedNotifies } from "./shared-notifies.ts";
 

@@ -6,7 +6,6 @@
  * read a file, check needs no server, and each has its own exit codes.
  */
 
-import type { ZoneAction } from "../../documents/documents.ts";
 import {
   type Call,
   type Commands,
@@ -14,7 +13,7 @@ import {
   type Verb,
   withActions,
   withServer,
-} from "../../terminal/command.ts";
+} from "../../runtime/terminal/command.ts";
 import {
   type ArgumentRow,
   color,
@@ -22,7 +21,8 @@ import {
   json,
   type OptionRow,
   ofServer,
-} from "../../terminal/verb-rows.ts";
+} from "../../runtime/terminal/verb-rows.ts";
+import type { ZoneAction } from "../../state/documents/documents.ts";
 import type { MasterFile } from "./offline.ts";
 import { recordGroup, recordVerbs } from "./records/record-commands.ts";
 import { apex, resourceVerbs } from "./resource-commands.ts";

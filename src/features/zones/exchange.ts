@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** With which servers a zone is exchanged, and how that has gone. The transfer thread knows the results. */
-import { needsTransfer, type ZoneExchange } from "../../dataplane/transfer-link.ts";
-import { rcodeText } from "../../dns/iana.ts";
-import { remoteAt } from "../../resource/address-remote.ts";
-import { resourceOf } from "../../resource/changes.ts";
-import { printServer } from "../../resource/server-address.ts";
-import type { AccessRule, Remote, Zone } from "../../resource/types.ts";
-import type { Host } from "../../service-host/service.ts";
+
+import { rcodeText } from "../../dns/protocol/iana.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { needsTransfer, type ZoneExchange } from "../../runtime/dataplane/transfer-link.ts";
+import { remoteAt } from "../../steering/resource/address-remote.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
+import { printServer } from "../../steering/resource/server-address.ts";
+import type { AccessRule, Remote, Zone } from "../../steering/resource/types.ts";
 import type { TransfersDocument } from "./schemas.ts";
 
 /** After that the settings are given without results. Milliseconds. */

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts the file of a request over several turns of the thread, and reports what came of it. */
-import { nameFromText } from "../../dns/names.ts";
-import { type Converted, convert, type Export, zoneNameOf } from "../../formats/convert.ts";
-import { type RecordNote, Unreadable } from "../../formats/records.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
+
+import { type Converted, convert, type Export, zoneNameOf } from "../../dns/formats/convert.ts";
+import { type RecordNote, Unreadable } from "../../dns/formats/records.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { refused, type ZoneFailure } from "./resource.ts";
 import type { Imported } from "./schemas.ts";
 

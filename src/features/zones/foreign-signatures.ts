@@ -4,15 +4,15 @@
  * read: a signer that has stopped lets them expire too, and without them nothing of the zone is valid.
  */
 
-import type { Memory } from "../../dataplane/memory.ts";
-import { nameToText } from "../../dns/names.ts";
-import { get32 } from "../../dns/sink.ts";
-import type { Symptom } from "../../documents/symptom.ts";
-import { SEGMENT_DIGEST } from "../../layout/gen/table.ts";
-import { zonesSignedElsewhere } from "../../table/find-zone.ts";
-import { currentEpoch, currentRoot } from "../../table/publish.ts";
-import { readZoneHeader } from "../../table/table-image.ts";
-import { zoneNode } from "../../table/zone-records.ts";
+import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { get32 } from "../../dns/protocol/sink.ts";
+import type { Memory } from "../../runtime/dataplane/memory.ts";
+import { zonesSignedElsewhere } from "../../serving/table/find-zone.ts";
+import { currentEpoch, currentRoot } from "../../serving/table/publish.ts";
+import { readZoneHeader } from "../../serving/table/table-image.ts";
+import { zoneNode } from "../../serving/table/zone-records.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
 
 /** Of the lifetime. Some signers renew as late as in its last tenth. */
 const WARN_SHARE = 1 / 20;

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Removes from the status of a zone what would show a caller with rights that another zone exists. */
 
-import { nameFromText } from "../../dns/names.ts";
-import type { ZoneStatus } from "../../documents/documents.ts";
-import { mayRead } from "../../http/rights.ts";
-import { rightsIn } from "../../resource/rights.ts";
-import type { Rights } from "../../resource/types.ts";
-import { chainEnd, filterZones } from "../../review/pointers.ts";
-import { zonesInTable } from "../../review/served-names.ts";
-import type { Host } from "../../service-host/service.ts";
-import { currentRoot } from "../../table/publish.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { chainEnd, filterZones } from "../../reconciler/review/pointers.ts";
+import { zonesInTable } from "../../reconciler/review/served-names.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { mayRead } from "../../runtime/http/rights.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import type { ZoneStatus } from "../../state/documents/documents.ts";
+import { rightsIn } from "../../steering/resource/rights.ts";
+import type { Rights } from "../../steering/resource/types.ts";
 
 type Aliases = NonNullable<ZoneStatus["aliases"]>;
 

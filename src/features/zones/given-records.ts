@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The records that a request brings for a whole zone, as RRsets or as the text of a zone file. */
 
-import { type Fault, severityOf } from "../../base/faults.ts";
-import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
-import { type Volume } from "../../base/volume.ts";
-import { Type, typeText } from "../../dns/iana.ts";
-import { isSubdomain, nameToText } from "../../dns/names.ts";
-import { type RecordNote, UNKNOWN } from "../../formats/records.ts";
-import type { FieldError, ProblemCode } from "../../http/problem.ts";
-import { estimateObjects } from "../../system/budget/estimates.ts";
-import { requireRoom } from "../../system/budget/room.ts";
-import { lookAhead } from "../../zone/ahead.ts";
-import { readSpelling } from "../../zone/aliases.ts";
-import { checkRecords } from "../../zone/check-records.ts";
-import { withNewlines } from "../../zone/encoding.ts";
-import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
-import { type RRset, recordLine } from "../../zone/records.ts";
-import { scanZone } from "../../zone/scan.ts";
-import { refusesZone } from "../../zone/strict.ts";
-import { measureVolume } from "../../zone/volume.ts";
+import { type Fault, severityOf } from "../../base/common/faults.ts";
+import { NEW_RECORDS_MAX } from "../../base/common/new-zone.ts";
+import { type Volume } from "../../base/common/volume.ts";
+import { estimateObjects } from "../../base/system/budget/estimates.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { type RecordNote, UNKNOWN } from "../../dns/formats/records.ts";
+import { Type, typeText } from "../../dns/protocol/iana.ts";
+import { isSubdomain, nameToText } from "../../dns/protocol/names.ts";
+import { lookAhead } from "../../dns/zone/ahead.ts";
+import { readSpelling } from "../../dns/zone/aliases.ts";
+import { checkRecords } from "../../dns/zone/check-records.ts";
+import { withNewlines } from "../../dns/zone/encoding.ts";
+import { indexZone, rrsetsOf } from "../../dns/zone/owner-index.ts";
+import { type RRset, recordLine } from "../../dns/zone/records.ts";
+import { scanZone } from "../../dns/zone/scan.ts";
+import { refusesZone } from "../../dns/zone/strict.ts";
+import { measureVolume } from "../../dns/zone/volume.ts";
+import type { FieldError, ProblemCode } from "../../runtime/http/problem.ts";
 import { limitWarnings } from "./changes/findings.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 

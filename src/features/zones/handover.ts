@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Has the rows of zones follow the files. A zone of the API is handed over to them once they name it and its
- * file is served, so that removing it there removes it. src/merge/settings/exported-zones.ts has the rules.
+ * file is served, so that removing it there removes it. src/state/merge/settings/exported-zones.ts has the rules.
  *
  * Until then, and while the files make a secondary or a forwarded zone of a zone with records, the
  * settings stay: a mistake in the files can be taken back, and the zone returns whole.
  */
 
-import { zoneAt } from "../../resource/changes.ts";
-import { putStoredZone } from "../../runtime-config/stored-zone-rows.ts";
-import type { Host } from "../../service-host/service.ts";
+import { putStoredZone } from "../../reconciler/desired/stored-zone-rows.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
 
 /** Zones of one transaction. */
 const BATCH_MAX = 2000;

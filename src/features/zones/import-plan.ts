@@ -7,27 +7,27 @@
  *                    its name servers with their addresses, steered names, and running ACME challenges.
  */
 
-import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
-import { steeredKind } from "../../compile/steered-owners.ts";
-import { Type } from "../../dns/iana.ts";
-import { equalName, lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { equalRdata } from "../../dns/rdata.ts";
-import type { Export } from "../../formats/convert.ts";
-import type { RecordNote } from "../../formats/records.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
-import { namesAt } from "../../resource/steered-names.ts";
-import { givesAddress } from "../../review/records.ts";
-import type { Host } from "../../service-host/service.ts";
-import { baseOf } from "../../store/zone-rows.ts";
-import { estimateObjects } from "../../system/budget/estimates.ts";
-import { requireRoom } from "../../system/budget/room.ts";
-import { orderChange, withWork } from "../../system/budget/work.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
-import { measureZone } from "../../table/zone-volume.ts";
-import { isSteeredAway } from "../../zone/exclusion.ts";
-import { equalRecords, type RRset, rrsetKey } from "../../zone/records.ts";
-import { typesOfKind } from "../../zone/steered.ts";
+import { NEW_RECORDS_MAX } from "../../base/common/new-zone.ts";
+import { estimateObjects } from "../../base/system/budget/estimates.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { orderChange, withWork } from "../../base/system/budget/work.ts";
+import type { Export } from "../../dns/formats/convert.ts";
+import type { RecordNote } from "../../dns/formats/records.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { equalName, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { equalRdata } from "../../dns/protocol/rdata.ts";
+import { isSteeredAway } from "../../dns/zone/exclusion.ts";
+import { equalRecords, type RRset, rrsetKey } from "../../dns/zone/records.ts";
+import { typesOfKind } from "../../dns/zone/steered.ts";
+import { steeredKind } from "../../reconciler/compile/steered-owners.ts";
+import { givesAddress } from "../../reconciler/review/records.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { copiedRRsets, sourceZone } from "../../serving/table/zone-records.ts";
+import { measureZone } from "../../serving/table/zone-volume.ts";
+import { baseOf } from "../../state/store/zone-rows.ts";
+import { namesAt } from "../../steering/resource/steered-names.ts";
 import { withoutChallenges } from "../acme/challenge.ts";
 import { convertExport, importedOf } from "./exports.ts";
 import {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The import into an existing zone. Its differences are an ordinary change of records. */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { NEW_ZONE_BODY_MAX } from "../../base/new-zone.ts";
-import { problemReply, type Reply } from "../../http/problem.ts";
-import { refuseWrite } from "../../http/rights.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { NEW_ZONE_BODY_MAX } from "../../base/common/new-zone.ts";
+import { attempts } from "../../base/system/attempts.ts";
+import { problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { refuseWrite } from "../../runtime/http/rights.ts";
 import {
   errorsReply,
   nameAuthor,
@@ -12,9 +13,8 @@ import {
   type RouteRequest,
   type RouteRow,
   routeOf,
-} from "../../http/route.ts";
-import { NAMESERVERS_MAX } from "../../resource/schema/schema-template.ts";
-import { attempts } from "../../system/attempts.ts";
+} from "../../runtime/http/route.ts";
+import { NAMESERVERS_MAX } from "../../steering/resource/schema/schema-template.ts";
 import { changing, doneReply, STATUSES } from "./records/record-routes.ts";
 import { domainName } from "./records/record-sets.ts";
 import { type changeQuery, serialOf, textFields, withApex, zoneParam } from "./requests.ts";

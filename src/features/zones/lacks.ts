@@ -4,13 +4,18 @@
  * The warnings name no file, since the caller may be a customer.
  */
 
-import { listText } from "../../base/list-text.ts";
+import { listText } from "../../base/common/list-text.ts";
 import { getCluster } from "../../cluster/access.ts";
-import type { SharedNote, Survey, SurveyPart, SurveyQuestion } from "../../documents/survey.ts";
-import { findSparedKeys, fingerprintOf } from "../../reload/keyring.ts";
-import { listZoneKeys } from "../../resource/key-uses.ts";
-import type { TsigKey, Zone } from "../../resource/types.ts";
-import type { Host } from "../../service-host/service.ts";
+import { findSparedKeys, fingerprintOf } from "../../reconciler/reload/keyring.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type {
+  SharedNote,
+  Survey,
+  SurveyPart,
+  SurveyQuestion,
+} from "../../state/documents/survey.ts";
+import { listZoneKeys } from "../../steering/resource/key-uses.ts";
+import type { TsigKey, Zone } from "../../steering/resource/types.ts";
 
 const NAMED_MAX = 5;
 

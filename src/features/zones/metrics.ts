@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The metrics of single zones and of catalogs. */
-import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import { nameToText } from "../../dns/names.ts";
-import type { CatalogStatus } from "../../runtime-config/catalogs.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { MetricName } from "../../telemetry/metric-rows/index.ts";
-import { type Family, family } from "../../telemetry/metrics.ts";
+
+import { nameToText } from "../../dns/protocol/names.ts";
+import type { CatalogStatus } from "../../reconciler/desired/catalogs.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
 
 /** Of the zones whose answers are counted one by one, which bounds the number of series. */
 export function zoneFamilies(

@@ -4,19 +4,19 @@
  * none. They are checked like a zone file, so a zone that is accepted can be compiled.
  */
 
-import { steeredIndex } from "../../compile/steered-owners.ts";
-import { isMetaType, Type, typeText } from "../../dns/iana.ts";
-import { equalName, nameFromText, nameToText, ROOT_NAME } from "../../dns/names.ts";
-import { rdataFromText } from "../../dns/rdata-text.ts";
-import type { RecordNote } from "../../formats/records.ts";
-import { zoneTemplateFields } from "../../resource/schema/schema-template.ts";
-import type { ZoneTemplate } from "../../resource/types.ts";
-import { nextCount } from "../../store/transaction.ts";
-import { AS_NAMED, AS_STORED, checkRecords } from "../../zone/check-records.ts";
-import { linesOf } from "../../zone/master.ts";
-import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
-import { equalRecords, type RRset, zoneOfRRsets } from "../../zone/records.ts";
-import { serialNewer, soaSerial, soaWithSerial } from "../../zone/serial.ts";
+import type { RecordNote } from "../../dns/formats/records.ts";
+import { isMetaType, Type, typeText } from "../../dns/protocol/iana.ts";
+import { equalName, nameFromText, nameToText, ROOT_NAME } from "../../dns/protocol/names.ts";
+import { rdataFromText } from "../../dns/protocol/rdata-text.ts";
+import { AS_NAMED, AS_STORED, checkRecords } from "../../dns/zone/check-records.ts";
+import { linesOf } from "../../dns/zone/master.ts";
+import { indexZone, rrsetsOf } from "../../dns/zone/owner-index.ts";
+import { equalRecords, type RRset, zoneOfRRsets } from "../../dns/zone/records.ts";
+import { serialNewer, soaSerial, soaWithSerial } from "../../dns/zone/serial.ts";
+import { steeredIndex } from "../../reconciler/compile/steered-owners.ts";
+import { nextCount } from "../../state/store/transaction.ts";
+import { zoneTemplateFields } from "../../steering/resource/schema/schema-template.ts";
+import type { ZoneTemplate } from "../../steering/resource/types.ts";
 import { givenRecords, INVALID, refusalOf, warningsOf } from "./given-records.ts";
 import { isAscii, notAscii } from "./records/record-data.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";

@@ -10,19 +10,19 @@
 import { createReadStream, createWriteStream, rmSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import type { Fault } from "../../base/faults.ts";
-import { compileZone, readZone } from "../../compile/zone.ts";
-import { loadConfig } from "../../config/load.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import type { ZoneStatus } from "../../documents/documents.ts";
-import type { SteeredNames } from "../../resource/types.ts";
-import { withStored } from "../../runtime-config/stored-steering.ts";
-import { defaultCountryFile } from "../../system/default-country.ts";
-import { createScratchFolder } from "../../system/scratch.ts";
-import type { Refusal } from "../../terminal/actions.ts";
-import { diffZones } from "../../zone/diff.ts";
-import { diffLines } from "../../zone/master.ts";
-import { scanZone } from "../../zone/scan.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { createScratchFolder } from "../../base/system/scratch.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { diffZones } from "../../dns/zone/diff.ts";
+import { diffLines } from "../../dns/zone/master.ts";
+import { scanZone } from "../../dns/zone/scan.ts";
+import { compileZone, readZone } from "../../reconciler/compile/zone.ts";
+import { withStored } from "../../reconciler/desired/stored-steering.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { loadConfig } from "../../state/config/load.ts";
+import type { ZoneStatus } from "../../state/documents/documents.ts";
+import type { SteeredNames } from "../../steering/resource/types.ts";
 
 /** The result of checking a master file. */
 export interface ZoneReport {

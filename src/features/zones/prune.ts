@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The policies, pools, probes and POPs that a deleted zone leaves without a user. */
-import { resourceText } from "../../resource/overlay/keys.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { Transaction } from "../../store/transaction.ts";
+
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { Transaction } from "../../state/store/transaction.ts";
+import { resourceText } from "../../steering/resource/overlay/keys.ts";
 import { service as resourceService } from "../resources/service.ts";
 import { refused, type ZoneFailure, type ZoneOptions } from "./resource.ts";
 

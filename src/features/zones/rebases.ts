@@ -4,9 +4,10 @@
  * committed, and the rows are merged with it. Every member of a cluster tries that, and the
  * first one succeeds. The next change of the zone would do it too (P3 of prepare.ts), but may never come.
  */
-import type { Host } from "../../service-host/service.ts";
-import { putFile, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
-import { serialNewer } from "../../zone/serial.ts";
+
+import { serialNewer } from "../../dns/zone/serial.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { putFile, readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
 
 /** Zones at a time: a revision may change all files. */
 const RUNNING_MAX = 256;

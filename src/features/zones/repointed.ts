@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The part of the review of records that needs policies and health, which the transfer thread lacks. */
-import type { Repointed } from "../../base/chain-end.ts";
-import type { ZoneChange } from "../../dataplane/transfer-link.ts";
-import { presentHealth } from "../../planning/lost-addresses.ts";
-import { withZones, zoneAt } from "../../resource/changes.ts";
-import { reviewRepointed } from "../../review/addresses.ts";
-import type { Host } from "../../service-host/service.ts";
+import type { Repointed } from "../../base/common/chain-end.ts";
+import { reviewRepointed } from "../../reconciler/review/addresses.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { ZoneChange } from "../../runtime/dataplane/transfer-link.ts";
+import { presentHealth } from "../../steering/planning/lost-addresses.ts";
+import { withZones, zoneAt } from "../../steering/resource/changes.ts";
 import type { ReviewedResult } from "./changes/review.ts";
 
 /** A change that was refused only to be judged here is sent again if it does no harm. */

@@ -2,10 +2,10 @@
 /** What the routes of zones and records have in common: the zone in the path, dry runs and If-Match. */
 import { domainToUnicode } from "node:url";
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { fieldReply, type Reply } from "../../http/problem.ts";
-import { one, type RouteRequest } from "../../http/route.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { fieldReply, type Reply } from "../../runtime/http/problem.ts";
+import { one, type RouteRequest } from "../../runtime/http/route.ts";
 
 export const zoneParam = { zone: "Name of the zone; the final dot may be left out." };
 

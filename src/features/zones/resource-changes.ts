@@ -13,31 +13,37 @@
 
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
-import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { signingOf } from "../../config/node/section.ts";
-import { nameFromText } from "../../dns/names.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
-import { hasSameRole, withEdit } from "../../merge/settings/field-changes.ts";
-import { withFields } from "../../merge/settings/fields.ts";
-import { afterDeletion, changedFields, deletionIn } from "../../merge/settings/home.ts";
-import { withZones, zoneAt } from "../../resource/changes.ts";
-import { requirementText } from "../../resource/issues.ts";
-import { keyText } from "../../resource/overlay/keys.ts";
-import { type Path, valueAt } from "../../resource/place.ts";
-import { isToBeSigned } from "../../resource/signing.ts";
-import type { Zone } from "../../resource/types.ts";
-import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
+import { NEW_RECORDS_MAX } from "../../base/common/new-zone.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { estimateNewZone } from "../../base/system/budget/estimates.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { orderChange, withWork } from "../../base/system/budget/work.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
 import {
   decodeStoredZone,
   putStoredZone,
   type StoredZone,
   ZONES_SCOPE,
-} from "../../runtime-config/stored-zone-rows.ts";
-import type { Host } from "../../service-host/service.ts";
-import { budgetExcess, budgetOf } from "../../sign/budget.ts";
-import { STEERING_SCOPE } from "../../store/steering-rows.ts";
-import { decodeCounter, encodeCounter, type Range, type Write } from "../../store/transaction.ts";
+} from "../../reconciler/desired/stored-zone-rows.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
+import { budgetExcess, budgetOf } from "../../serving/sign/budget.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { copiedRRsets, sourceZone } from "../../serving/table/zone-records.ts";
+import { measureZone } from "../../serving/table/zone-volume.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import { hasSameRole, withEdit } from "../../state/merge/settings/field-changes.ts";
+import { withFields } from "../../state/merge/settings/fields.ts";
+import { afterDeletion, changedFields, deletionIn } from "../../state/merge/settings/home.ts";
+import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
+import {
+  decodeCounter,
+  encodeCounter,
+  type Range,
+  type Write,
+} from "../../state/store/transaction.ts";
 import {
   LAST_SERIALS_SCOPE,
   readZoneHead,
@@ -45,15 +51,14 @@ import {
   writesOfNewZone,
   writesOfRemovedZone,
   zoneScope,
-} from "../../store/zone-rows.ts";
-import { estimateNewZone } from "../../system/budget/estimates.ts";
-import { requireRoom } from "../../system/budget/room.ts";
-import { orderChange, withWork } from "../../system/budget/work.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
-import { measureZone } from "../../table/zone-volume.ts";
-import type { RRset } from "../../zone/records.ts";
-import { serialNewer } from "../../zone/serial.ts";
+} from "../../state/store/zone-rows.ts";
+import { withZones, zoneAt } from "../../steering/resource/changes.ts";
+import { requirementText } from "../../steering/resource/issues.ts";
+import { keyText } from "../../steering/resource/overlay/keys.ts";
+import { type Path, valueAt } from "../../steering/resource/place.ts";
+import { isToBeSigned } from "../../steering/resource/signing.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import { decodeSettings, hasPrimaries } from "../../steering/resource/zone-settings.ts";
 import { measureGiven } from "./given-records.ts";
 import { DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
 import { prepareOrphans } from "./prune.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth zone add`, `import`, `set`, `settings` and `remove`. Their handlers are in resource-run.ts. */
-import { must, nameCheck } from "../../terminal/checks.ts";
-import { lazy, type Verb } from "../../terminal/command.ts";
-import { type ArgumentRow, type OptionRow, ofServer } from "../../terminal/verb-rows.ts";
+import { must, nameCheck } from "../../runtime/terminal/checks.ts";
+import { lazy, type Verb } from "../../runtime/terminal/command.ts";
+import { type ArgumentRow, type OptionRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import type { ZoneActions } from "./run.ts";
 
 export const apex: ArgumentRow = {

@@ -7,24 +7,24 @@
  *                    has such a server, such a zone is not deleted, created again or given other settings.
  */
 
-import { listAbsent } from "../../base/absent-text.ts";
-import { listText } from "../../base/list-text.ts";
-import { sameValue } from "../../base/same-value.ts";
+import { listAbsent } from "../../base/common/absent-text.ts";
+import { listText } from "../../base/common/list-text.ts";
+import { sameValue } from "../../base/common/same-value.ts";
 import { getCluster } from "../../cluster/access.ts";
-import type { RecordNote } from "../../formats/records.ts";
-import { createReadTest } from "../../http/rights.ts";
-import { zoneAt } from "../../resource/changes.ts";
-import { isToBeSigned } from "../../resource/signing.ts";
-import type { Zone } from "../../resource/types.ts";
-import { type AliasTargets, listAliasTargets } from "../../review/aliases.ts";
-import type { Committed, Prepared } from "../../runtime-config/store.ts";
-import { ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
-import type { Host } from "../../service-host/service.ts";
-import { canKeep, withHistory } from "../../store/history-rows.ts";
-import { describeDsOnRemoval } from "../../store/own-ds-rows.ts";
-import { type Range, type Write } from "../../store/transaction.ts";
-import { zoneScope } from "../../store/zone-rows.ts";
-import type { RRset } from "../../zone/records.ts";
+import type { RecordNote } from "../../dns/formats/records.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { Committed, Prepared } from "../../reconciler/desired/store.ts";
+import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
+import { type AliasTargets, listAliasTargets } from "../../reconciler/review/aliases.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { createReadTest } from "../../runtime/http/rights.ts";
+import { canKeep, withHistory } from "../../state/store/history-rows.ts";
+import { describeDsOnRemoval } from "../../state/store/own-ds-rows.ts";
+import { type Range, type Write } from "../../state/store/transaction.ts";
+import { zoneScope } from "../../state/store/zone-rows.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { isToBeSigned } from "../../steering/resource/signing.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 import { limitWarnings } from "./changes/findings.ts";
 import { privacyWarnings, secretWarnings, signingWarnings } from "./lacks.ts";
 import { contentsOf } from "./new-records.ts";

@@ -4,46 +4,49 @@
  * zones, and the entry in the history from which `azimuth undo` restores the zone.
  */
 
-import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
-import { sameValue } from "../../base/same-value.ts";
-import { Type } from "../../dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { createReadTest, type Holder, mayRead, refuseWrite } from "../../http/rights.ts";
-import { nameAuthor } from "../../http/route.ts";
-import { reviewAliasesOfZones, reviewCnamesOfRemoval } from "../../live-review/aliases.ts";
-import type { Hidden } from "../../live-review/rollout.ts";
-import { parentOf, zoneAbove, zoneAt } from "../../resource/changes.ts";
-import { keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
-import { writtenName } from "../../resource/overlay/view.ts";
-import { isPrimary } from "../../resource/roles.ts";
-import { countNames, namesIn } from "../../resource/steered-names.ts";
-import type { DesiredState, Zone } from "../../resource/types.ts";
-import { steeredTypes } from "../../review/addresses.ts";
-import { createHiddenNames } from "../../review/hidden-names.ts";
-import { NEEDS_FORCE } from "../../review/records.ts";
-import { servedNames } from "../../review/served-names.ts";
+import { NEW_RECORDS_MAX } from "../../base/common/new-zone.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { isSteeredAway } from "../../dns/zone/exclusion.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { soaWithSerial } from "../../dns/zone/serial.ts";
+import {
+  reviewAliasesOfZones,
+  reviewCnamesOfRemoval,
+} from "../../reconciler/live-review/aliases.ts";
+import type { Hidden } from "../../reconciler/live-review/rollout.ts";
+import { steeredTypes } from "../../reconciler/review/addresses.ts";
+import { createHiddenNames } from "../../reconciler/review/hidden-names.ts";
+import { NEEDS_FORCE } from "../../reconciler/review/records.ts";
+import { servedNames } from "../../reconciler/review/served-names.ts";
 import {
   endedCatalogs,
   hiddenText,
   idleSettings,
   reviewZones,
   trustWarnings,
-} from "../../review/zones.ts";
-import type { Host } from "../../service-host/service.ts";
+} from "../../reconciler/review/zones.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { createReadTest, type Holder, mayRead, refuseWrite } from "../../runtime/http/rights.ts";
+import { nameAuthor } from "../../runtime/http/route.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceZone, zoneRRsets } from "../../serving/table/zone-records.ts";
 import {
   type FormerResource,
   formerNotes,
   formerSets,
   type HistoryEntry,
-} from "../../store/history-rows.ts";
-import { STEERING_SCOPE, withRows } from "../../store/steering-rows.ts";
-import type { Write } from "../../store/transaction.ts";
-import { readRRsetRows, zoneScope } from "../../store/zone-rows.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { sourceZone, zoneRRsets } from "../../table/zone-records.ts";
-import { isSteeredAway } from "../../zone/exclusion.ts";
-import type { RRset } from "../../zone/records.ts";
-import { soaWithSerial } from "../../zone/serial.ts";
+} from "../../state/store/history-rows.ts";
+import { STEERING_SCOPE, withRows } from "../../state/store/steering-rows.ts";
+import type { Write } from "../../state/store/transaction.ts";
+import { readRRsetRows, zoneScope } from "../../state/store/zone-rows.ts";
+import { parentOf, zoneAbove, zoneAt } from "../../steering/resource/changes.ts";
+import { keyText, NO_OVERRIDES } from "../../steering/resource/overlay/keys.ts";
+import { writtenName } from "../../steering/resource/overlay/view.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import { countNames, namesIn } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import {
   describeZone,
   refused,

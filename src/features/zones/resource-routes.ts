@@ -6,12 +6,12 @@
  * record does not fail a change of the settings.
  */
 import * as z from "zod";
-import { deferStrictObject } from "../../base/deferred-object.ts";
-import { NEW_ZONE_BODY_MAX } from "../../base/new-zone.ts";
-import { nameFromText } from "../../dns/names.ts";
-import { tagsIn } from "../../http/condition.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { refuseManage } from "../../http/rights.ts";
+import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { NEW_ZONE_BODY_MAX } from "../../base/common/new-zone.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { tagsIn } from "../../runtime/http/condition.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import { refuseManage } from "../../runtime/http/rights.ts";
 import {
   CHANGED,
   errorsReply,
@@ -20,9 +20,9 @@ import {
   type RouteRequest,
   type RouteRow,
   routeOf,
-} from "../../http/route.ts";
-import { NAMESERVERS_MAX } from "../../resource/schema/schema-template.ts";
-import type { ZoneSettings } from "../../resource/zone-settings.ts";
+} from "../../runtime/http/route.ts";
+import { NAMESERVERS_MAX } from "../../steering/resource/schema/schema-template.ts";
+import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import { isAscii, notAscii } from "./records/record-data.ts";
 import { dataShape, domainName, namedShape, readSets } from "./records/record-sets.ts";
 import {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth zone add`, `import`, `set`, `settings` and `remove`. */
-import { ZONE_FILE } from "../../base/new-zone.ts";
-import { reasonOf } from "../../base/reason.ts";
-import { type Call, type Outcome, pathOf, withServer } from "../../terminal/command.ts";
-import { askForChange } from "../../terminal/confirm.ts";
-import { ask, type Question } from "../../terminal/request.ts";
-import { cell, listText, printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { ZONE_FILE } from "../../base/common/new-zone.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { type Call, type Outcome, pathOf, withServer } from "../../runtime/terminal/command.ts";
+import { askForChange } from "../../runtime/terminal/confirm.ts";
+import { ask, type Question } from "../../runtime/terminal/request.ts";
+import { cell, listText, printable } from "../../runtime/terminal/table.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
 import { differenceText } from "./records/record-run.ts";
 import { type ZoneActions, zonePath } from "./run.ts";
 import {

@@ -5,22 +5,22 @@
  */
 
 import { hash } from "node:crypto";
-import { type Role } from "../../documents/roles.ts";
-import type { Converted } from "../../formats/convert.ts";
-import type { RecordNote } from "../../formats/records.ts";
-import type { FieldError } from "../../http/problem.ts";
-import type { Holder } from "../../http/rights.ts";
-import { shownSettings } from "../../merge/settings/field-changes.ts";
-import { remoteAt } from "../../resource/address-remote.ts";
-import { resourceOf } from "../../resource/changes.ts";
-import { isSecondary } from "../../resource/roles.ts";
-import { printServer } from "../../resource/server-address.ts";
-import type { SteeredNames, Zone } from "../../resource/types.ts";
-import type { ZoneSettings } from "../../resource/zone-settings.ts";
-import type { StoredZone } from "../../runtime-config/stored-zone-rows.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { Transaction } from "../../store/transaction.ts";
-import type { RRset } from "../../zone/records.ts";
+import type { Converted } from "../../dns/formats/convert.ts";
+import type { RecordNote } from "../../dns/formats/records.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { StoredZone } from "../../reconciler/desired/stored-zone-rows.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { FieldError } from "../../runtime/http/problem.ts";
+import type { Holder } from "../../runtime/http/rights.ts";
+import { type Role } from "../../state/documents/roles.ts";
+import { shownSettings } from "../../state/merge/settings/field-changes.ts";
+import type { Transaction } from "../../state/store/transaction.ts";
+import { remoteAt } from "../../steering/resource/address-remote.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
+import { printServer } from "../../steering/resource/server-address.ts";
+import type { SteeredNames, Zone } from "../../steering/resource/types.ts";
+import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { ResourceDocument } from "./schemas.ts";
 
 /** The parts of a zone that the API can change, other than its records. */

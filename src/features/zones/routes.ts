@@ -2,11 +2,16 @@
 /** Routes for zones: their list, their files, and actions on one zone. It collects the other routes too. */
 
 import * as z from "zod";
-import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { type ZoneAction, type ZoneStatus, zoneActions } from "../../documents/documents.ts";
-import { longPageReply, pageQuery } from "../../http/paging.ts";
-import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "../../http/problem.ts";
-import { accessTo, createReadTest, mayCreateZones, mayRead } from "../../http/rights.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { longPageReply, pageQuery } from "../../runtime/http/paging.ts";
+import {
+  fieldReply,
+  jsonReply,
+  problemReply,
+  type Reply,
+  textReply,
+} from "../../runtime/http/problem.ts";
+import { accessTo, createReadTest, mayCreateZones, mayRead } from "../../runtime/http/rights.ts";
 import {
   CHANGED,
   list,
@@ -16,10 +21,11 @@ import {
   type RouteRequest,
   type RouteRow,
   routeOf,
-} from "../../http/route.ts";
-import { createTurns } from "../../http/turns.ts";
-import { inSlices } from "../../http/work-queue.ts";
-import type { SteeredName } from "../../resource/types.ts";
+} from "../../runtime/http/route.ts";
+import { createTurns } from "../../runtime/http/turns.ts";
+import { inSlices } from "../../runtime/http/work-queue.ts";
+import { type ZoneAction, type ZoneStatus, zoneActions } from "../../state/documents/documents.ts";
+import type { SteeredName } from "../../steering/resource/types.ts";
 import { importRoutes } from "./import-routes.ts";
 import { recordRoutes } from "./records/record-routes.ts";
 import { searchRoutes } from "./records/search-routes.ts";

@@ -6,15 +6,20 @@
  * for an error. If no server answers, the code is 3, as for all commands.
  */
 import { createReadStream } from "node:fs";
-import { hasError } from "../../base/faults.ts";
-import { fileFields } from "../../base/new-zone.ts";
-import type { ZoneAction, ZoneStatus } from "../../documents/documents.ts";
-import { jsonText, printFaults, refuse, type VerbContext } from "../../terminal/context.ts";
-import { faultsDocument, reportFaults } from "../../terminal/report.ts";
-import { ask, fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";
-import { paint, printable } from "../../terminal/table.ts";
-import { isColoured } from "../../terminal/terminal.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { hasError } from "../../base/common/faults.ts";
+import { fileFields } from "../../base/common/new-zone.ts";
+import { jsonText, printFaults, refuse, type VerbContext } from "../../runtime/terminal/context.ts";
+import { faultsDocument, reportFaults } from "../../runtime/terminal/report.ts";
+import {
+  ask,
+  fetchDocument,
+  printUnreadable,
+  type ServerContext,
+} from "../../runtime/terminal/request.ts";
+import { paint, printable } from "../../runtime/terminal/table.ts";
+import { isColoured } from "../../runtime/terminal/terminal.ts";
+import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
+import type { ZoneAction, ZoneStatus } from "../../state/documents/documents.ts";
 import type { CheckRequest, DiffRequest, MasterFile, ZoneDiffReport } from "./offline.ts";
 import { steeredText, zonesText, zoneText } from "./text.ts";
 

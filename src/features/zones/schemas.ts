@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The settings, attributes and found records of a zone as clients write and read them. */
 import * as z from "zod";
-import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
-import type { Plain } from "../../base/plain.ts";
-import { recordSetShape, zoneVersionShape } from "../../documents/schemas.ts";
-import { reference } from "../../resource/fields.ts";
-import { LIST_MAX, transferShape } from "../../resource/schema/schema-transfer.ts";
+import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
+import type { Plain } from "../../base/common/plain.ts";
+import { recordSetShape, zoneVersionShape } from "../../state/documents/schemas.ts";
+import { reference } from "../../steering/resource/fields.ts";
+import { LIST_MAX, transferShape } from "../../steering/resource/schema/schema-transfer.ts";
 
 const ATTRIBUTES_MAX = 64;
 

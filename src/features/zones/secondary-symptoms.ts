@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones whose secondaries do not get what this server answers with, for the list of troubles. */
-import type { Symptom } from "../../documents/symptom.ts";
-import { listUnraisedSerials } from "../../job-loop/unraised-serials.ts";
-import type { Host } from "../../service-host/service.ts";
+
+import { listUnraisedSerials } from "../../reconciler/jobs/unraised-serials.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
 
 const RESTEERED = "its steered names have other records, but the serial is the same";
 

@@ -11,11 +11,11 @@
  * NOTIFY that one of them has missed.
  */
 
-import { hashText, mixHash } from "../../base/hash.ts";
-import type { NotifiedZones, SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import type { Note, SerialsQuestion, Survey, SurveyPart } from "../../documents/survey.ts";
-import type { SerialDifference } from "../../revision/served.ts";
-import { serialNewer } from "../../zone/serial.ts";
+import { hashText, mixHash } from "../../base/common/hash.ts";
+import { serialNewer } from "../../dns/zone/serial.ts";
+import type { NotifiedZones, SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import type { Note, SerialsQuestion, Survey, SurveyPart } from "../../state/documents/survey.ts";
+import type { SerialDifference } from "../../state/revision/served.ts";
 
 const BUCKETS = 256;
 /** A comparison takes buckets until it has so many zones to check again, and so many others. */

@@ -4,13 +4,13 @@
  * of the zone or other zones. So a dry run lacks them.
  */
 
-import { childZones } from "../../live-review/signing.ts";
-import type { Rights } from "../../resource/types.ts";
-import { type AliasTargets, failingAliases } from "../../review/aliases.ts";
-import { isSigned, withChildren } from "../../review/signed-zones.ts";
-import { servedSource, signingFindings } from "../../review/signing.ts";
-import type { Host } from "../../service-host/service.ts";
-import { currentRoot } from "../../table/publish.ts";
+import { childZones } from "../../reconciler/live-review/signing.ts";
+import { type AliasTargets, failingAliases } from "../../reconciler/review/aliases.ts";
+import { isSigned, withChildren } from "../../reconciler/review/signed-zones.ts";
+import { servedSource, signingFindings } from "../../reconciler/review/signing.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import type { Rights } from "../../steering/resource/types.ts";
 import { limitAliases } from "./foreign-zones.ts";
 
 export function findFailingAliases(

@@ -5,9 +5,17 @@
  * beside this one. Those that only a request needs are imported on first use.
  */
 
-import type { AliasEffects } from "../../base/alias-id.ts";
-import { rowsAfter } from "../../base/sorted-list.ts";
-import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
+import type { AliasEffects } from "../../base/common/alias-id.ts";
+import { rowsAfter } from "../../base/common/sorted-list.ts";
+import { serialAdd } from "../../dns/zone/serial.ts";
+import { reviewAliases } from "../../reconciler/live-review/aliases.ts";
+import { changedTypes } from "../../reconciler/live-review/rollout.ts";
+import { listAliasTargets } from "../../reconciler/review/aliases.ts";
+import { concernsSigning } from "../../reconciler/review/signed-zones.ts";
+import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import type { SecondaryStatus, ZoneChange } from "../../runtime/dataplane/transfer-link.ts";
+import { createReadTest } from "../../runtime/http/rights.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import type {
   ChangeResult,
   Condition,
@@ -15,21 +23,13 @@ import type {
   RecordsQuery,
   ZoneAction,
   ZoneStatus,
-} from "../../documents/documents.ts";
-import { createReadTest } from "../../http/rights.ts";
-import { finishInSlices } from "../../http/work-queue.ts";
-import { reviewAliases } from "../../live-review/aliases.ts";
-import { changedTypes } from "../../live-review/rollout.ts";
-import { apexOf } from "../../resource/changes.ts";
-import { namesIn } from "../../resource/steered-names.ts";
-import type { Rights, SteeredName } from "../../resource/types.ts";
-import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
-import { listAliasTargets } from "../../review/aliases.ts";
-import { concernsSigning } from "../../review/signed-zones.ts";
-import { defineService, type Host, type Service } from "../../service-host/service.ts";
-import type { Lag } from "../../store/progress.ts";
-import { zoneScope } from "../../store/zone-rows.ts";
-import { serialAdd } from "../../zone/serial.ts";
+} from "../../state/documents/documents.ts";
+import type { Lag } from "../../state/store/progress.ts";
+import { zoneScope } from "../../state/store/zone-rows.ts";
+import { apexOf } from "../../steering/resource/changes.ts";
+import { namesIn } from "../../steering/resource/steered-names.ts";
+import type { Rights, SteeredName } from "../../steering/resource/types.ts";
+import { TEMPLATE_TTL_SECS } from "../../steering/resource/zone-settings.ts";
 import { createZoneActions } from "./actions.ts";
 import { createClusterSecondaries } from "./cluster-secondaries.ts";
 import { createExchanges } from "./exchange.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Other settings, such as `dnssec: on`, may have a zone compiled or signed again although no record has changed. */
 
-import { isToBeSigned } from "../../resource/signing.ts";
-import type { StoreChanges } from "../../runtime-config/store.ts";
-import { ZONES_SCOPE } from "../../runtime-config/stored-zone-rows.ts";
-import type { Host } from "../../service-host/service.ts";
-import type { Lag } from "../../store/progress.ts";
+import type { StoreChanges } from "../../reconciler/desired/store.ts";
+import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { Lag } from "../../state/store/progress.ts";
+import { isToBeSigned } from "../../steering/resource/signing.ts";
 
 /** Each report goes to all servers. More zones at once come from an export, for which no request waits. */
 const FOLLOWED_MAX = 100;

@@ -13,9 +13,9 @@
  *            may wake a few other zones too.
  */
 
-import { hashText, mixHash } from "../../base/hash.ts";
-import type { NotifiedZones } from "../../dataplane/transfer-link.ts";
-import type { NotifiedQuestion, Survey } from "../../documents/survey.ts";
+import { hashText, mixHash } from "../../base/common/hash.ts";
+import type { NotifiedZones } from "../../runtime/dataplane/transfer-link.ts";
+import type { NotifiedQuestion, Survey } from "../../state/documents/survey.ts";
 
 /** So many usual names take about as much room as the bitmap. */
 const NAMED_MAX = 100;

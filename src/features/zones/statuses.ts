@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The state of a zone, as the list of zones shows it. */
 
-import { errorsFirst } from "../../base/faults.ts";
-import { readersEnd } from "../../dataplane/reader-counts.ts";
-import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import { answersByZone } from "../../dataplane/zone-tallies.ts";
-import { nameToText } from "../../dns/names.ts";
-import type { ZoneStatus } from "../../documents/documents.ts";
-import { phaseOf } from "../../reconcile/serving.ts";
-import { countNames, namesIn } from "../../resource/steered-names.ts";
-import type { Zone } from "../../resource/types.ts";
-import type { CatalogStatus } from "../../runtime-config/catalogs.ts";
-import { faultLine } from "../../runtime-config/unserved-text.ts";
-import type { Host } from "../../service-host/service.ts";
+import { errorsFirst } from "../../base/common/faults.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { phaseOf } from "../../reconciler/core/serving.ts";
+import type { CatalogStatus } from "../../reconciler/desired/catalogs.ts";
+import { faultLine } from "../../reconciler/desired/unserved-text.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { readersEnd } from "../../runtime/dataplane/reader-counts.ts";
+import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import { answersByZone } from "../../runtime/dataplane/zone-tallies.ts";
+import type { ZoneStatus } from "../../state/documents/documents.ts";
+import { countNames, namesIn } from "../../steering/resource/steered-names.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 import { findOrigin } from "./resource.ts";
 
 type Secondaries = ReadonlyMap<string, SecondaryStatus>;

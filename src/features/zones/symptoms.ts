@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones that are not served as they should be, for the list of troubles. */
-import { mainFault } from "../../base/faults.ts";
-import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import { type Symptoms, warned } from "../../documents/symptom.ts";
-import { phaseOf } from "../../reconcile/serving.ts";
-import { isAwaited } from "../../reconcile/state.ts";
-import { faultText } from "../../runtime-config/unserved-text.ts";
-import type { Host } from "../../service-host/service.ts";
+import { mainFault } from "../../base/common/faults.ts";
+import { phaseOf } from "../../reconciler/core/serving.ts";
+import { isAwaited } from "../../reconciler/core/state.ts";
+import { faultText } from "../../reconciler/desired/unserved-text.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import { type Symptoms, warned } from "../../state/documents/symptom.ts";
 
 /** Zones between two pauses. The number of pauses also decides how soon the next look begins. */
 const STEP = 10;

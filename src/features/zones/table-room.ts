@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds before a zone is created or signed whether the table has room for it. */
 
-import { nameFromText } from "../../dns/names.ts";
-import { isToBeSigned } from "../../resource/signing.ts";
-import type { Zone } from "../../resource/types.ts";
-import type { Host } from "../../service-host/service.ts";
-import { sourceAt } from "../../table/find-zone.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { Host } from "../../reconciler/service-host/service.ts";
+import { sourceAt } from "../../serving/table/find-zone.ts";
 import {
   describeShortage,
   estimateNewZone,
   estimateSigning,
   measureRoom,
-} from "../../table/room.ts";
-import { headerOf } from "../../table/table-image.ts";
-import type { RRset } from "../../zone/records.ts";
+} from "../../serving/table/room.ts";
+import { headerOf } from "../../serving/table/table-image.ts";
+import { isToBeSigned } from "../../steering/resource/signing.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 
 /** `sets` are the records of a new primary. Null if the zone fits. */
 export function findZoneShortage(

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones of a running server, all in a table or one in detail, as text for people. */
-import { type AbsentServers, absentLines } from "../../base/absent-text.ts";
-import type { ZoneStatus } from "../../documents/documents.ts";
-import type { ChangeFlags } from "../../terminal/confirm.ts";
-import { faultLines, state } from "../../terminal/state-text.ts";
-import { type Cell, cell, listText, printable, tableText } from "../../terminal/table.ts";
+import { type AbsentServers, absentLines } from "../../base/common/absent-text.ts";
+import type { ChangeFlags } from "../../runtime/terminal/confirm.ts";
+import { faultLines, state } from "../../runtime/terminal/state-text.ts";
+import { type Cell, cell, listText, printable, tableText } from "../../runtime/terminal/table.ts";
+import type { ZoneStatus } from "../../state/documents/documents.ts";
 
 /** `now`: UNIX time in milliseconds, for ages. */
 export function zoneText(zone: ZoneStatus, now: number, colour: boolean): string {

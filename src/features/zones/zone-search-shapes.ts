@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The search for zones as clients write it, and its result. */
 import * as z from "zod";
-import { deferLooseObject, deferStrictObject } from "../../base/deferred-object.ts";
-import type { Plain } from "../../base/plain.ts";
-import { zoneShape } from "../../documents/schema-zone.ts";
+import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
+import type { Plain } from "../../base/common/plain.ts";
+import { zoneShape } from "../../state/documents/schema-zone.ts";
 
 const count = z.int().nonnegative();
 const { shape } = zoneShape;

@@ -6,15 +6,15 @@
  * A status is made only for the zones of one page.
  */
 import { domainToASCII } from "node:url";
-import { severityOf } from "../../base/faults.ts";
-import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import type { ZoneStatus } from "../../documents/documents.ts";
-import { phaseOf } from "../../reconcile/serving.ts";
-import { isPrimary, isSecondary } from "../../resource/roles.ts";
-import { isToBeSigned } from "../../resource/signing.ts";
-import type { Zone } from "../../resource/types.ts";
-import { faultLine } from "../../runtime-config/unserved-text.ts";
-import type { Host, ZoneTrouble } from "../../service-host/service.ts";
+import { severityOf } from "../../base/common/faults.ts";
+import { phaseOf } from "../../reconciler/core/serving.ts";
+import { faultLine } from "../../reconciler/desired/unserved-text.ts";
+import type { Host, ZoneTrouble } from "../../reconciler/service-host/service.ts";
+import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
+import type { ZoneStatus } from "../../state/documents/documents.ts";
+import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
+import { isToBeSigned } from "../../steering/resource/signing.ts";
+import type { Zone } from "../../steering/resource/types.ts";
 import { unicodeOf } from "./requests.ts";
 import { createStatuses } from "./statuses.ts";
 import type { FoundZones, SearchQuery } from "./zone-search-shapes.ts";

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
-import { recordToText } from "../../../src/dns/text.ts";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
+import { recordToText } from "../../../src/dns/protocol/text.ts";
 import { createSite, type Site, until } from "../../support/daemon.ts";
 import { ask, askUdp } from "../../support/daemon-client.ts";
 import {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { Type } from "../../../src/dns/iana.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { axfr, bothServe, sameAnswers, startImported } from "../../support/migration/imported.ts";

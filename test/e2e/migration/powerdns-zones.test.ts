@@ -5,12 +5,12 @@ import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { errorsOf } from "../../../src/base/faults.ts";
-import { Rcode } from "../../../src/dns/iana.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import type { TsigAlgorithm } from "../../../src/dns/tsig.ts";
+import { errorsOf } from "../../../src/base/common/faults.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import type { TsigAlgorithm } from "../../../src/dns/protocol/tsig.ts";
 import { exportFiles } from "../../../src/features/export/export.ts";
-import { checkConfig } from "../../../src/offline/offline.ts";
+import { checkConfig } from "../../../src/reconciler/offline/offline.ts";
 import {
   createSite,
   type Site,

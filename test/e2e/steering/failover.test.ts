@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { createServer, type Server } from "node:http";
 import { test } from "node:test";
-import { distanceKm } from "../../../src/geo/distance.ts";
+import { distanceKm } from "../../../src/steering/geo/distance.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { askUdp, rdataOf, startLoad } from "../../support/daemon-client.ts";
 import { isLong, rounds } from "../../support/long.ts";

@@ -2,14 +2,14 @@
 /** From the reports of agents to the answers of the kernel, with a clock that the test sets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explain } from "../../../src/answer/explain.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
 import { createLearningReporter } from "../../../src/features/latency/learning.ts";
 import { createLatencyService } from "../../../src/features/latency/service.ts";
-import { compileAll } from "../../../src/offline/compiled.ts";
-import { chooseBrowserTargets } from "../../../src/planning/browser-targets.ts";
-import { tableViews } from "../../../src/table/reader.ts";
-import { createLog } from "../../../src/telemetry/log.ts";
+import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
+import { createLog } from "../../../src/runtime/telemetry/log.ts";
+import { explain } from "../../../src/serving/answer/explain.ts";
+import { tableViews } from "../../../src/serving/table/reader.ts";
+import { chooseBrowserTargets } from "../../../src/steering/planning/browser-targets.ts";
 import { createFolder } from "../../support/control.ts";
 import { range } from "../../support/steering/many-policies.ts";
 import { askOctets, createWorldKernel } from "../../support/world.ts";

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
-import { startAgent } from "../../../src/agent/agent.ts";
-import type { LatencyDocument } from "../../../src/planning/report-shapes.ts";
+import { startAgent } from "../../../src/steering/agent/agent.ts";
+import type { LatencyDocument } from "../../../src/steering/planning/report-shapes.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 
 /** A server on loopback, and clients of so many networks; its port. */

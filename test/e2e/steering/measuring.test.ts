@@ -2,13 +2,13 @@
 /** Sources of latencies that yield nothing, with a clock that the test sets. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { eventOfReport } from "../../../src/failover/runner.ts";
 import { createEstimator } from "../../../src/features/latency/estimator.ts";
 import { createUserLocator } from "../../../src/features/latency/users.ts";
 import { createMeasuringService } from "../../../src/features/measuring/service.ts";
-import { compileAll } from "../../../src/offline/compiled.ts";
-import { chooseBrowserTargets } from "../../../src/planning/browser-targets.ts";
-import { readFigures } from "../../../src/plugins/load-http/read.ts";
+import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
+import { eventOfReport } from "../../../src/runtime/failover/runner.ts";
+import { chooseBrowserTargets } from "../../../src/steering/planning/browser-targets.ts";
+import { readFigures } from "../../../src/steering/plugins/load-http/read.ts";
 import { createFolder } from "../../support/control.ts";
 import { range } from "../../support/steering/many-policies.ts";
 

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { appendFileSync, closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { LOG_NAME, LOG_OCTETS_MAX } from "../../../src/telemetry/log-file.ts";
+import { LOG_NAME, LOG_OCTETS_MAX } from "../../../src/runtime/telemetry/log-file.ts";
 import { createSite, launcherEnv, until } from "../../support/daemon.ts";
 import { LAUNCHER } from "../../support/program.ts";
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync, statSync } from "node:fs";
 import { test } from "node:test";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import {
   createSite,
   httpRequest,

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
-import { composeMessage } from "../../../src/dns/compose.ts";
-import { Type } from "../../../src/dns/iana.ts";
+import { composeMessage } from "../../../src/dns/protocol/compose.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
 import {
   createSite,
   startProcess,

@@ -7,9 +7,9 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
-import { SAVED_TABLE_NAME } from "../../../src/dataplane/saved/saved-name.ts";
-import { composeMessage } from "../../../src/dns/compose.ts";
-import { Type } from "../../../src/dns/iana.ts";
+import { composeMessage } from "../../../src/dns/protocol/compose.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
+import { SAVED_TABLE_NAME } from "../../../src/runtime/dataplane/saved/saved-name.ts";
 import {
   createSite,
   startProcess,

@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { chmodSync, chownSync, readFileSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
-import { Rcode } from "../../../src/dns/iana.ts";
-import { openStoreReader } from "../../../src/store/reader.ts";
-import { readRRsetRows, zoneScope } from "../../../src/store/zone-rows.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
+import { openStoreReader } from "../../../src/state/store/reader.ts";
+import { readRRsetRows, zoneScope } from "../../../src/state/store/zone-rows.ts";
 import { type Site, startProcess, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { rounds } from "../../support/long.ts";
 import { runVerb } from "../../support/verbs.ts";

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { request } from "node:http";
 import { test } from "node:test";
-import { Rcode } from "../../../src/dns/iana.ts";
-import { openStoreReader } from "../../../src/store/reader.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
+import { openStoreReader } from "../../../src/state/store/reader.ts";
 import {
   createSite,
   startTestDaemon,

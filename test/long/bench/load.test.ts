@@ -29,8 +29,8 @@ import {
   questionsW3,
   writeQuestions,
 } from "../../../bench/load/questions.ts";
-import { isMessage, readMessage } from "../../../src/dns/message.ts";
-import { nameToText } from "../../../src/dns/names.ts";
+import { isMessage, readMessage } from "../../../src/dns/protocol/message.ts";
+import { nameToText } from "../../../src/dns/protocol/names.ts";
 import { clientSubnetOf } from "../../support/kernel/client-subnet.ts";
 
 const skip = buildLoad() ?? false;

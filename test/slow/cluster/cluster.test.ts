@@ -11,7 +11,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { EndpointStatus, Status } from "../../../src/documents/documents.ts";
+import type { EndpointStatus, Status } from "../../../src/state/documents/documents.ts";
 import { skipTls } from "../../support/certificates.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { createRaftThreads } from "../../support/cluster/raft-threads.ts";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { stringify } from "yaml";
-import type { Status } from "../../../src/documents/documents.ts";
+import type { Status } from "../../../src/state/documents/documents.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { type Cluster, createCluster } from "../../support/cluster.ts";

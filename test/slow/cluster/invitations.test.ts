@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { askVoter } from "../../../src/cluster/identity/caller.ts";
 import { makeKey, publicKeyOf } from "../../../src/cluster/identity/certificates.ts";
-import { decodeRow, INVITATIONS_SCOPE } from "../../../src/store/member-rows.ts";
-import { openStoreReader } from "../../../src/store/reader.ts";
+import { decodeRow, INVITATIONS_SCOPE } from "../../../src/state/store/member-rows.ts";
+import { openStoreReader } from "../../../src/state/store/reader.ts";
 import { createNewcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, untilPasses } from "../../support/daemon.ts";
 

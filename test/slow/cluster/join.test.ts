@@ -10,7 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { connect, createServer as createTlsServer } from "node:tls";
 import { askVoter } from "../../../src/cluster/identity/caller.ts";
 import { issue, makeKey, publicKeyOf } from "../../../src/cluster/identity/certificates.ts";
-import { encodeFrame, receiveFrames } from "../../../src/net/frames.ts";
+import { encodeFrame, receiveFrames } from "../../../src/runtime/net/frames.ts";
 import { createNewcomer, type Newcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, until, untilPasses, zoneText } from "../../support/daemon.ts";
 import { rdataOf, startLoad } from "../../support/daemon-client.ts";

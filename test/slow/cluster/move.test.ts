@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { askCluster } from "../../../src/cluster/client.ts";
-import { serverIn } from "../../../src/threads/claim.ts";
+import { serverIn } from "../../../src/runtime/threads/claim.ts";
 import { createNewcomer, type Newcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, until, untilPasses } from "../../support/daemon.ts";
 import { longTest } from "../../support/long.ts";

@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { readNextConfig } from "../../../src/compile/revision-files.ts";
 import { nextConfigOf } from "../../../src/features/cluster/control/changed-zones.ts";
-import { namesAt } from "../../../src/resource/steered-names.ts";
+import { readNextConfig } from "../../../src/reconciler/compile/revision-files.ts";
+import { namesAt } from "../../../src/steering/resource/steered-names.ts";
 
 function jobOf(count: number) {
   const rows = (row: (i: number) => string) => Array.from({ length: count }, (_, i) => row(i));

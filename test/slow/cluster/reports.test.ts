@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { ClusterDocument } from "../../../src/revision/documents.ts";
+import type { ClusterDocument } from "../../../src/state/revision/documents.ts";
 import { skipTls } from "../../support/certificates.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../../support/cluster/follow.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { Opcode, Rcode } from "../../../src/dns/iana.ts";
+import { Opcode, Rcode } from "../../../src/dns/protocol/iana.ts";
 import { skipTls } from "../../support/certificates.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";

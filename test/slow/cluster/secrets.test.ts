@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { verbs } from "../../../src/cli/verbs.ts";
+import { verbs } from "../../../src/app/cli/verbs.ts";
 import { createGuarded, type Guarded, writeFile } from "../../support/cluster/guarded.ts";
 import { until, zoneText } from "../../support/daemon.ts";
 import { everyRoute, listPaths } from "../../support/every-route.ts";

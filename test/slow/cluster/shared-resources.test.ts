@@ -7,7 +7,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { LATE_MS } from "../../../src/cluster/publish/progress-board.ts";
 import { memberId } from "../../../src/features/catalogs/rows.ts";
-import { conditionOf } from "../../../src/revision/progress.ts";
+import { conditionOf } from "../../../src/state/revision/progress.ts";
 import { type Etcd, skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, untilFollowing } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";

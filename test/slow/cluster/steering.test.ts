@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseDocument, stringify } from "yaml";
-import { loadedNumbers, SHARED_LOADED } from "../../../src/revision/revision.ts";
+import { loadedNumbers, SHARED_LOADED } from "../../../src/state/revision/revision.ts";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";

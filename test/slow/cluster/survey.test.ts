@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { Coverage } from "../../../src/documents/survey.ts";
+import type { Coverage } from "../../../src/state/documents/survey.ts";
 import { skipTls } from "../../support/certificates.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";

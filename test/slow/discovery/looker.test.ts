@@ -6,13 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Lookup, Target } from "../../../src/discovery/types.ts";
 import { createLink, type LinkOptions } from "../../../src/features/discovery/link.ts";
 import { createLooker, UNWANTED_MS } from "../../../src/features/discovery/looker.ts";
-import { readLookups } from "../../../src/store/lookup-rows.ts";
-import { openStoreReader } from "../../../src/store/reader.ts";
-import type { Transaction } from "../../../src/store/transaction.ts";
-import { openStoreWriter } from "../../../src/store/writer.ts";
+import { readLookups } from "../../../src/state/store/lookup-rows.ts";
+import { openStoreReader } from "../../../src/state/store/reader.ts";
+import type { Transaction } from "../../../src/state/store/transaction.ts";
+import { openStoreWriter } from "../../../src/state/store/writer.ts";
+import type { Lookup, Target } from "../../../src/steering/discovery/types.ts";
 import { until } from "../../support/daemon.ts";
 import { targets } from "../../support/steering/discovery.ts";
 

@@ -7,7 +7,7 @@ import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } fr
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { conditionOf } from "../../../src/revision/progress.ts";
+import { conditionOf } from "../../../src/state/revision/progress.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";

@@ -4,16 +4,16 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { Type } from "../../../src/dns/iana.ts";
-import { rdatasFromText } from "../../../src/dns/rdata-text.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
+import { rdatasFromText } from "../../../src/dns/protocol/rdata-text.ts";
+import { serialAdd, serialNewer } from "../../../src/dns/zone/serial.ts";
 import {
   type Destination,
   offsetAbove,
   planImport,
 } from "../../../src/features/dnssec/import/plan.ts";
-import { DEFAULT_SIGNING } from "../../../src/resource/signing.ts";
-import { plannedRollover } from "../../../src/sign/key-rollovers.ts";
-import { serialAdd, serialNewer } from "../../../src/zone/serial.ts";
+import { plannedRollover } from "../../../src/serving/sign/key-rollovers.ts";
+import { DEFAULT_SIGNING } from "../../../src/steering/resource/signing.ts";
 import { createSite, zoneText } from "../../support/daemon.ts";
 import { findDaemon } from "../../support/peers/peers.ts";
 

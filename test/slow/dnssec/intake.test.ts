@@ -2,9 +2,9 @@
 /** How a server without keys takes zones from a signer, with real loops and a connection that misbehaves. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { fault } from "../../../src/base/faults.ts";
+import { fault } from "../../../src/base/common/faults.ts";
 import type { OfferPage, ZonesQuestion } from "../../../src/cluster/signed/messages.ts";
-import { policyVersion } from "../../../src/sign/variants.ts";
+import { policyVersion } from "../../../src/serving/sign/variants.ts";
 import { zoneText } from "../../support/daemon.ts";
 import {
   APEX,

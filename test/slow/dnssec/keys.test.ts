@@ -8,11 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { type KeyError, readKey, writeKey } from "../../../src/keys/key-folder.ts";
-import { digest, generateKey } from "../../../src/keys/key-pair.ts";
-import { createSigner } from "../../../src/keys/signer.ts";
-import { dnskeyOf, dnskeyText, dsRdata, dsText } from "../../../src/sign/key-records.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import { type KeyError, readKey, writeKey } from "../../../src/runtime/keys/key-folder.ts";
+import { digest, generateKey } from "../../../src/runtime/keys/key-pair.ts";
+import { createSigner } from "../../../src/runtime/keys/signer.ts";
+import { dnskeyOf, dnskeyText, dsRdata, dsText } from "../../../src/serving/sign/key-records.ts";
 import { createFolder } from "../../support/control.ts";
 import { nativeForTests } from "../../support/native.ts";
 
@@ -97,7 +97,7 @@ test("a full or read-only disk refuses a key, and takes it after its repair", as
 
 test("threads can be terminated while they sign", { skip: nativeForTests().reason }, async () => {
   const { key, pkcs8 } = generateKey(13, 257);
-  const module = new URL("../../../src/keys/signer.ts", import.meta.url);
+  const module = new URL("../../../src/runtime/keys/signer.ts", import.meta.url);
   // The batch would take a minute.
   const code = `import { parentPort, workerData } from "node:worker_threads";
     import { createSigner } from "${module}";

@@ -5,7 +5,7 @@ import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parse, stringify } from "yaml";
-import { serialNewer } from "../../../src/zone/serial.ts";
+import { serialNewer } from "../../../src/dns/zone/serial.ts";
 import { makeSubscriber } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { changeFiles, isWhole } from "../../support/cluster.ts";

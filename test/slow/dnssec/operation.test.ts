@@ -18,9 +18,9 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { credentials, loadPackageDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { writtenAt } from "../../../src/sign/key-steps.ts";
-import { readKeyRow } from "../../../src/store/key-rows.ts";
-import { openStoreReader } from "../../../src/store/reader.ts";
+import { writtenAt } from "../../../src/serving/sign/key-steps.ts";
+import { readKeyRow } from "../../../src/state/store/key-rows.ts";
+import { openStoreReader } from "../../../src/state/store/reader.ts";
 import { canShiftClock, shiftedClock } from "../../drill/system.ts";
 import {
   createSite,

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { SAVED_TABLE_NAME } from "../../../src/dataplane/saved/saved-name.ts";
+import { SAVED_TABLE_NAME } from "../../../src/runtime/dataplane/saved/saved-name.ts";
 import {
   createSite,
   startTestDaemon,

@@ -9,11 +9,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { createCompilers } from "../../../src/compile/compilers.ts";
-import { generateKey } from "../../../src/keys/key-pair.ts";
-import { createSigner } from "../../../src/keys/signer.ts";
-import { FLAGS_KSK, FLAGS_ZSK } from "../../../src/sign/key-records.ts";
-import { nextRenewal } from "../../../src/sign/windows.ts";
+import { createCompilers } from "../../../src/reconciler/compile/compilers.ts";
+import { generateKey } from "../../../src/runtime/keys/key-pair.ts";
+import { createSigner } from "../../../src/runtime/keys/signer.ts";
+import { FLAGS_KSK, FLAGS_ZSK } from "../../../src/serving/sign/key-records.ts";
+import { nextRenewal } from "../../../src/serving/sign/windows.ts";
 import {
   ALL_KINDS,
   APEX,

@@ -9,7 +9,7 @@ import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { stringify } from "yaml";
 import { askCluster } from "../../../src/cluster/client.ts";
-import { Type } from "../../../src/dns/iana.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";

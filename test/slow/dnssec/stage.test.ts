@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { fault } from "../../../src/base/faults.ts";
-import { mixHash } from "../../../src/base/hash.ts";
-import { runSignJob } from "../../../src/compile/sign-job.ts";
-import { signedTable } from "../../../src/job-loop/table-zones.ts";
-import { served } from "../../../src/planning/state.ts";
-import { isBusy } from "../../../src/reconcile/publication.ts";
-import { policyVersion } from "../../../src/sign/variants.ts";
+import { fault } from "../../../src/base/common/faults.ts";
+import { mixHash } from "../../../src/base/common/hash.ts";
+import { runSignJob } from "../../../src/reconciler/compile/sign-job.ts";
+import { isBusy } from "../../../src/reconciler/core/publication.ts";
+import { signedTable } from "../../../src/reconciler/jobs/table-zones.ts";
+import { policyVersion } from "../../../src/serving/sign/variants.ts";
+import { served } from "../../../src/steering/planning/state.ts";
 import { createFolder } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
 import {

@@ -2,15 +2,15 @@
 /** Signed zones at XDP: what the program answers, both other kernels must say octet for octet. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { addressFromText } from "../../../src/base/address.ts";
-import { mixHash } from "../../../src/base/hash.ts";
-import type { Memory } from "../../../src/dataplane/memory.ts";
-import { composeQuery, type QueryOptions } from "../../../src/dns/compose.ts";
-import { Type } from "../../../src/dns/iana.ts";
-import { isMessage, type Message, readMessage } from "../../../src/dns/message.ts";
-import { nameToText } from "../../../src/dns/names.ts";
-import { counters } from "../../../src/layout/counters.ts";
-import { GROUP_SCAN_MAX } from "../../../src/layout/limits.ts";
+import { addressFromText } from "../../../src/base/common/address.ts";
+import { mixHash } from "../../../src/base/common/hash.ts";
+import { counters } from "../../../src/base/layout/counters.ts";
+import { GROUP_SCAN_MAX } from "../../../src/base/layout/limits.ts";
+import { composeQuery, type QueryOptions } from "../../../src/dns/protocol/compose.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
+import { isMessage, type Message, readMessage } from "../../../src/dns/protocol/message.ts";
+import { nameToText } from "../../../src/dns/protocol/names.ts";
+import type { Memory } from "../../../src/runtime/dataplane/memory.ts";
 import { fixedKey, type Signing, signWorld } from "../../support/dnssec/signed-world.ts";
 import { type Chain, signUnsoundly } from "../../support/dnssec/unsound-sign.ts";
 import { changePlans, type ParityWorld, richWorld } from "../../support/kernel/parity-worlds.ts";

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { createAnswerer } from "../../../src/dataplane/answerer.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { FORWARD_RING_OLDEST } from "../../../src/layout/gen/forward.ts";
-import { PACKET_SLOT_SIZE } from "../../../src/layout/gen/slab.ts";
-import { entryAt } from "../../../src/table/cache-entries.ts";
+import { FORWARD_RING_OLDEST } from "../../../src/base/layout/gen/forward.ts";
+import { PACKET_SLOT_SIZE } from "../../../src/base/layout/gen/slab.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { createAnswerer } from "../../../src/runtime/dataplane/answerer.ts";
+import { entryAt } from "../../../src/serving/table/cache-entries.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../../support/daemon-client.ts";
 import { NAMES, sizeOf } from "../../support/kernel/cache-writer.ts";

@@ -11,8 +11,8 @@ import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
 import {
   createSite,
   httpRequest,

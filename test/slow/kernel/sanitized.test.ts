@@ -57,7 +57,7 @@ for (const [story, file, ...options] of [
   ["the compiler of small zones", "test/parity/small-zones.test.ts"],
   ["the records of transfers", "test/parity/record-runs.test.ts"],
   ["the opener of the addon", "test/long/native-image.test.ts", ...OPENER_TESTS],
-  ["ECDSA", "test/unit/keys/ecdsa.test.ts"],
+  ["ECDSA", "test/unit/runtime/keys/ecdsa.test.ts"],
   ["ICMP sockets", "test/slow/steering/probes-icmp.test.ts"],
   ["the pump for streams", "test/slow/kernel/streams.test.ts"],
 ] as const) {

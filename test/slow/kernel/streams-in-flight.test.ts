@@ -4,15 +4,15 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import type { DataPlane, TcpLimits } from "../../../src/dataplane/threads.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
 import {
   COUNTER_QUERIES_HTTPS,
   COUNTER_TCP_EVICTED,
   COUNTER_TCP_LIMITED,
   COUNTER_TCP_STALLED,
   COUNTER_TCP_TIMED_OUT,
-} from "../../../src/layout/gen/counters.ts";
+} from "../../../src/base/layout/gen/counters.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
+import type { DataPlane, TcpLimits } from "../../../src/runtime/dataplane/threads.ts";
 import { newCertificate, skipTls } from "../../support/certificates.ts";
 import { until } from "../../support/daemon.ts";
 import { http2Frame, openClient, PROTOCOLS, timesIn } from "../../support/kernel/stream-clients.ts";

@@ -15,7 +15,6 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { promisify } from "node:util";
 import fc from "fast-check";
-import { composeQuery } from "../../../src/dns/compose.ts";
 import {
   COUNTER_LIMITED_STREAM,
   COUNTER_PROXY_ACCEPTED,
@@ -26,7 +25,8 @@ import {
   COUNTER_TCP_ACCEPTED,
   COUNTER_TCP_STALLED,
   COUNTER_TLS_ACCEPTED,
-} from "../../../src/layout/gen/counters.ts";
+} from "../../../src/base/layout/gen/counters.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
 import { newCertificate, skipTls } from "../../support/certificates.ts";
 import { createFolder } from "../../support/control.ts";
 import { until } from "../../support/daemon.ts";

@@ -9,7 +9,7 @@ import { closeSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
-import { loadXdp, type XdpProgram } from "../../../src/dataplane/xdp/program.ts";
+import { loadXdp, type XdpProgram } from "../../../src/runtime/dataplane/xdp/program.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { seenMemory, xdpReason } from "../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../support/native.ts";

@@ -7,7 +7,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { serverIn, untilReleased } from "../../../src/threads/claim.ts";
+import { serverIn, untilReleased } from "../../../src/runtime/threads/claim.ts";
 import { createSite, PATIENCE_MS, runAzimuth, zoneText } from "../../support/daemon.ts";
 import { xdpReason } from "../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../support/native.ts";

@@ -10,8 +10,8 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { LARGE_BODY_SIZE } from "../../../src/api/request-budget.ts";
-import { SLOTS } from "../../../src/system/budget/ledger.ts";
+import { LARGE_BODY_SIZE } from "../../../src/app/api/request-budget.ts";
+import { SLOTS } from "../../../src/base/system/budget/ledger.ts";
 import { createSite, startProcess } from "../../support/daemon.ts";
 import { addressLines } from "../../support/memory/large-inputs.ts";
 

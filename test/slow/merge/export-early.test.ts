@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { exportFiles, exportWhenMerged } from "../../../src/features/export/export.ts";
-import { serverIn } from "../../../src/threads/claim.ts";
+import { serverIn } from "../../../src/runtime/threads/claim.ts";
 import { createNewcomer } from "../../support/cluster/newcomers.ts";
 import { createSite, until, zoneText } from "../../support/daemon.ts";
 

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseDocument } from "yaml";
-import { Rcode } from "../../../src/dns/iana.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
 import { until } from "../../support/daemon.ts";
 import { ask, frame, openStream } from "../../support/daemon-client.ts";

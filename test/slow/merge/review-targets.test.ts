@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import fc from "fast-check";
 import { stringify } from "yaml";
-import { SHARED_DENIAL } from "../../../src/base/scope-text.ts";
+import { SHARED_DENIAL } from "../../../src/base/common/scope-text.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, startTestDaemon, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";

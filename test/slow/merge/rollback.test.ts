@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { UpgradeStatus } from "../../../src/documents/documents.ts";
+import type { UpgradeStatus } from "../../../src/state/documents/documents.ts";
 import { skipTls } from "../../support/certificates.ts";
 import { stateFolder } from "../../support/cluster/follow.ts";
 import { openUpdateCluster, sectionsOf } from "../../support/cluster/update-cluster.ts";

@@ -8,9 +8,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { readFolded } from "../../../src/compile/folded-file.ts";
 import type { CompareReport } from "../../../src/features/compare/compare.ts";
-import { cut, printPrefix, v4Octets } from "../../../src/geo/prefix.ts";
+import { readFolded } from "../../../src/reconciler/compile/folded-file.ts";
+import { cut, printPrefix, v4Octets } from "../../../src/steering/geo/prefix.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { rounds, skipUnlessLong } from "../../support/long.ts";

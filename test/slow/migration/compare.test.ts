@@ -2,13 +2,13 @@
 /** `azimuth compare` between two real servers. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { Type } from "../../../src/dns/iana.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
 import type { CompareReport } from "../../../src/features/compare/compare.ts";
 import { createJudge } from "../../../src/features/compare/judge.ts";
 import { createPlans } from "../../../src/features/compare/plans.ts";
 import { createSide } from "../../../src/features/compare/side.ts";
 import { createWorld } from "../../../src/features/compare/world.ts";
-import { compileAll } from "../../../src/offline/compiled.ts";
+import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
 import { countryMmdb, createSite, startTestDaemon, zoneText } from "../../support/daemon.ts";
 import { freePort } from "../../support/ports.ts";
 import { runVerb } from "../../support/verbs.ts";

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { existsSync, globSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { test } from "node:test";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { createSite, type Site, until } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { bothServe, startImported } from "../../support/migration/imported.ts";

@@ -6,8 +6,8 @@ import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
-import { addressText } from "../../../src/base/address.ts";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import { addressText } from "../../../src/base/common/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { createNewcomer } from "../../support/cluster/newcomers.ts";
 import {
   countryMmdb,

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { Type } from "../../../src/dns/iana.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
 import { createSite, runAzimuth, startTestDaemon, until } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { sameAnswers } from "../../support/migration/imported.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { NOTICES } from "../../../scripts/gen/notices.ts";
 import { run } from "../../../scripts/release/run.ts";
-import { verbs } from "../../../src/cli/verbs.ts";
+import { verbs } from "../../../src/app/cli/verbs.ts";
 import { buildDebianPackage } from "../../machine/packages.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");

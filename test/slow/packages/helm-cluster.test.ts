@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { randomBytes, X509Certificate } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { isCertificateFor } from "../../../src/net/tls-files.ts";
+import { isCertificateFor } from "../../../src/runtime/net/tls-files.ts";
 import { newAuthority } from "../../support/authority.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { createFolder } from "../../support/control.ts";

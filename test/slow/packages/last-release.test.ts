@@ -9,9 +9,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { recordToText } from "../../../src/dns/text.ts";
-import { makeSelfSigned } from "../../../src/net/self-signed.ts";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
+import { recordToText } from "../../../src/dns/protocol/text.ts";
+import { makeSelfSigned } from "../../../src/runtime/net/self-signed.ts";
 import { createSite, httpRequest, type Site, until } from "../../support/daemon.ts";
 import { ask, askUdp } from "../../support/daemon-client.ts";
 import {

@@ -12,7 +12,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, launcherEnv, type Site, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
@@ -134,7 +134,10 @@ async function runCluster(t: TestContext, program: Program): Promise<void> {
 }
 
 test("HTTP probes have the same results on other versions of Node.js", { skip }, async () => {
-  const files = ["../../unit/plugins/http-line.test.ts", "../steering/probes-http-client.test.ts"];
+  const files = [
+    "../../unit/steering/plugins/http-line.test.ts",
+    "../steering/probes-http-client.test.ts",
+  ];
   for (const file of files.map((name) => join(import.meta.dirname, name))) {
     for (const node of NODES) await promisify(execFile)(node, [file], { env: {} });
   }

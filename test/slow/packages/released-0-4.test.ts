@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Rcode } from "../../../src/dns/iana.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import { type Site, startTestDaemon, type TestDaemon, until } from "../../support/daemon.ts";
 import { ask, askUdp, frame, openStream, rdataOf } from "../../support/daemon-client.ts";
 import { askSigned, keysOf, keyTag, validate } from "../../support/dnssec/validate.ts";

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { savedRules } from "../../../src/service-host/saved-steering.ts";
+import { savedRules } from "../../../src/reconciler/service-host/saved-steering.ts";
 import { createSite, type Site, startProcess, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import {

@@ -6,8 +6,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { stringify } from "yaml";
+import { version } from "../../../src/base/system/version.ts";
 import { findPreviousRelease } from "../../../src/features/upgrade/previous-release.ts";
-import { version } from "../../../src/system/version.ts";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { changeFiles, createCluster, isWhole } from "../../support/cluster.ts";
 import {

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { Rcode } from "../../../src/dns/iana.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import { runAzimuth, startProcess, until, zoneText } from "../../support/daemon.ts";
 import { askUdp, startLoad } from "../../support/daemon-client.ts";
 import { rounds } from "../../support/long.ts";

@@ -2,9 +2,9 @@
 /** What clients get through resolvers that send client subnets and cache by scope. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addressText } from "../../../src/base/address.ts";
+import { addressText } from "../../../src/base/common/address.ts";
 import { createUserLocator } from "../../../src/features/latency/users.ts";
-import { compileAll } from "../../../src/offline/compiled.ts";
+import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { dsOf, keysOf } from "../../support/dnssec/validate.ts";

@@ -10,9 +10,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { isMessage, readMessage } from "../../../src/dns/message.ts";
-import { askUdp } from "../../../src/net/ask-udp.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { isMessage, readMessage } from "../../../src/dns/protocol/message.ts";
+import { askUdp } from "../../../src/runtime/net/ask-udp.ts";
 import { openBrowser, skipBrowser } from "../../support/browser.ts";
 import {
   createSite,

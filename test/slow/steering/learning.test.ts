@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { test } from "node:test";
-import { findBucket } from "../../../src/answer/pick.ts";
-import { TRIAL_BUCKETS } from "../../../src/layout/limits.ts";
+import { TRIAL_BUCKETS } from "../../../src/base/layout/limits.ts";
+import { findBucket } from "../../../src/serving/answer/pick.ts";
 import {
   createSite,
   runAzimuth,

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { pushReport } from "../../../src/agent/push.ts";
+import { pushReport } from "../../../src/steering/agent/push.ts";
 import {
   countryMmdb,
   createSite,

@@ -3,15 +3,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explain } from "../../../src/answer/explain.ts";
-import { getOrCompute } from "../../../src/base/remembered.ts";
-import { loadConfigText } from "../../../src/config/load.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { type Compiled, compileLoaded } from "../../../src/offline/compiled.ts";
-import { scoreKey } from "../../../src/planning/balance.ts";
-import { policyFields } from "../../../src/resource/schema/schema.ts";
-import { kernelOver } from "../../../src/service-host/explainer.ts";
-import { currentRoot } from "../../../src/table/publish.ts";
+import { getOrCompute } from "../../../src/base/common/remembered.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { type Compiled, compileLoaded } from "../../../src/reconciler/offline/compiled.ts";
+import { kernelOver } from "../../../src/reconciler/service-host/explainer.ts";
+import { explain } from "../../../src/serving/answer/explain.ts";
+import { currentRoot } from "../../../src/serving/table/publish.ts";
+import { loadConfigText } from "../../../src/state/config/load.ts";
+import { scoreKey } from "../../../src/steering/planning/balance.ts";
+import { policyFields } from "../../../src/steering/resource/schema/schema.ts";
 
 const POPS = ["a", "b", "c", "d", "e"];
 const START_MS = Date.parse("2030-01-01T00:00:00Z");

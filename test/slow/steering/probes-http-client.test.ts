@@ -7,6 +7,6 @@ mock.method(process, "getBuiltinModule", (id: string) =>
   /^(node:)?_/.test(id) ? undefined : getBuiltinModule(id),
 );
 
-await import("../../unit/plugins/http-line.test.ts");
-await import("../../unit/plugins/probe-http/run.test.ts");
-await import("../../unit/plugins/load-http/run.test.ts");
+await import("../../unit/steering/plugins/http-line.test.ts");
+await import("../../unit/steering/plugins/probe-http/run.test.ts");
+await import("../../unit/steering/plugins/load-http/run.test.ts");

@@ -12,8 +12,8 @@ const url = (path: string) => JSON.stringify(new URL(path, import.meta.url).href
 /** Pings all addresses at once; prints the reasons with their counts, and the sockets that it took. */
 const PROGRAM = `
   import { readdirSync, statSync } from "node:fs";
-  import { probeIcmp } from ${url("../../../src/plugins/probe-icmp/index.ts")};
-  import { probeTools, target } from ${url("../../unit/plugins/servers.ts")};
+  import { probeIcmp } from ${url("../../../src/steering/plugins/probe-icmp/index.ts")};
+  import { probeTools, target } from ${url("../../unit/steering/plugins/servers.ts")};
   const runner = probeIcmp.start(probeTools());
   const ping = (address) => {
     const timeoutMs = address.endsWith("99") ? 200 : 20000;

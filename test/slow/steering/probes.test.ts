@@ -5,11 +5,11 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { icmpObstacle } from "../../../src/dataplane/icmp.ts";
+import { icmpObstacle } from "../../../src/runtime/dataplane/icmp.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";
 import { runVerb } from "../../support/verbs.ts";
-import { deadPort, serveHttp, serveStream, serveUdp } from "../../unit/plugins/servers.ts";
+import { deadPort, serveHttp, serveStream, serveUdp } from "../../unit/steering/plugins/servers.ts";
 
 const [FRA, IAD] = ["192.0.2.1", "198.51.100.1"];
 // The endpoints run in this process, which a busy machine may hold up for seconds.

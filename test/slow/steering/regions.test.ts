@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
-import type { EndpointStatus } from "../../../src/documents/documents.ts";
+import type { EndpointStatus } from "../../../src/state/documents/documents.ts";
 import { skipTls } from "../../support/certificates.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";
 import { createSite, until, untilPasses, zoneText } from "../../support/daemon.ts";

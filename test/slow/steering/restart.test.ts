@@ -6,8 +6,8 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { readLearned } from "../../../src/features/probes/learned-file.ts";
-import type { BoundAddress } from "../../../src/system/address.ts";
 import {
   countryMmdb,
   createSite,

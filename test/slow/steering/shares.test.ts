@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { decodeSteps } from "../../../src/resource/schema/schema-shares.ts";
+import { decodeSteps } from "../../../src/steering/resource/schema/schema-shares.ts";
 import {
   countryMmdb,
   createSite,

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { loadNative } from "../../../src/dataplane/native.ts";
+import { loadNative } from "../../../src/runtime/dataplane/native.ts";
 import { countryMmdb, createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { askUdp, frame, openStream } from "../../support/daemon-client.ts";
 

@@ -19,7 +19,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { credentials, loadPackageDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { openStoreReader } from "../../../src/store/reader.ts";
+import { openStoreReader } from "../../../src/state/store/reader.ts";
 import { makeSubscriber, stateFolder } from "../../support/cluster/follow.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";
 import {

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { type ConnectionOptions, connect } from "node:tls";
 import { promisify } from "node:util";
-import { Rcode } from "../../../src/dns/iana.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import { newAuthority, newCertificate, type Pem, skipTls } from "../../support/certificates.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, collect, frame } from "../../support/daemon-client.ts";

@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parse } from "yaml";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, askUdp, frame, openStream, rdataOf } from "../../support/daemon-client.ts";
 import { readScope } from "../../support/kernel/reflect.ts";

@@ -7,10 +7,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { Rcode } from "../../../src/dns/iana.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { recordToText } from "../../../src/dns/text.ts";
-import { putRRset, putSerial, writesOfNewZone, zoneScope } from "../../../src/store/zone-rows.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import { recordToText } from "../../../src/dns/protocol/text.ts";
+import {
+  putRRset,
+  putSerial,
+  writesOfNewZone,
+  zoneScope,
+} from "../../../src/state/store/zone-rows.ts";
 import { skipTls } from "../../support/certificates.ts";
 import { stateFolder } from "../../support/cluster/follow.ts";
 import { createCluster, isWhole } from "../../support/cluster.ts";

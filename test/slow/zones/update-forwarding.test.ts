@@ -5,7 +5,7 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { Opcode, Rcode } from "../../../src/dns/iana.ts";
+import { Opcode, Rcode } from "../../../src/dns/protocol/iana.ts";
 import { FORWARDED_MAX } from "../../../src/features/transfers/update-forwarding.ts";
 import { skipTls } from "../../support/certificates.ts";
 import { makeSubscriber } from "../../support/cluster/follow.ts";

@@ -6,11 +6,11 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { type TestContext, test } from "node:test";
-import { composeMessage, composeQuery } from "../../../src/dns/compose.ts";
-import { Opcode, Rcode, rcodeText } from "../../../src/dns/iana.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { signRequest } from "../../../src/dns/tsig.ts";
-import { tsigCrypto } from "../../../src/net/tsig.ts";
+import { composeMessage, composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { Opcode, Rcode, rcodeText } from "../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import { signRequest } from "../../../src/dns/protocol/tsig.ts";
+import { tsigCrypto } from "../../../src/runtime/net/tsig.ts";
 import { createSite, type Site, zoneText } from "../../support/daemon.ts";
 import { framed, openStream, parse } from "../../support/daemon-client.ts";
 import { axfr, bothServe, startImported } from "../../support/migration/imported.ts";

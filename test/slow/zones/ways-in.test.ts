@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type FaultKey, faults } from "../../../src/base/faults.ts";
+import { type FaultKey, faults } from "../../../src/base/common/faults.ts";
 import { ask } from "../../support/daemon-client.ts";
 import {
   BATCH_SIZE,

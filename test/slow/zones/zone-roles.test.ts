@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { Rcode } from "../../../src/dns/iana.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
 import {
   createSite,
   startTestDaemon,

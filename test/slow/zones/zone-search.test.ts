@@ -2,7 +2,7 @@
 /** The search for zones, the pages of steered names, and large new zones, over the API. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NEW_ZONE_BODY_MAX } from "../../../src/base/new-zone.ts";
+import { NEW_ZONE_BODY_MAX } from "../../../src/base/common/new-zone.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { requesterOf, tokensOf } from "../../support/limited.ts";
 

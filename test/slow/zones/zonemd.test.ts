@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { parse } from "yaml";
-import { soaSerial } from "../../../src/zone/serial.ts";
+import { soaSerial } from "../../../src/dns/zone/serial.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask, askUdp } from "../../support/daemon-client.ts";
 import { missing, startPrimary } from "../../support/peers/primaries.ts";

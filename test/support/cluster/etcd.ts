@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { createEtcdClient, EtcdError } from "../../../src/cluster/etcd/client.ts";
-import type { EtcdConfig } from "../../../src/config/node/cluster.ts";
+import type { EtcdConfig } from "../../../src/state/config/node/cluster.ts";
 import { newAuthority } from "../certificates.ts";
 import { until } from "../daemon.ts";
 import { findDaemon } from "../peers/peers.ts";

@@ -2,7 +2,7 @@
 /** Subscribers of a cluster as processes, beside its servers (cluster.ts). */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { FollowingDocument } from "../../../src/revision/followers.ts";
+import type { FollowingDocument } from "../../../src/state/revision/followers.ts";
 import type { Cluster } from "../cluster.ts";
 
 export interface Followed {

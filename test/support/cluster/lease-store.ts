@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A store in memory that several servers share, with a monotonic clock that the test moves. */
 
-import type { ControlStore, StoreChanges } from "../../../src/runtime-config/store.ts";
-import type { LeaseHost } from "../../../src/service-host/leases.ts";
-import type { Row } from "../../../src/store/transaction.ts";
-import { createLog } from "../../../src/telemetry/log.ts";
+import type { ControlStore, StoreChanges } from "../../../src/reconciler/desired/store.ts";
+import type { LeaseHost } from "../../../src/reconciler/service-host/leases.ts";
+import { createLog } from "../../../src/runtime/telemetry/log.ts";
+import type { Row } from "../../../src/state/store/transaction.ts";
 
 export function createLeaseWorld(setUnixMs: (unixMs: number) => void) {
   const rows = new Map<string, Row>();

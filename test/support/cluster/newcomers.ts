@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { serverIn } from "../../../src/threads/claim.ts";
+import { serverIn } from "../../../src/runtime/threads/claim.ts";
 import { launcherEnv, until } from "../daemon.ts";
 import { ask } from "../daemon-client.ts";
 import { freePort } from "../ports.ts";

@@ -4,9 +4,9 @@
  * Every one holds for the core, and some of its wrong variants break none but one of these.
  */
 import assert from "node:assert/strict";
-import { lastIndex, membersOf } from "../../../src/raft/log.ts";
-import type { Raft } from "../../../src/raft/state.ts";
-import type { Entry, HardState, Message, Ready } from "../../../src/raft/types.ts";
+import { lastIndex, membersOf } from "../../../src/state/raft/log.ts";
+import type { Raft } from "../../../src/state/raft/state.ts";
+import type { Entry, HardState, Message, Ready } from "../../../src/state/raft/types.ts";
 import type { RaftCore } from "./raft-world.ts";
 
 const TIMING = { electionMs: 100, spreadMs: 100, heartbeatMs: 30, snapshotMs: 1000 };

@@ -9,16 +9,16 @@ import { askCluster } from "../../../src/cluster/client.ts";
 import { runEtcd } from "../../../src/cluster/etcd/run.ts";
 import { runFollow } from "../../../src/cluster/follow/run.ts";
 import { runRaft } from "../../../src/cluster/raft/run.ts";
-import type { EtcdConfig, RaftCluster } from "../../../src/config/node/cluster.ts";
-import type { FollowCluster } from "../../../src/config/node/follow.ts";
-import type { ClusterAnswers, ClusterQuestion } from "../../../src/revision/documents.ts";
-import type { RolloutPlan } from "../../../src/revision/rollout.ts";
 import type {
   ClusterReport,
   RaftCommand,
   RaftData,
   RaftReport,
-} from "../../../src/threads/messages.ts";
+} from "../../../src/runtime/threads/messages.ts";
+import type { EtcdConfig, RaftCluster } from "../../../src/state/config/node/cluster.ts";
+import type { FollowCluster } from "../../../src/state/config/node/follow.ts";
+import type { ClusterAnswers, ClusterQuestion } from "../../../src/state/revision/documents.ts";
+import type { RolloutPlan } from "../../../src/state/revision/rollout.ts";
 import { newAuthority } from "../certificates.ts";
 import { until } from "../daemon.ts";
 import { freePort } from "../ports.ts";

@@ -13,11 +13,17 @@
  * In the end all is well again: then every server must have everything, and take another write.
  */
 import assert from "node:assert/strict";
-import { snapshotAt } from "../../../src/raft/log.ts";
-import type * as members from "../../../src/raft/members.ts";
-import type * as raft from "../../../src/raft/raft.ts";
-import type { Raft } from "../../../src/raft/state.ts";
-import type { Entry, HardState, Message, Ready, SnapshotMeta } from "../../../src/raft/types.ts";
+import { snapshotAt } from "../../../src/state/raft/log.ts";
+import type * as members from "../../../src/state/raft/members.ts";
+import type * as raft from "../../../src/state/raft/raft.ts";
+import type { Raft } from "../../../src/state/raft/state.ts";
+import type {
+  Entry,
+  HardState,
+  Message,
+  Ready,
+  SnapshotMeta,
+} from "../../../src/state/raft/types.ts";
 import { createPrng, nextRandom } from "../prng.ts";
 
 /** The core, or a wrong variant of it. */

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { parseLog } from "../../../src/cluster/raft/log-file.ts";
 import { createClusterBackend } from "../../../src/cluster/store-backend.ts";
-import { openStoreReader, type StoreReader } from "../../../src/store/reader.ts";
-import type { Result, Transaction } from "../../../src/store/transaction.ts";
-import type { StoreBackend } from "../../../src/threads/transfer/store-log.ts";
+import type { StoreBackend } from "../../../src/runtime/threads/transfer/store-log.ts";
+import { openStoreReader, type StoreReader } from "../../../src/state/store/reader.ts";
+import type { Result, Transaction } from "../../../src/state/store/transaction.ts";
 import { until } from "../daemon.ts";
 
 /** The last entry that the Raft log in this state folder has dropped. */

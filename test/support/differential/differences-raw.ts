@@ -3,8 +3,8 @@
  * Where the RCODE of Azimuth to an unsound packet differs from that of three others, and why.
  * docs/reference/differences.md tells the same; test/e2e/peers.test.ts compares the two lists.
  */
-import { EdnsOption } from "../../../src/dns/iana.ts";
-import { isMessage, readClientSubnet, readMessage } from "../../../src/dns/message.ts";
+import { EdnsOption } from "../../../src/dns/protocol/iana.ts";
+import { isMessage, readClientSubnet, readMessage } from "../../../src/dns/protocol/message.ts";
 
 interface RawCase {
   readonly packet: Uint8Array;

@@ -5,8 +5,8 @@
  * A row is a predicate as narrow as it can be made: a new fault must not hide behind an old reason.
  * docs/reference/differences.md tells the same to operators; test/e2e/peers.test.ts compares the two lists.
  */
-import { Type } from "../../../src/dns/iana.ts";
-import { lowerName, nameToText } from "../../../src/dns/names.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
+import { lowerName, nameToText } from "../../../src/dns/protocol/names.ts";
 import type { RandomZone } from "../zones/random-zone.ts";
 import type { Field, Outcome, Summary } from "./summary.ts";
 

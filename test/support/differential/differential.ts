@@ -8,10 +8,10 @@
  * always; if the addon is there, both kernels answer and must agree in every octet.
  */
 import assert from "node:assert/strict";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { typeNumber } from "../../../src/dns/iana.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { UDP_PLAIN_SIZE_MAX } from "../../../src/layout/limits.ts";
+import { UDP_PLAIN_SIZE_MAX } from "../../../src/base/layout/limits.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { typeNumber } from "../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
 import { PEER_PAYLOAD } from "../peers/peer-configs.ts";
 import type { Peer } from "../peers/peers.ts";
 import { createPrng, nextRandom, type Prng } from "../prng.ts";

@@ -7,11 +7,11 @@
  * answer, and with one RCODE, it is ours too, or the difference is a listed one.
  */
 import assert from "node:assert/strict";
-import { rcodeText, Type } from "../../../src/dns/iana.ts";
-import { isMessage, readMessage } from "../../../src/dns/message.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import * as slot from "../../../src/layout/gen/slab.ts";
-import { HEADER_SIZE, UDP_SIZE_MAX } from "../../../src/layout/limits.ts";
+import * as slot from "../../../src/base/layout/gen/slab.ts";
+import { HEADER_SIZE, UDP_SIZE_MAX } from "../../../src/base/layout/limits.ts";
+import { rcodeText, Type } from "../../../src/dns/protocol/iana.ts";
+import { isMessage, readMessage } from "../../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
 import { bend, createGrammar, type Grammar, writeRequest } from "../kernel/grammar.ts";
 import { createSlots } from "../kernel/parity.ts";
 import { createPrng, nextRandom } from "../prng.ts";

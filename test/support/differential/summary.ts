@@ -10,15 +10,15 @@
  * A server need not follow an alias out of the zone it stands in. So an answer that ends with an
  * alias into one of the zones is gone after, as a resolver would, by asking the same server again.
  */
-import { Type } from "../../../src/dns/iana.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
 import {
   isMessage,
   type Message,
   type ResourceRecord,
   readMessage,
-} from "../../../src/dns/message.ts";
-import { isSubdomain, lowerName, nameToText } from "../../../src/dns/names.ts";
-import { recordToText } from "../../../src/dns/text.ts";
+} from "../../../src/dns/protocol/message.ts";
+import { isSubdomain, lowerName, nameToText } from "../../../src/dns/protocol/names.ts";
+import { recordToText } from "../../../src/dns/protocol/text.ts";
 
 export interface Summary {
   readonly rcode: string;

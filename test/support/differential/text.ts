@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A run of the comparison in words. */
-import { typeText } from "../../../src/dns/iana.ts";
+import { typeText } from "../../../src/dns/protocol/iana.ts";
 import type { Disagreement, RunResult } from "./differential.ts";
 
 /** What was asked, what everybody said, and the zone. */

@@ -3,16 +3,16 @@
  * A model of a signed zone with a turned clock: servers that lag, a parent that follows CDS, and caches that
  * keep everything that was ever served for its whole TTL. One tick is one second.
  */
-import type { SigningPolicy, Zone } from "../../../src/resource/types.ts";
-import { dnskeyRdata, FLAGS_KSK, FLAGS_ZSK } from "../../../src/sign/key-records.ts";
+
+import { dnskeyRdata, FLAGS_KSK, FLAGS_ZSK } from "../../../src/serving/sign/key-records.ts";
 import {
   type KeyNeed,
   plannedRollover,
   type Rollover,
   rolloverNeeds,
-} from "../../../src/sign/key-rollovers.ts";
-import { type KeyState, specOf } from "../../../src/sign/key-state.ts";
-import { keyPhaseOf } from "../../../src/sign/key-status.ts";
+} from "../../../src/serving/sign/key-rollovers.ts";
+import { type KeyState, specOf } from "../../../src/serving/sign/key-state.ts";
+import { keyPhaseOf } from "../../../src/serving/sign/key-status.ts";
 import {
   advanced,
   awaitsServers,
@@ -22,8 +22,9 @@ import {
   withRollover,
   withSetting,
   withZoneTtl,
-} from "../../../src/sign/key-steps.ts";
-import type { KeyUse, PublicKey, SigningSpec } from "../../../src/sign/types.ts";
+} from "../../../src/serving/sign/key-steps.ts";
+import type { KeyUse, PublicKey, SigningSpec } from "../../../src/serving/sign/types.ts";
+import type { SigningPolicy, Zone } from "../../../src/steering/resource/types.ts";
 
 export const APEX = "example.test.";
 export const START = 1_800_000_000;

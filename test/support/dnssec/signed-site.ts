@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { createSite, type Site, startTestDaemon, zoneText } from "../daemon.ts";
 import { askUdp, rdataOf } from "../daemon-client.ts";
 

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A table with one zone that is signed again and again, as the server does it, and counts the work. */
 import { createHash, hash } from "node:crypto";
-import { sameOctets } from "../../../src/base/octets.ts";
-import type { Result } from "../../../src/base/result.ts";
-import { typeText } from "../../../src/dns/iana.ts";
-import { nameToText } from "../../../src/dns/names.ts";
-import { rdataToText } from "../../../src/dns/rdata.ts";
-import { dnskeyRdata, FLAGS_KSK, keyOfDnskey } from "../../../src/sign/key-records.ts";
-import { signPart } from "../../../src/sign/parts.ts";
-import type { ZoneInTable } from "../../../src/sign/source.ts";
-import type { KeyUse, PublicKey, Signer, SigningSpec } from "../../../src/sign/types.ts";
-import { prepareSigning, type SignInput } from "../../../src/sign/zone.ts";
-import type { BuiltZone } from "../../../src/table/build/build-zone.ts";
-import { retireAll } from "../../../src/table/patch.ts";
-import { findZone, readZoneHeader } from "../../../src/table/table-image.ts";
-import { zoneRRsets } from "../../../src/table/zone-records.ts";
+import { sameOctets } from "../../../src/base/common/octets.ts";
+import type { Result } from "../../../src/base/common/result.ts";
+import { typeText } from "../../../src/dns/protocol/iana.ts";
+import { nameToText } from "../../../src/dns/protocol/names.ts";
+import { rdataToText } from "../../../src/dns/protocol/rdata.ts";
+import { dnskeyRdata, FLAGS_KSK, keyOfDnskey } from "../../../src/serving/sign/key-records.ts";
+import { signPart } from "../../../src/serving/sign/parts.ts";
+import type { ZoneInTable } from "../../../src/serving/sign/source.ts";
+import type { KeyUse, PublicKey, Signer, SigningSpec } from "../../../src/serving/sign/types.ts";
+import { prepareSigning, type SignInput } from "../../../src/serving/sign/zone.ts";
+import type { BuiltZone } from "../../../src/serving/table/build/build-zone.ts";
+import { retireAll } from "../../../src/serving/table/patch.ts";
+import { findZone, readZoneHeader } from "../../../src/serving/table/table-image.ts";
+import { zoneRRsets } from "../../../src/serving/table/zone-records.ts";
 import {
   apexText,
   applied,

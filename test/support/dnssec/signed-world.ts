@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones and worlds that the program's own signer has signed, with keys and a time that never change. */
 import assert from "node:assert/strict";
-import { runSignJob } from "../../../src/compile/sign-job.ts";
-import { publish } from "../../../src/dataplane/publisher.ts";
-import { type KeyPair, publicKeyOf } from "../../../src/keys/key-pair.ts";
-import { FLAGS_KSK } from "../../../src/sign/key-records.ts";
-import type { PoolsAndPolicies } from "../../../src/sign/offers.ts";
-import type { SigningSpec } from "../../../src/sign/types.ts";
-import type { BuiltZone } from "../../../src/table/build/build-zone.ts";
-import { currentRoot } from "../../../src/table/publish.ts";
+import { runSignJob } from "../../../src/reconciler/compile/sign-job.ts";
+import { publish } from "../../../src/runtime/dataplane/publisher.ts";
+import { type KeyPair, publicKeyOf } from "../../../src/runtime/keys/key-pair.ts";
+import { FLAGS_KSK } from "../../../src/serving/sign/key-records.ts";
+import type { PoolsAndPolicies } from "../../../src/serving/sign/offers.ts";
+import type { SigningSpec } from "../../../src/serving/sign/types.ts";
+import type { BuiltZone } from "../../../src/serving/table/build/build-zone.ts";
+import { currentRoot } from "../../../src/serving/table/publish.ts";
 import { stateOfWorld } from "../steering/random-steering.ts";
 import type { World } from "../world.ts";
 

@@ -4,11 +4,11 @@
  * zone must equal one that is signed from nothing.
  */
 import assert from "node:assert/strict";
-import type { Endpoint } from "../../../src/resource/types.ts";
-import type { PoolsAndPolicies } from "../../../src/sign/offers.ts";
-import type { SigningSpec } from "../../../src/sign/types.ts";
-import { nextRenewal, SERIAL_STEP, serialOffsetAt } from "../../../src/sign/windows.ts";
-import { openTable } from "../../../src/table/open/open.ts";
+import type { PoolsAndPolicies } from "../../../src/serving/sign/offers.ts";
+import type { SigningSpec } from "../../../src/serving/sign/types.ts";
+import { nextRenewal, SERIAL_STEP, serialOffsetAt } from "../../../src/serving/sign/windows.ts";
+import { openTable } from "../../../src/serving/table/open/open.ts";
+import type { Endpoint } from "../../../src/steering/resource/types.ts";
 import { createPrng, nextRandom, type Prng } from "../prng.ts";
 import { apexText, builtZone, endpoint, name, policy, type SteeredText } from "../table/tables.ts";
 import { one } from "../zones/random-zone.ts";

@@ -4,22 +4,27 @@
  * never looks into a signature, so for its answers they are as good; and no tool is needed to make
  * them, nor are they others at each run.
  */
-import { sha1 } from "../../../src/base/sha1.ts";
-import { Type, typeText } from "../../../src/dns/iana.ts";
-import { compareNames, labelCount, nameFromText, nameToText } from "../../../src/dns/names.ts";
-import { get32 } from "../../../src/dns/sink.ts";
-import { NODE_FLAG_CUT, NODE_FLAG_OCCLUDED } from "../../../src/layout/gen/enums.ts";
-import { gatherNodes, poolOf } from "../../../src/table/build/zone-nodes.ts";
+import { sha1 } from "../../../src/base/common/sha1.ts";
+import { NODE_FLAG_CUT, NODE_FLAG_OCCLUDED } from "../../../src/base/layout/gen/enums.ts";
+import { Type, typeText } from "../../../src/dns/protocol/iana.ts";
+import {
+  compareNames,
+  labelCount,
+  nameFromText,
+  nameToText,
+} from "../../../src/dns/protocol/names.ts";
+import { get32 } from "../../../src/dns/protocol/sink.ts";
 import {
   findRRset,
   indexZone,
   rrsetEnd,
   rrsetTtl,
   type ZoneIndex,
-} from "../../../src/zone/owner-index.ts";
-import { recordRdata, recordType } from "../../../src/zone/records.ts";
-import { scanZone } from "../../../src/zone/scan.ts";
-import type { ZoneValue } from "../../../src/zone/value.ts";
+} from "../../../src/dns/zone/owner-index.ts";
+import { recordRdata, recordType } from "../../../src/dns/zone/records.ts";
+import { scanZone } from "../../../src/dns/zone/scan.ts";
+import type { ZoneValue } from "../../../src/dns/zone/value.ts";
+import { gatherNodes, poolOf } from "../../../src/serving/table/build/zone-nodes.ts";
 
 export interface Chain {
   readonly nsec3?: boolean;

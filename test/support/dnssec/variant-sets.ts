@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists of RRsets, in the form that blocks of variants are built from. */
-import type { VariantSets } from "../../../src/table/variants.ts";
+import type { VariantSets } from "../../../src/serving/table/variants.ts";
 
 /** All subsets of one to `most` items, each in the order of `items`. */
 export function subsetsOf<T>(items: readonly T[], most: number): T[][] {

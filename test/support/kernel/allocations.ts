@@ -8,9 +8,9 @@
  */
 import { PerformanceObserver } from "node:perf_hooks";
 import { setImmediate } from "node:timers/promises";
-import { answerBatch, UDP_SLOT_STRIDE } from "../../../src/answer/kernel.ts";
-import type { QueryOptions } from "../../../src/dns/compose.ts";
-import { BATCH_MAX } from "../../../src/layout/limits.ts";
+import { BATCH_MAX } from "../../../src/base/layout/limits.ts";
+import type { QueryOptions } from "../../../src/dns/protocol/compose.ts";
+import { answerBatch, UDP_SLOT_STRIDE } from "../../../src/serving/answer/kernel.ts";
 import { signWorld } from "../dnssec/signed-world.ts";
 import { apexText } from "../table/tables.ts";
 import { createWorld } from "../world.ts";

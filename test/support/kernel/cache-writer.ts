@@ -4,8 +4,8 @@
  * for the name with the number n has only octets of the value n, and the ring holds fewer than all.
  */
 import { isMainThread, workerData } from "node:worker_threads";
-import { createAnswerCache } from "../../../src/forward/cache.ts";
-import { tableViews } from "../../../src/table/reader.ts";
+import { createAnswerCache } from "../../../src/serving/forward/cache.ts";
+import { tableViews } from "../../../src/serving/table/reader.ts";
 import { ANYBODY, answerOf, CORP, keyOf, recordOf } from "./forwarding.ts";
 
 export const NAMES = 600;

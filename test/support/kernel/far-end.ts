@@ -12,9 +12,9 @@ import { createSocket, type RemoteInfo } from "node:dgram";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
-import { loadNative } from "../../../src/dataplane/native.ts";
-import { loadXdp } from "../../../src/dataplane/xdp/program.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { loadNative } from "../../../src/runtime/dataplane/native.ts";
+import { loadXdp } from "../../../src/runtime/dataplane/xdp/program.ts";
 import { seenMemory } from "./xdp.ts";
 
 /** What came back of a load. */

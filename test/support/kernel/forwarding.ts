@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A server with forwarded zones, and answers for its cache. */
-import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
-import { Class, Type } from "../../../src/dns/iana.ts";
-import type { Message, Question, ResourceRecord } from "../../../src/dns/message.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { type CacheKey, type ClientRule, createAnswerCache } from "../../../src/forward/cache.ts";
-import { type CachedAnswer, keepAnswer } from "../../../src/forward/reply.ts";
-import { type Prefix, parsePrefix } from "../../../src/geo/prefix.ts";
-import { settingsFlags } from "../../../src/layout/settings.ts";
+
+import { settingsFlags } from "../../../src/base/layout/settings.ts";
+import { Class, Type } from "../../../src/dns/protocol/iana.ts";
+import type { Message, Question, ResourceRecord } from "../../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import { settingsOff, writeSettings } from "../../../src/runtime/dataplane/settings.ts";
+import {
+  type CacheKey,
+  type ClientRule,
+  createAnswerCache,
+} from "../../../src/serving/forward/cache.ts";
+import { type CachedAnswer, keepAnswer } from "../../../src/serving/forward/reply.ts";
+import { type Prefix, parsePrefix } from "../../../src/steering/geo/prefix.ts";
 import { createWorld } from "../world.ts";
 
 export const CORP = nameFromText("corp.example.")!;

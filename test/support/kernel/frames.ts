@@ -4,7 +4,7 @@
  * every checksum looked at.
  */
 import assert from "node:assert/strict";
-import { addressFromText } from "../../../src/base/address.ts";
+import { addressFromText } from "../../../src/base/common/address.ts";
 
 export interface Frame {
   readonly family: 4 | 6;

@@ -7,10 +7,11 @@
  * Most are sound; each part is now and then wrong in a way of its own, and `bend` spoils the octets
  * of a whole request without asking what they mean.
  */
-import { nameFromText } from "../../../src/dns/names.ts";
-import * as slot from "../../../src/layout/gen/slab.ts";
-import { HEADER_SIZE, NAME_SIZE_MAX } from "../../../src/layout/limits.ts";
-import type { TableViews } from "../../../src/table/reader.ts";
+
+import * as slot from "../../../src/base/layout/gen/slab.ts";
+import { HEADER_SIZE, NAME_SIZE_MAX } from "../../../src/base/layout/limits.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import type { TableViews } from "../../../src/serving/table/reader.ts";
 import { nextRandom, type Prng } from "../prng.ts";
 import { serverCookie } from "./server-cookie.ts";
 

@@ -4,16 +4,16 @@
  * picker and rule, and plans that are rewritten while they are used.
  */
 
-import type { Memory } from "../../../src/dataplane/memory.ts";
-import { limitsOff, writeSettings, writeStale } from "../../../src/dataplane/settings.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { healthStatuses } from "../../../src/health/types.ts";
-import type { EndpointVerdict } from "../../../src/health/verdict.ts";
-import { PLAN_SETTINGS, PLAN_TTL } from "../../../src/layout/gen/plan.ts";
-import { HINTS_MAX, IDENTITY_SIZE_MAX } from "../../../src/layout/limits.ts";
-import { allDownRules, pickers } from "../../../src/layout/plan.ts";
-import type { EndpointRecords, NetworkRule } from "../../../src/resource/types.ts";
-import { hasBranches, PLAN_ROW_WORDS } from "../../../src/table/plans.ts";
+import { PLAN_SETTINGS, PLAN_TTL } from "../../../src/base/layout/gen/plan.ts";
+import { HINTS_MAX, IDENTITY_SIZE_MAX } from "../../../src/base/layout/limits.ts";
+import { allDownRules, pickers } from "../../../src/base/layout/plan.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import type { Memory } from "../../../src/runtime/dataplane/memory.ts";
+import { limitsOff, writeSettings, writeStale } from "../../../src/runtime/dataplane/settings.ts";
+import { hasBranches, PLAN_ROW_WORDS } from "../../../src/serving/table/plans.ts";
+import { healthStatuses } from "../../../src/steering/health/types.ts";
+import type { EndpointVerdict } from "../../../src/steering/health/verdict.ts";
+import type { EndpointRecords, NetworkRule } from "../../../src/steering/resource/types.ts";
 import { type Chain, signUnsoundly } from "../dnssec/unsound-sign.ts";
 import { nextRandom, type Prng } from "../prng.ts";
 import { createWorld, type Facts, type Steering, setFacts, type World } from "../world.ts";
@@ -428,7 +428,7 @@ export function changePlans(random: Prng, { world, rows }: ParityWorld): void {
   for (let i = 0; i < 3; i += 1) {
     const at = rows[below(rows.length)]! * PLAN_ROW_WORDS;
     words[at + (PLAN_TTL >> 2)] = nextRandom(random) | 0;
-    // A row keeps its kind (src/layout/plan.ts O4).
+    // A row keeps its kind (src/base/layout/plan.ts O4).
     const picker = hasBranches(words, at) ? pickers.SHARES + below(2) : below(pickers.SHARES);
     const rule = below(Object.keys(allDownRules).length);
     const count = words[at + (PLAN_SETTINGS >> 2)]! >>> 24;

@@ -7,15 +7,22 @@
  */
 import { join } from "node:path";
 import { buildTargets } from "../../../scripts/native/cmake.ts";
-import { answerBatch } from "../../../src/answer/kernel.ts";
-import { LIMIT_MEMORY_WORDS } from "../../../src/answer/limit.ts";
-import { createKernel, type Kernel, type KernelMemory } from "../../../src/answer/scratch.ts";
-import { loadNative, type NativeAddon } from "../../../src/dataplane/native.ts";
-import { createNativeKernel, type NativeKernel } from "../../../src/dataplane/native-kernel.ts";
-import { POLICY_TALLIES_AT } from "../../../src/layout/gen/counters.ts";
-import * as slot from "../../../src/layout/gen/slab.ts";
-import { PLAN_ROW_WORDS } from "../../../src/table/plans.ts";
-import { type TableViews, tableViews } from "../../../src/table/reader.ts";
+import { POLICY_TALLIES_AT } from "../../../src/base/layout/gen/counters.ts";
+import * as slot from "../../../src/base/layout/gen/slab.ts";
+import { loadNative, type NativeAddon } from "../../../src/runtime/dataplane/native.ts";
+import {
+  createNativeKernel,
+  type NativeKernel,
+} from "../../../src/runtime/dataplane/native-kernel.ts";
+import { answerBatch } from "../../../src/serving/answer/kernel.ts";
+import { LIMIT_MEMORY_WORDS } from "../../../src/serving/answer/limit.ts";
+import {
+  createKernel,
+  type Kernel,
+  type KernelMemory,
+} from "../../../src/serving/answer/scratch.ts";
+import { PLAN_ROW_WORDS } from "../../../src/serving/table/plans.ts";
+import { type TableViews, tableViews } from "../../../src/serving/table/reader.ts";
 
 /** The two kernels, each with counters, cursors and a slab of its own. */
 export interface Pair {

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Data-plane threads for tests: what they are started with, and a reader without a thread. */
 
-import { createAnswerer } from "../../../src/dataplane/answerer.ts";
-import { counterBlock, type Memory } from "../../../src/dataplane/memory.ts";
-import { createAdmitted } from "../../../src/dataplane/stream/admission.ts";
-import { type ReaderData, TICKET_KEYS_SIZE } from "../../../src/dataplane/threads.ts";
-import { PLAN_ROW_WORDS } from "../../../src/table/plans.ts";
+import { createAnswerer } from "../../../src/runtime/dataplane/answerer.ts";
+import { counterBlock, type Memory } from "../../../src/runtime/dataplane/memory.ts";
+import { createAdmitted } from "../../../src/runtime/dataplane/stream/admission.ts";
+import { type ReaderData, TICKET_KEYS_SIZE } from "../../../src/runtime/dataplane/threads.ts";
+import { PLAN_ROW_WORDS } from "../../../src/serving/table/plans.ts";
 import type { Reader } from "../../../workers/boot.ts";
 
 /** All in TypeScript, on no address, with limits of one; `rest` says otherwise. */

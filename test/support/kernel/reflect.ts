@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names with REFLECT records, and questions for them. */
-import { EdnsOption } from "../../../src/dns/iana.ts";
-import { type Message, readClientSubnet } from "../../../src/dns/message.ts";
+import { EdnsOption } from "../../../src/dns/protocol/iana.ts";
+import { type Message, readClientSubnet } from "../../../src/dns/protocol/message.ts";
 
 /** A CNAME from one to the other leaves room in 512 octets for an A record, but not for a long TXT. */
 const [FAR, FARTHER] = ["a", "b"].map((letter) => `${letter.repeat(52)}.`.repeat(4));

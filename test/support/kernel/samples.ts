@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes into shared memory what a UDP thread would: its counts, and samples of its queries. */
-import { counterBlock, type Memory } from "../../../src/dataplane/memory.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { keyHigh, keyLow, parseAddress } from "../../../src/geo/prefix.ts";
-import { COUNTER_DROPPED_LATE, COUNTER_QUERIES_UDP } from "../../../src/layout/gen/counters.ts";
-import * as at from "../../../src/layout/gen/overload.ts";
-import { REGULAR_FILTER_WORDS, SAMPLES_MAX } from "../../../src/layout/limits.ts";
+
+import {
+  COUNTER_DROPPED_LATE,
+  COUNTER_QUERIES_UDP,
+} from "../../../src/base/layout/gen/counters.ts";
+import * as at from "../../../src/base/layout/gen/overload.ts";
+import { REGULAR_FILTER_WORDS, SAMPLES_MAX } from "../../../src/base/layout/limits.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import { counterBlock, type Memory } from "../../../src/runtime/dataplane/memory.ts";
+import { keyHigh, keyLow, parseAddress } from "../../../src/steering/geo/prefix.ts";
 
 /** Of a query that got NOERROR. */
 export function putSample(words: Uint32Array, reader: number, client: string, name = "."): void {

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { MessageChannel } from "node:worker_threads";
-import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
-import type { SlowAsk, SlowReply, SlowRequest } from "../../../src/dataplane/slow.ts";
-import { createSlowLink, type SlowLink } from "../../../src/dataplane/slow-link.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { EdnsOption, Opcode, Rcode } from "../../../src/dns/iana.ts";
-import type { Edns, Message } from "../../../src/dns/message.ts";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { EdnsOption, Opcode, Rcode } from "../../../src/dns/protocol/iana.ts";
+import type { Edns, Message } from "../../../src/dns/protocol/message.ts";
+import { settingsOff, writeSettings } from "../../../src/runtime/dataplane/settings.ts";
+import type { SlowAsk, SlowReply, SlowRequest } from "../../../src/runtime/dataplane/slow.ts";
+import { createSlowLink, type SlowLink } from "../../../src/runtime/dataplane/slow-link.ts";
 import { exchange, parse } from "../daemon-client.ts";
 
 export interface SlowEnd {

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { framed } from "../daemon-client.ts";
 
 export const PROTOCOLS = ["tcp", "dot", "http/1.1", "h2"] as const;

@@ -4,17 +4,18 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import type { TestContext } from "node:test";
 import { MessageChannel, postMessageToThread, Worker } from "node:worker_threads";
-import { createLimiter } from "../../../src/answer/limit.ts";
-import { chargeTime, limitTime } from "../../../src/answer/limit-time.ts";
-import { createSettings, observeSettings } from "../../../src/answer/settings.ts";
-import { counterBlock } from "../../../src/dataplane/memory.ts";
+import { COUNTER_LIMITED_STREAM } from "../../../src/base/layout/gen/counters.ts";
+import type { BoundAddress, ListenAddress } from "../../../src/base/system/address.ts";
+import { writeAddress } from "../../../src/base/system/address.ts";
+import { monotonicMs } from "../../../src/base/system/clock.ts";
+import { counterBlock } from "../../../src/runtime/dataplane/memory.ts";
 import {
   type LimitValues,
   limitsOff,
   settingsOff,
   writeSettings,
-} from "../../../src/dataplane/settings.ts";
-import type { SlowAsk, SlowRequest } from "../../../src/dataplane/slow.ts";
+} from "../../../src/runtime/dataplane/settings.ts";
+import type { SlowAsk, SlowRequest } from "../../../src/runtime/dataplane/slow.ts";
 import type {
   BoundStreams,
   DataPlane,
@@ -22,12 +23,11 @@ import type {
   ReaderReady,
   StreamSettings,
   TcpLimits,
-} from "../../../src/dataplane/threads.ts";
-import { parsePrefix } from "../../../src/geo/prefix.ts";
-import { COUNTER_LIMITED_STREAM } from "../../../src/layout/gen/counters.ts";
-import type { BoundAddress, ListenAddress } from "../../../src/system/address.ts";
-import { writeAddress } from "../../../src/system/address.ts";
-import { monotonicMs } from "../../../src/system/clock.ts";
+} from "../../../src/runtime/dataplane/threads.ts";
+import { createLimiter } from "../../../src/serving/answer/limit.ts";
+import { chargeTime, limitTime } from "../../../src/serving/answer/limit-time.ts";
+import { createSettings, observeSettings } from "../../../src/serving/answer/settings.ts";
+import { parsePrefix } from "../../../src/steering/geo/prefix.ts";
 import { nativeForTests } from "../native.ts";
 import { workerEntry } from "../program.ts";
 import { createWorld } from "../world.ts";

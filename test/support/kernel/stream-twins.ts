@@ -9,8 +9,8 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
-import type { DataPlane, ReaderData, TcpLimits } from "../../../src/dataplane/threads.ts";
-import * as counters from "../../../src/layout/gen/counters.ts";
+import * as counters from "../../../src/base/layout/gen/counters.ts";
+import type { DataPlane, ReaderData, TcpLimits } from "../../../src/runtime/dataplane/threads.ts";
 import { newCertificate, type Pem } from "../certificates.ts";
 import { until } from "../daemon.ts";
 import {

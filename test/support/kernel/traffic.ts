@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Requests in bulk: composed beforehand, then put into slots as a pump does, without allocating. */
-import { UDP_SLOT_STRIDE } from "../../../src/answer/kernel.ts";
-import { mixHash } from "../../../src/base/hash.ts";
-import { composeQuery, type QueryOptions } from "../../../src/dns/compose.ts";
-import * as slot from "../../../src/layout/gen/slab.ts";
-import { BATCH_MAX, UDP_SIZE_MAX } from "../../../src/layout/limits.ts";
-import { type TableViews, tableViews } from "../../../src/table/reader.ts";
+
+import { mixHash } from "../../../src/base/common/hash.ts";
+import * as slot from "../../../src/base/layout/gen/slab.ts";
+import { BATCH_MAX, UDP_SIZE_MAX } from "../../../src/base/layout/limits.ts";
+import { composeQuery, type QueryOptions } from "../../../src/dns/protocol/compose.ts";
+import { UDP_SLOT_STRIDE } from "../../../src/serving/answer/kernel.ts";
+import { type TableViews, tableViews } from "../../../src/serving/table/reader.ts";
 
 /** Requests, one behind the other, and whose turn it is. */
 export interface Traffic {

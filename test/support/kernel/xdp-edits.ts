@@ -9,13 +9,13 @@
  * Writes `ready`, and when standard input ends the number of the last version.
  */
 import { setImmediate as turn } from "node:timers/promises";
-import { loadNative } from "../../../src/dataplane/native.ts";
-import { publish, reclaimAll } from "../../../src/dataplane/publisher.ts";
-import { loadXdp, XDP_OUTCOME_WORDS } from "../../../src/dataplane/xdp/program.ts";
-import { startXdpReader } from "../../../src/dataplane/xdp/reader.ts";
-import { POLICY_TALLIES_AT } from "../../../src/layout/gen/counters.ts";
-import { currentRoot, observedBy } from "../../../src/table/publish.ts";
-import { restoreImage } from "../../../src/table/table-image.ts";
+import { POLICY_TALLIES_AT } from "../../../src/base/layout/gen/counters.ts";
+import { loadNative } from "../../../src/runtime/dataplane/native.ts";
+import { publish, reclaimAll } from "../../../src/runtime/dataplane/publisher.ts";
+import { loadXdp, XDP_OUTCOME_WORDS } from "../../../src/runtime/dataplane/xdp/program.ts";
+import { startXdpReader } from "../../../src/runtime/dataplane/xdp/reader.ts";
+import { currentRoot, observedBy } from "../../../src/serving/table/publish.ts";
+import { restoreImage } from "../../../src/serving/table/table-image.ts";
 import { compileText, createWorld } from "../world.ts";
 import { seenMemory } from "./xdp.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The machine of the tests that run the XDP program on bytes: one card, two VLANs, one router on each. */
-import { parseRoutePrefix } from "../../../src/dataplane/xdp/prefix.ts";
+import { parseRoutePrefix } from "../../../src/runtime/dataplane/xdp/prefix.ts";
 import { CLIENT_STATION, SERVER, SERVER_STATION } from "./frames.ts";
 
 export const TAGS = ["", "81000007", "88a80064"];

@@ -4,31 +4,34 @@
  * answers, the other must say, too. No interface is touched: the system runs the program on octets.
  */
 import { closeSync } from "node:fs";
-import { mixHash } from "../../../src/base/hash.ts";
-import { createSeenMemory } from "../../../src/dataplane/mapped.ts";
+import { mixHash } from "../../../src/base/common/hash.ts";
+import { counters as counterRows } from "../../../src/base/layout/counters.ts";
+import { COUNTER_BLOCK_WORDS, POLICY_TALLIES_AT } from "../../../src/base/layout/gen/counters.ts";
+import * as slot from "../../../src/base/layout/gen/slab.ts";
+import { UDP_SIZE_MAX } from "../../../src/base/layout/limits.ts";
+import { createSeenMemory } from "../../../src/runtime/dataplane/mapped.ts";
 import {
   createMemory,
   type Memory,
   type MemoryMaps,
   planRowsOf,
-} from "../../../src/dataplane/memory.ts";
-import type { NativeAddon } from "../../../src/dataplane/native.ts";
-import { createNativeKernel, type NativeKernel } from "../../../src/dataplane/native-kernel.ts";
-import { type DoorSettings, planDoors } from "../../../src/dataplane/xdp/doors.ts";
-import { DoorMaps } from "../../../src/dataplane/xdp/entries.ts";
-import type { Network } from "../../../src/dataplane/xdp/network.ts";
+} from "../../../src/runtime/dataplane/memory.ts";
+import type { NativeAddon } from "../../../src/runtime/dataplane/native.ts";
+import {
+  createNativeKernel,
+  type NativeKernel,
+} from "../../../src/runtime/dataplane/native-kernel.ts";
+import { type DoorSettings, planDoors } from "../../../src/runtime/dataplane/xdp/doors.ts";
+import { DoorMaps } from "../../../src/runtime/dataplane/xdp/entries.ts";
+import type { Network } from "../../../src/runtime/dataplane/xdp/network.ts";
 import {
   loadXdp,
   XDP_OUTCOME_WORDS,
   XDP_OUTCOMES,
   type XdpProgram,
-} from "../../../src/dataplane/xdp/program.ts";
-import { counters as counterRows } from "../../../src/layout/counters.ts";
-import { COUNTER_BLOCK_WORDS, POLICY_TALLIES_AT } from "../../../src/layout/gen/counters.ts";
-import * as slot from "../../../src/layout/gen/slab.ts";
-import { UDP_SIZE_MAX } from "../../../src/layout/limits.ts";
-import { currentRoot } from "../../../src/table/publish.ts";
-import { type TableViews, tableViews } from "../../../src/table/reader.ts";
+} from "../../../src/runtime/dataplane/xdp/program.ts";
+import { currentRoot } from "../../../src/serving/table/publish.ts";
+import { type TableViews, tableViews } from "../../../src/serving/table/reader.ts";
 import { queryFrame, readFrame } from "./frames.ts";
 import { Difference } from "./parity.ts";
 import { DOOR_SETTINGS, NETWORK, TAGS } from "./xdp-network.ts";

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Files of a BIND with views, and the answers of their import without a server. */
 import assert from "node:assert/strict";
-import { explain } from "../../../src/answer/explain.ts";
-import { addressFromText } from "../../../src/base/address.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import type { Message } from "../../../src/dns/message.ts";
-import { recordToText } from "../../../src/dns/text.ts";
-import { compileAll } from "../../../src/offline/compiled.ts";
-import { kernelOver } from "../../../src/service-host/explainer.ts";
-import { currentRoot } from "../../../src/table/publish.ts";
+import { addressFromText } from "../../../src/base/common/address.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
+import type { Message } from "../../../src/dns/protocol/message.ts";
+import { recordToText } from "../../../src/dns/protocol/text.ts";
+import { compileAll } from "../../../src/reconciler/offline/compiled.ts";
+import { kernelOver } from "../../../src/reconciler/service-host/explainer.ts";
+import { explain } from "../../../src/serving/answer/explain.ts";
+import { currentRoot } from "../../../src/serving/table/publish.ts";
 import type { Site } from "../daemon.ts";
 import { parse } from "../daemon-client.ts";
 import { maxmindPlace } from "../steering/mmdb-files.ts";

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import type { TestContext } from "node:test";
 import { parse } from "yaml";
-import { loadConfig } from "../../../src/config/load.ts";
 import { importConfig } from "../../../src/features/import/offline.ts";
+import { loadConfig } from "../../../src/state/config/load.ts";
 import { createFolder } from "../control.ts";
 import { findDaemon } from "../peers/peers.ts";
 

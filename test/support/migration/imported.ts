@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { parse } from "yaml";
-import { Type } from "../../../src/dns/iana.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
 import type { ImportSource } from "../../../src/features/import/offline.ts";
-import type { BoundAddress } from "../../../src/system/address.ts";
 import { runAzimuth, type Site, startProcess, until } from "../daemon.ts";
 import { askUdp } from "../daemon-client.ts";
 import type { SharedKey } from "../peers/primaries.ts";

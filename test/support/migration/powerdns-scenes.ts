@@ -4,7 +4,7 @@
  * of the replies. test/slow/migration/powerdns.test.ts plays them against the real PowerDNS too.
  */
 import assert from "node:assert/strict";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { ask } from "../daemon-client.ts";
 import { type Ask, remove, replace, rrsetsOf } from "./powerdns-client.ts";
 import { sendAll } from "./powerdns-requests.ts";

@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { parseDocument } from "yaml";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import type { Site } from "../daemon.ts";
 import { freePort } from "../ports.ts";
 import type { commandLine } from "../program.ts";

@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { delimiter, dirname } from "node:path";
 import type { TestContext } from "node:test";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
 import { createSite, type Site, until, zoneText } from "../daemon.ts";
 import { ask } from "../daemon-client.ts";
 

@@ -6,10 +6,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { rcodeText, Type } from "../../../src/dns/iana.ts";
-import type { ResourceRecord } from "../../../src/dns/message.ts";
-import { recordToText } from "../../../src/dns/text.ts";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
+import { rcodeText, Type } from "../../../src/dns/protocol/iana.ts";
+import type { ResourceRecord } from "../../../src/dns/protocol/message.ts";
+import { recordToText } from "../../../src/dns/protocol/text.ts";
 import { createSite, httpRequest, type Site, until } from "../daemon.ts";
 import { askUdp } from "../daemon-client.ts";
 import { earlierProgram, RELEASES, startEarlier } from "./earlier-version.ts";

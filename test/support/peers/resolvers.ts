@@ -3,9 +3,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { Rcode } from "../../../src/dns/iana.ts";
-import { askUdp } from "../../../src/net/ask-udp.ts";
+import { composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { Rcode } from "../../../src/dns/protocol/iana.ts";
+import { askUdp } from "../../../src/runtime/net/ask-udp.ts";
 import { until } from "../daemon.ts";
 import { findDaemon, stopDaemon } from "./peers.ts";
 

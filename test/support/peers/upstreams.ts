@@ -4,10 +4,10 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import type { TestContext } from "node:test";
-import { composeMessage } from "../../../src/dns/compose.ts";
-import { Class, Type } from "../../../src/dns/iana.ts";
-import { isMessage, type Message, readMessage } from "../../../src/dns/message.ts";
-import type { ServerAddress } from "../../../src/resource/server-address.ts";
+import { composeMessage } from "../../../src/dns/protocol/compose.ts";
+import { Class, Type } from "../../../src/dns/protocol/iana.ts";
+import { isMessage, type Message, readMessage } from "../../../src/dns/protocol/message.ts";
+import type { ServerAddress } from "../../../src/steering/resource/server-address.ts";
 
 /** A part of the answer, or null for silence. */
 export type Behaviour = (query: Message, count: number) => Partial<Message> | null;

@@ -7,7 +7,7 @@ import {
   HINTED_RECORD,
   POPS,
 } from "../../../bench/cdn/workload.ts";
-import type { Memory } from "../../../src/dataplane/memory.ts";
+import type { Memory } from "../../../src/runtime/dataplane/memory.ts";
 import { signWorld } from "../dnssec/signed-world.ts";
 import { createWorld, type Steering, type World } from "../world.ts";
 

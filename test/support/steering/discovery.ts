@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A configuration with sources, and their targets, for tests of discovery. */
 import { stringify } from "yaml";
-import { loadConfigText } from "../../../src/config/load.ts";
-import type { FindLookup, Found, Target } from "../../../src/discovery/types.ts";
-import type { PlainState } from "../../../src/resource/types.ts";
+import { loadConfigText } from "../../../src/state/config/load.ts";
+import type { FindLookup, Found, Target } from "../../../src/steering/discovery/types.ts";
+import type { PlainState } from "../../../src/steering/resource/types.ts";
 
 /** `www.example.org` answers with all endpoints of the pool `own`, which the source `eu` fills. */
 export const SECTIONS = {

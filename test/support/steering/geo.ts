@@ -2,8 +2,19 @@
 /** Small databases and maps for the tests of geography, and the slow definition of a folding. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { covers, keyHigh, keyLow, type Prefix, parsePrefix } from "../../../src/geo/prefix.ts";
-import type { FoldedMap, GeoRecord, MapRules, WalkedDatabase } from "../../../src/geo/types.ts";
+import {
+  covers,
+  keyHigh,
+  keyLow,
+  type Prefix,
+  parsePrefix,
+} from "../../../src/steering/geo/prefix.ts";
+import type {
+  FoldedMap,
+  GeoRecord,
+  MapRules,
+  WalkedDatabase,
+} from "../../../src/steering/geo/types.ts";
 
 const nothing: GeoRecord = {
   continent: "",

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Looked-up names for tests: what is found of them, records, and a source in simulated time. */
-import { addressFromText } from "../../../src/base/address.ts";
-import type { Found, Lookup, LookupFacts, Source, Target } from "../../../src/discovery/types.ts";
-import { Class, Type } from "../../../src/dns/iana.ts";
-import type { ResourceRecord } from "../../../src/dns/message.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
+import { addressFromText } from "../../../src/base/common/address.ts";
+import { Class, Type } from "../../../src/dns/protocol/iana.ts";
+import type { ResourceRecord } from "../../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
 import type { DnsWorld } from "../../../src/features/discovery/sources/dns-watch.ts";
-import type { Answered, Asked } from "../../../src/net/resolver.ts";
+import type { Answered, Asked } from "../../../src/runtime/net/resolver.ts";
+import type {
+  Found,
+  Lookup,
+  LookupFacts,
+  Source,
+  Target,
+} from "../../../src/steering/discovery/types.ts";
 
 export function foundOf(addresses: readonly string[], facts: Partial<Found> = {}): Found {
   const targets = addresses.map(

@@ -5,12 +5,12 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { mixHash } from "../../../src/base/hash.ts";
+import { mixHash } from "../../../src/base/common/hash.ts";
 import { createSavedHealth, type SavedHealth } from "../../../src/features/probes/saved-health.ts";
-import { createCore } from "../../../src/reconcile/core.ts";
-import type { ControlEvent } from "../../../src/reconcile/event.ts";
-import type { ControlCore } from "../../../src/reconcile/state.ts";
-import { createLog } from "../../../src/telemetry/log.ts";
+import { createCore } from "../../../src/reconciler/core/core.ts";
+import type { ControlEvent } from "../../../src/reconciler/core/event.ts";
+import type { ControlCore } from "../../../src/reconciler/core/state.ts";
+import { createLog } from "../../../src/runtime/telemetry/log.ts";
 import { desiredState, drive } from "../control.ts";
 import {
   addressOf,

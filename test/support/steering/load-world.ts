@@ -7,18 +7,18 @@
  * The steering under test is the real one: plans, balance and parts of weights. Only clients and
  * machines are calculated.
  */
-import { mixHash } from "../../../src/base/hash.ts";
-import type { Region } from "../../../src/geo/types.ts";
-import type { Policy } from "../../../src/resource/types.ts";
-import { type Balance, balanceClients } from "../../../src/steer/balance.ts";
-import { indexEndpoints } from "../../../src/steer/endpoints.ts";
-import { createGroups } from "../../../src/steer/groups.ts";
-import { structureOf } from "../../../src/steer/lines.ts";
-import { overlayShares } from "../../../src/steer/overlay.ts";
-import { createPlanner } from "../../../src/steer/planner.ts";
-import type { RegionPlan } from "../../../src/steer/region-plan.ts";
-import { strengthOf } from "../../../src/steer/strength.ts";
-import { DOWN, endpoint, policy, pool, pop, region, UP } from "../../unit/steer/world.ts";
+import { mixHash } from "../../../src/base/common/hash.ts";
+import type { Region } from "../../../src/steering/geo/types.ts";
+import type { Policy } from "../../../src/steering/resource/types.ts";
+import { type Balance, balanceClients } from "../../../src/steering/rules/balance.ts";
+import { indexEndpoints } from "../../../src/steering/rules/endpoints.ts";
+import { createGroups } from "../../../src/steering/rules/groups.ts";
+import { structureOf } from "../../../src/steering/rules/lines.ts";
+import { overlayShares } from "../../../src/steering/rules/overlay.ts";
+import { createPlanner } from "../../../src/steering/rules/planner.ts";
+import type { RegionPlan } from "../../../src/steering/rules/region-plan.ts";
+import { strengthOf } from "../../../src/steering/rules/strength.ts";
+import { DOWN, endpoint, policy, pool, pop, region, UP } from "../../unit/steering/rules/world.ts";
 import { createPrng, nextRandom } from "../prng.ts";
 
 export interface LoadWorld {

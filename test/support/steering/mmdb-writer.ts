@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes small MaxMind databases for tests: the counterpart of src/mmdb/mmdb.ts.
+ * Writes small MaxMind databases for tests: the counterpart of src/steering/mmdb/mmdb.ts.
  *
  * Networks are put into a binary tree in the order given; a later one writes over an earlier one
  * that it covers and cuts a hole into one that covers it. Not for real databases: the tree is made
@@ -8,7 +8,7 @@
  *
  * MaxMind DB file format 2.0.
  */
-import { parsePrefix } from "../../../src/geo/prefix.ts";
+import { parsePrefix } from "../../../src/steering/geo/prefix.ts";
 
 /** A number whose MMDB type is chosen by hand. */
 export interface Typed {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A world with one policy, and the endpoints that many clients get of it. */
-import { createSelector } from "../../../src/answer/select.ts";
-import type { Endpoint } from "../../../src/resource/types.ts";
+import { createSelector } from "../../../src/serving/answer/select.ts";
+import type { Endpoint } from "../../../src/steering/resource/types.ts";
 import { createWorld, type Steering, type World } from "../world.ts";
 
 const ZONE = "$TTL 60\n@ SOA ns h 1 60 60 60 60\n@ NS ns\nns A 192.0.2.1\n";

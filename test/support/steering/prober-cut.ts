@@ -7,8 +7,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { MessageChannel, Worker } from "node:worker_threads";
-import type { Outcome, ProberReport } from "../../../src/health/types.ts";
-import { target } from "../../unit/plugins/servers.ts";
+import type { Outcome, ProberReport } from "../../../src/steering/health/types.ts";
+import { target } from "../../unit/steering/plugins/servers.ts";
 
 const server = createServer((_, response) => void response.end());
 server.listen(0, "127.0.0.1");

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Pools and policies of chance, large enough for bundles, and all that can happen to their plans. */
-import { writePlans } from "../../../src/dataplane/plan-writer.ts";
-import type { EndpointVerdict } from "../../../src/health/verdict.ts";
-import type { Policy } from "../../../src/resource/types.ts";
-import type { PoolsAndPolicies } from "../../../src/sign/offers.ts";
+import { writePlans } from "../../../src/runtime/dataplane/plan-writer.ts";
+import type { PoolsAndPolicies } from "../../../src/serving/sign/offers.ts";
+import type { EndpointVerdict } from "../../../src/steering/health/verdict.ts";
+import type { Policy } from "../../../src/steering/resource/types.ts";
 import { nextRandom, type Prng } from "../prng.ts";
 import { type Facts, plansOf, type Steering, type World } from "../world.ts";
 

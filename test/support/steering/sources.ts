@@ -8,8 +8,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Lookup, Source, Target } from "../../../src/discovery/types.ts";
-import type { ConsulLookup, KubernetesLookup, UrlLookup } from "../../../src/resource/listings.ts";
+import type { Lookup, Source, Target } from "../../../src/steering/discovery/types.ts";
+import type {
+  ConsulLookup,
+  KubernetesLookup,
+  UrlLookup,
+} from "../../../src/steering/resource/listings.ts";
 
 export interface Recorded {
   readonly targets: Map<string, Target>;

@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { chmodSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import type { TestContext } from "node:test";
-import { serverIn } from "../../../src/threads/claim.ts";
+import { serverIn } from "../../../src/runtime/threads/claim.ts";
 import { newCertificate } from "../certificates.ts";
 import { createSite, httpRequest, runAzimuth, type Site, until } from "../daemon.ts";
 import { readPage } from "../page.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The ways in which the records of an endpoint are broken, for the tables of broken.ts. */
-import { ENDPOINT_FLAG_RECORDS, RRSET_FLAG_STEERED } from "../../../src/layout/gen/enums.ts";
-import * as at from "../../../src/layout/gen/table.ts";
+import { ENDPOINT_FLAG_RECORDS, RRSET_FLAG_STEERED } from "../../../src/base/layout/gen/enums.ts";
+import * as at from "../../../src/base/layout/gen/table.ts";
 import type { BrokenRow, Sites } from "./broken.ts";
 
 /** Places of web/c, the third endpoint, which has an MX and a TXT. */

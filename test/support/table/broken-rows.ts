@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The ways in which the tables of broken.ts are broken, one row each. */
 
-import type { FaultKey } from "../../../src/base/faults.ts";
-import { mixHash } from "../../../src/base/hash.ts";
-import * as enums from "../../../src/layout/gen/enums.ts";
-import * as at from "../../../src/layout/gen/table.ts";
-import { signaturesAt } from "../../../src/table/reader.ts";
+import type { FaultKey } from "../../../src/base/common/faults.ts";
+import { mixHash } from "../../../src/base/common/hash.ts";
+import * as enums from "../../../src/base/layout/gen/enums.ts";
+import * as at from "../../../src/base/layout/gen/table.ts";
+import { signaturesAt } from "../../../src/serving/table/reader.ts";
 import { type BrokenRow, ownerAt, type Sites } from "./broken.ts";
 import { recordRows } from "./broken-records.ts";
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The ways in which a block of variants is broken, for the tables of broken.ts. */
-import type { FaultKey } from "../../../src/base/faults.ts";
-import { Type } from "../../../src/dns/iana.ts";
-import { RRSET_FLAG_VARIANTS } from "../../../src/layout/gen/enums.ts";
-import * as at from "../../../src/layout/gen/table.ts";
-import { NSEC3_HASH_SIZE } from "../../../src/layout/limits.ts";
-import { signaturesAt, variantListAt, variantsAt } from "../../../src/table/reader.ts";
-import { entriesAt, pilotsAt } from "../../../src/table/variant-key.ts";
+import type { FaultKey } from "../../../src/base/common/faults.ts";
+import { RRSET_FLAG_VARIANTS } from "../../../src/base/layout/gen/enums.ts";
+import * as at from "../../../src/base/layout/gen/table.ts";
+import { NSEC3_HASH_SIZE } from "../../../src/base/layout/limits.ts";
+import { Type } from "../../../src/dns/protocol/iana.ts";
+import { signaturesAt, variantListAt, variantsAt } from "../../../src/serving/table/reader.ts";
+import { entriesAt, pilotsAt } from "../../../src/serving/table/variant-key.ts";
 import type { BrokenRow, Sites } from "./broken.ts";
 
 const blockOf = (s: Sites, owner = "www", type: number = Type.A): number =>

@@ -6,11 +6,11 @@
  * the base without a map (which alone has half a megabyte) are kept as test/golden/bad/*.bin for
  * every reader of the format.
  */
-import type { FaultKey } from "../../../src/base/faults.ts";
-import { nameToText } from "../../../src/dns/names.ts";
-import * as at from "../../../src/layout/gen/table.ts";
-import { type TableViews, viewsOf } from "../../../src/table/reader.ts";
-import type { TableImage } from "../../../src/table/table-image.ts";
+import type { FaultKey } from "../../../src/base/common/faults.ts";
+import * as at from "../../../src/base/layout/gen/table.ts";
+import { nameToText } from "../../../src/dns/protocol/names.ts";
+import { type TableViews, viewsOf } from "../../../src/serving/table/reader.ts";
+import type { TableImage } from "../../../src/serving/table/table-image.ts";
 import { signBuilt } from "../dnssec/signed-world.ts";
 import { signUnsoundly } from "../dnssec/unsound-sign.ts";
 import {

@@ -4,7 +4,7 @@
  * a zone to make a hash table crawl. FNV-1a steps backwards as easily as forwards, so the two
  * halves of a label meet in the middle.
  */
-import { hashLabel } from "../../../src/base/hash.ts";
+import { hashLabel } from "../../../src/base/common/hash.ts";
 
 const PRIME = 0x01000193;
 const LETTERS = "abcdefghijklmnopqrstuvwxyz0123456789";

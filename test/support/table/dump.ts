@@ -2,14 +2,15 @@
 /**
  * A table as text, without any place in it: equal tables give equal dumps wherever they lie.
  *
- * It reads by the generated offsets alone and not through src/table, so that a golden expectation
+ * It reads by the generated offsets alone and not through src/serving/table, so that a golden expectation
  * is a second opinion.
  */
-import { typeText } from "../../../src/dns/iana.ts";
-import { nameToText } from "../../../src/dns/names.ts";
-import { ENDPOINT_FLAG_RECORDS, RRSET_FLAG_VARIANTS } from "../../../src/layout/gen/enums.ts";
-import * as at from "../../../src/layout/gen/table.ts";
-import { signaturesAt, type TableViews, variantsAt } from "../../../src/table/reader.ts";
+
+import { ENDPOINT_FLAG_RECORDS, RRSET_FLAG_VARIANTS } from "../../../src/base/layout/gen/enums.ts";
+import * as at from "../../../src/base/layout/gen/table.ts";
+import { typeText } from "../../../src/dns/protocol/iana.ts";
+import { nameToText } from "../../../src/dns/protocol/names.ts";
+import { signaturesAt, type TableViews, variantsAt } from "../../../src/serving/table/reader.ts";
 
 export function dumpTable(v: TableViews, root: number): string {
   const lines: string[] = [];

@@ -5,15 +5,12 @@
  * Both kernels' readers are held to the same files, so nothing here may depend on the day, the
  * machine or the order of a directory.
  */
-import { addressFromText } from "../../../src/base/address.ts";
-import type { FoldedMap } from "../../../src/geo/types.ts";
-import { RAMP_STEPS } from "../../../src/layout/limits.ts";
-import type { DesiredState } from "../../../src/resource/types.ts";
-import { type GroupMember, type PlanRule } from "../../../src/steer/row-values.ts";
-import { buildMap } from "../../../src/table/build/build-map.ts";
-import { buildSteering } from "../../../src/table/build/build-steering.ts";
-import { formGroup, groupWords, setGroup, shapeGroup } from "../../../src/table/groups.ts";
-import { IMAGE_HEADER_SIZE } from "../../../src/table/image.ts";
+import { addressFromText } from "../../../src/base/common/address.ts";
+import { RAMP_STEPS } from "../../../src/base/layout/limits.ts";
+import { buildMap } from "../../../src/serving/table/build/build-map.ts";
+import { buildSteering } from "../../../src/serving/table/build/build-steering.ts";
+import { formGroup, groupWords, setGroup, shapeGroup } from "../../../src/serving/table/groups.ts";
+import { IMAGE_HEADER_SIZE } from "../../../src/serving/table/image.ts";
 import {
   allocateRows,
   createPlans,
@@ -21,7 +18,10 @@ import {
   PLAN_ROW_WORDS,
   type PlanContent,
   setPlan,
-} from "../../../src/table/plans.ts";
+} from "../../../src/serving/table/plans.ts";
+import type { FoldedMap } from "../../../src/steering/geo/types.ts";
+import type { DesiredState } from "../../../src/steering/resource/types.ts";
+import { type GroupMember, type PlanRule } from "../../../src/steering/rules/row-values.ts";
 import { type Signing, signBuilt } from "../dnssec/signed-world.ts";
 import { type BrokenRow, brokenTable, soundTable } from "./broken.ts";
 import { brokenRows } from "./broken-rows.ts";

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Groups and rows in plan memory without a control plane: for tests of what reads them. */
-import { RAMP_STEPS } from "../../../src/layout/limits.ts";
-import { type GroupMember } from "../../../src/steer/row-values.ts";
-import type { MemberShare } from "../../../src/steer/strength.ts";
+import { RAMP_STEPS } from "../../../src/base/layout/limits.ts";
 import {
   formGroup,
   type GroupForm,
   groupWords,
   setGroup,
   shapeGroup,
-} from "../../../src/table/groups.ts";
-import { allocateRows, PLAN_ROW_WORDS, type Plans } from "../../../src/table/plans.ts";
+} from "../../../src/serving/table/groups.ts";
+import { allocateRows, PLAN_ROW_WORDS, type Plans } from "../../../src/serving/table/plans.ts";
+import { type GroupMember } from "../../../src/steering/rules/row-values.ts";
+import type { MemberShare } from "../../../src/steering/rules/strength.ts";
 
 export interface PlacedGroup {
   readonly row: number;

@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** An image as a start reads it, without a file: fitted, digested, opened. */
-import type { Fault } from "../../../src/base/faults.ts";
-import type { Digest } from "../../../src/table/digest.ts";
-import { checkImage, type ImageHeader, imageFits, planOctets } from "../../../src/table/image.ts";
-import { verifyImage } from "../../../src/table/open/open-image.ts";
-import type { TableViews } from "../../../src/table/reader.ts";
+import type { Fault } from "../../../src/base/common/faults.ts";
+import type { Digest } from "../../../src/serving/table/digest.ts";
+import {
+  checkImage,
+  type ImageHeader,
+  imageFits,
+  planOctets,
+} from "../../../src/serving/table/image.ts";
+import { verifyImage } from "../../../src/serving/table/open/open-image.ts";
+import type { TableViews } from "../../../src/serving/table/reader.ts";
 
 /**
  * Both halves of the proof, for what the shell has read to the start of both memories. With a fault

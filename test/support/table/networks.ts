@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Looks up addresses in a folded map, as simply as possible: kernels have an index for it. */
-import { v4Octets } from "../../../src/geo/prefix.ts";
+import { v4Octets } from "../../../src/steering/geo/prefix.ts";
 
 /** Index of the network that holds a key: the last start that is not above it. */
 export function findNetwork(

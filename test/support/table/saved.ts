@@ -2,14 +2,18 @@
 /** Saved tables for tests: published, written to a folder, read back. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { compileZone } from "../../../src/compile/zone.ts";
-import { createMemory, type Memory } from "../../../src/dataplane/memory.ts";
-import { createPublisher, type Publisher, publish } from "../../../src/dataplane/publisher.ts";
-import { readTable } from "../../../src/dataplane/saved/read-table.ts";
-import { saveTable } from "../../../src/dataplane/saved/save-table.ts";
-import { publishTable } from "../../../src/dataplane/saved/saved.ts";
-import { SAVED_TABLE_NAME } from "../../../src/dataplane/saved/saved-name.ts";
-import { verifyTable } from "../../../src/dataplane/saved/verify-table.ts";
+import { compileZone } from "../../../src/reconciler/compile/zone.ts";
+import { createMemory, type Memory } from "../../../src/runtime/dataplane/memory.ts";
+import {
+  createPublisher,
+  type Publisher,
+  publish,
+} from "../../../src/runtime/dataplane/publisher.ts";
+import { readTable } from "../../../src/runtime/dataplane/saved/read-table.ts";
+import { saveTable } from "../../../src/runtime/dataplane/saved/save-table.ts";
+import { publishTable } from "../../../src/runtime/dataplane/saved/saved.ts";
+import { SAVED_TABLE_NAME } from "../../../src/runtime/dataplane/saved/saved-name.ts";
+import { verifyTable } from "../../../src/runtime/dataplane/saved/verify-table.ts";
 
 /** A publisher of the zone example.org in `file`, at revision 9. */
 export function published(file: string, tableMiB = 16): Publisher {

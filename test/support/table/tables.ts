@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Small zones, maps and policies as segments and whole tables, for tests. */
 import { hash } from "node:crypto";
-import { severityOf } from "../../../src/base/faults.ts";
-import { typeNumber } from "../../../src/dns/iana.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import type { FoldedMap, Region } from "../../../src/geo/types.ts";
-import type { DesiredState, Endpoint, Policy } from "../../../src/resource/types.ts";
-import { createArena } from "../../../src/table/arena.ts";
-import { type BuiltMap, buildMap } from "../../../src/table/build/build-map.ts";
-import { type BuiltSteering, buildSteering } from "../../../src/table/build/build-steering.ts";
-import { type BuiltZone, buildZone } from "../../../src/table/build/build-zone.ts";
-import { applyChange, type TableChange } from "../../../src/table/patch.ts";
-import { createImage, type TableImage } from "../../../src/table/table-image.ts";
-import { indexZone } from "../../../src/zone/owner-index.ts";
-import { scanZone } from "../../../src/zone/scan.ts";
-import type { SteeredOwner, ZoneValue } from "../../../src/zone/value.ts";
+import { severityOf } from "../../../src/base/common/faults.ts";
+import { typeNumber } from "../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import { indexZone } from "../../../src/dns/zone/owner-index.ts";
+import { scanZone } from "../../../src/dns/zone/scan.ts";
+import type { SteeredOwner, ZoneValue } from "../../../src/dns/zone/value.ts";
+import { createArena } from "../../../src/serving/table/arena.ts";
+import { type BuiltMap, buildMap } from "../../../src/serving/table/build/build-map.ts";
+import {
+  type BuiltSteering,
+  buildSteering,
+} from "../../../src/serving/table/build/build-steering.ts";
+import { type BuiltZone, buildZone } from "../../../src/serving/table/build/build-zone.ts";
+import { applyChange, type TableChange } from "../../../src/serving/table/patch.ts";
+import { createImage, type TableImage } from "../../../src/serving/table/table-image.ts";
+import type { FoldedMap, Region } from "../../../src/steering/geo/types.ts";
+import type { DesiredState, Endpoint, Policy } from "../../../src/steering/resource/types.ts";
 
 /** SHA-256, as the shell hands it in. */
 export function digest(octets: Uint8Array): Uint8Array {

@@ -2,9 +2,9 @@
 /** A resolver on loopback whose answers a test sets. */
 import { createSocket } from "node:dgram";
 import type { TestContext } from "node:test";
-import { composeMessage } from "../../../src/dns/compose.ts";
-import { EdnsOption, Rcode } from "../../../src/dns/iana.ts";
-import { nameToText } from "../../../src/dns/names.ts";
+import { composeMessage } from "../../../src/dns/protocol/compose.ts";
+import { EdnsOption, Rcode } from "../../../src/dns/protocol/iana.ts";
+import { nameToText } from "../../../src/dns/protocol/names.ts";
 import { parse } from "../daemon-client.ts";
 import { record } from "../steering/hosts.ts";
 

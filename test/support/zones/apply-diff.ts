@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Applies a difference of two zones to a whole zone: the product applies it to the table. */
-import { sameOctets } from "../../../src/base/octets.ts";
-import type { ZoneDiff } from "../../../src/zone/diff.ts";
-import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
-import { type RRset, signedKey, zoneOfRRsets } from "../../../src/zone/records.ts";
-import type { ZoneValue } from "../../../src/zone/value.ts";
+import { sameOctets } from "../../../src/base/common/octets.ts";
+import type { ZoneDiff } from "../../../src/dns/zone/diff.ts";
+import { indexZone, rrsetsOf } from "../../../src/dns/zone/owner-index.ts";
+import { type RRset, signedKey, zoneOfRRsets } from "../../../src/dns/zone/records.ts";
+import type { ZoneValue } from "../../../src/dns/zone/value.ts";
 
 /**
  * The zone after a difference: RRsets of `removed` (by owner and type) left out, those of `added`

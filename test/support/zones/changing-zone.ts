@@ -4,13 +4,13 @@
  * signatures that have the form of real ones. A secondary verifies none.
  */
 import { createHash } from "node:crypto";
-import { Class, typeNumber, typeText } from "../../../src/dns/iana.ts";
-import type { ResourceRecord } from "../../../src/dns/message.ts";
-import { compareNames, nameFromText, nameToText } from "../../../src/dns/names.ts";
-import type { TransferStep } from "../../../src/transfer/receive.ts";
-import { hashOfName } from "../../../src/zone/check-signed.ts";
-import { recordOwner, recordRdata, recordTtl, recordType } from "../../../src/zone/records.ts";
-import { ownerOfHash } from "../../../src/zone/signed.ts";
+import { Class, typeNumber, typeText } from "../../../src/dns/protocol/iana.ts";
+import type { ResourceRecord } from "../../../src/dns/protocol/message.ts";
+import { compareNames, nameFromText, nameToText } from "../../../src/dns/protocol/names.ts";
+import { hashOfName } from "../../../src/dns/zone/check-signed.ts";
+import { recordOwner, recordRdata, recordTtl, recordType } from "../../../src/dns/zone/records.ts";
+import { ownerOfHash } from "../../../src/dns/zone/signed.ts";
+import type { TransferStep } from "../../../src/serving/transfer/receive.ts";
 import { zoneValue } from "../table/tables.ts";
 import { APEX } from "./transfers.ts";
 

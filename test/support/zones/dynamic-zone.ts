@@ -2,12 +2,12 @@
 /** Zones that take UPDATEs, and a client that holds their key. */
 import { connect } from "node:net";
 import type { TestContext } from "node:test";
-import { composeMessage, composeQuery } from "../../../src/dns/compose.ts";
-import { Opcode } from "../../../src/dns/iana.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { signRequest, type TsigKey } from "../../../src/dns/tsig.ts";
-import { tsigCrypto } from "../../../src/net/tsig.ts";
-import type { BoundAddress } from "../../../src/system/address.ts";
+import type { BoundAddress } from "../../../src/base/system/address.ts";
+import { composeMessage, composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { Opcode } from "../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import { signRequest, type TsigKey } from "../../../src/dns/protocol/tsig.ts";
+import { tsigCrypto } from "../../../src/runtime/net/tsig.ts";
 import { createSite, type Site, until } from "../daemon.ts";
 import { ask, askUdp, framed, parse } from "../daemon-client.ts";
 import { recordOf } from "./transfers.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Journals of updates, as releases 0.1.0 and 0.2.0 wrote them. */
-import { sha256 } from "../../../src/system/digest.ts";
-import { encodeEntry, MARK_SIZE } from "../../../src/transfer/journal.ts";
-import { encodeUpdatesHead } from "../../../src/transfer/updates.ts";
+import { sha256 } from "../../../src/base/system/digest.ts";
+import { encodeEntry, MARK_SIZE } from "../../../src/serving/transfer/journal.ts";
+import { encodeUpdatesHead } from "../../../src/serving/transfer/updates.ts";
 import { recordOf } from "./transfers.ts";
 
 /**

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Nothing to anybody: a zone that says nothing of other servers. */
-import type { ZoneTransfer } from "../../../src/resource/types.ts";
+import type { ZoneTransfer } from "../../../src/steering/resource/types.ts";
 
 export const NO_TRANSFER: ZoneTransfer = {
   primaries: [],

@@ -2,8 +2,8 @@
 /** A primary on loopback whose version and manners a test sets. It has every zone that it is asked for. */
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import type { TestContext } from "node:test";
-import { Type, typeText } from "../../../src/dns/iana.ts";
-import { nameToText } from "../../../src/dns/names.ts";
+import { Type, typeText } from "../../../src/dns/protocol/iana.ts";
+import { nameToText } from "../../../src/dns/protocol/names.ts";
 import { framed, parse } from "../daemon-client.ts";
 import { recordOf, transferMessage } from "./transfers.ts";
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A primary of example.org on loopback that answers IXFR with the steps that it is given. */
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { Class, Opcode, Type, typeText } from "../../../src/dns/iana.ts";
-import type { Message, ResourceRecord } from "../../../src/dns/message.ts";
-import type { TransferStep } from "../../../src/transfer/receive.ts";
-import { soaSerial } from "../../../src/zone/serial.ts";
+import { Class, Opcode, Type, typeText } from "../../../src/dns/protocol/iana.ts";
+import type { Message, ResourceRecord } from "../../../src/dns/protocol/message.ts";
+import { soaSerial } from "../../../src/dns/zone/serial.ts";
+import type { TransferStep } from "../../../src/serving/transfer/receive.ts";
 import { askUdp, framed, parse } from "../daemon-client.ts";
 import { transferMessage } from "./transfers.ts";
 

@@ -9,31 +9,31 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
-import type { Fault } from "../../../src/base/faults.ts";
-import { createMemory, type Memory } from "../../../src/dataplane/memory.ts";
+import type { Fault } from "../../../src/base/common/faults.ts";
+import { TRANSPORT_TCP } from "../../../src/base/layout/gen/enums.ts";
+import { writeAddress } from "../../../src/base/system/address.ts";
+import { composeMessage, composeQuery } from "../../../src/dns/protocol/compose.ts";
+import { Class, Type } from "../../../src/dns/protocol/iana.ts";
+import type { Edns } from "../../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../../src/dns/protocol/names.ts";
+import { recordToText } from "../../../src/dns/protocol/text.ts";
+import { createMemory, type Memory } from "../../../src/runtime/dataplane/memory.ts";
 import {
   createPublisher,
   type Publisher,
   publish,
   reclaimAll,
-} from "../../../src/dataplane/publisher.ts";
-import type { SlowAsk, SlowReply } from "../../../src/dataplane/slow.ts";
+} from "../../../src/runtime/dataplane/publisher.ts";
+import type { SlowAsk, SlowReply } from "../../../src/runtime/dataplane/slow.ts";
 import type {
   TransferOrder,
   TransferReport,
   TransferWanted,
   WantedZone,
-} from "../../../src/dataplane/transfer-link.ts";
-import { composeMessage, composeQuery } from "../../../src/dns/compose.ts";
-import { Class, Type } from "../../../src/dns/iana.ts";
-import type { Edns } from "../../../src/dns/message.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { recordToText } from "../../../src/dns/text.ts";
-import { TRANSPORT_TCP } from "../../../src/layout/gen/enums.ts";
-import type { ZoneTransfer } from "../../../src/resource/types.ts";
-import { writeAddress } from "../../../src/system/address.ts";
-import type { BuiltZone } from "../../../src/table/build/build-zone.ts";
-import type { TransferData } from "../../../src/threads/messages.ts";
+} from "../../../src/runtime/dataplane/transfer-link.ts";
+import type { TransferData } from "../../../src/runtime/threads/messages.ts";
+import type { BuiltZone } from "../../../src/serving/table/build/build-zone.ts";
+import type { ZoneTransfer } from "../../../src/steering/resource/types.ts";
 import { parse } from "../daemon-client.ts";
 import { workerEntry } from "../program.ts";
 import { NO_TRANSFER } from "./no-transfer.ts";

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones as lists of lines, and messages of transfers made of them. */
 import assert from "node:assert/strict";
-import { composeMessage } from "../../../src/dns/compose.ts";
-import { Class, Type, typeNumber, typeText } from "../../../src/dns/iana.ts";
-import type { Message, ResourceRecord } from "../../../src/dns/message.ts";
-import { isSubdomain, nameFromText, nameToText } from "../../../src/dns/names.ts";
-import { rdataToText } from "../../../src/dns/rdata.ts";
-import { rdataFromText } from "../../../src/dns/rdata-text.ts";
-import type { UpdateView } from "../../../src/transfer/update.ts";
+import { composeMessage } from "../../../src/dns/protocol/compose.ts";
+import { Class, Type, typeNumber, typeText } from "../../../src/dns/protocol/iana.ts";
+import type { Message, ResourceRecord } from "../../../src/dns/protocol/message.ts";
+import { isSubdomain, nameFromText, nameToText } from "../../../src/dns/protocol/names.ts";
+import { rdataToText } from "../../../src/dns/protocol/rdata.ts";
+import { rdataFromText } from "../../../src/dns/protocol/rdata-text.ts";
 import {
   findRRset,
   indexZone,
   rrsetEnd,
   rrsetsOf as rrsetsOfIndex,
   rrsetValue,
-} from "../../../src/zone/owner-index.ts";
-import { type RRset, recordType, zoneOfRRsets } from "../../../src/zone/records.ts";
-import type { ZoneValue } from "../../../src/zone/value.ts";
+} from "../../../src/dns/zone/owner-index.ts";
+import { type RRset, recordType, zoneOfRRsets } from "../../../src/dns/zone/records.ts";
+import type { ZoneValue } from "../../../src/dns/zone/value.ts";
+import type { UpdateView } from "../../../src/serving/transfer/update.ts";
 
 export const APEX = nameFromText("example.org.")!;
 

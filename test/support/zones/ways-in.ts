@@ -11,7 +11,7 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { Rcode, rcodeText } from "../../../src/dns/iana.ts";
+import { Rcode, rcodeText } from "../../../src/dns/protocol/iana.ts";
 import {
   type ApiReply,
   countryMmdb,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A zone for each finding about zones, for test/slow/zones/ways-in.test.ts. */
-import { ZONE_ALIASES_MAX } from "../../../src/base/alias-id.ts";
-import type { FaultKey } from "../../../src/base/faults.ts";
-import { HINTS_MAX, NODE_TYPES_MAX } from "../../../src/layout/limits.ts";
+import { ZONE_ALIASES_MAX } from "../../../src/base/common/alias-id.ts";
+import type { FaultKey } from "../../../src/base/common/faults.ts";
+import { HINTS_MAX, NODE_TYPES_MAX } from "../../../src/base/layout/limits.ts";
 
 /** The ways in, by what they carry. */
 export type WayKind =

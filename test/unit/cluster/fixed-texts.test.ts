@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fault } from "../../../src/base/faults.ts";
+import { fault } from "../../../src/base/common/faults.ts";
 import { isDiskFull, readKeyAndDetail } from "../../../src/cluster/fixed-texts.ts";
 import { diskReason } from "../../../src/cluster/thread/disk.ts";
-import { faultLine } from "../../../src/runtime-config/unserved-text.ts";
+import { faultLine } from "../../../src/reconciler/desired/unserved-text.ts";
 
 test("a full disk is recognised in the trouble that a server reports", () => {
   assert.equal(isDiskFull(diskReason({ code: "ENOSPC" })), true);

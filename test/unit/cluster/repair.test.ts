@@ -4,8 +4,8 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { repairShared } from "../../../src/cluster/repair.ts";
-import { octetsDigest } from "../../../src/config/text-digest.ts";
-import { loadedText, treeText } from "../../../src/revision/revision.ts";
+import { octetsDigest } from "../../../src/state/config/text-digest.ts";
+import { loadedText, treeText } from "../../../src/state/revision/revision.ts";
 import { createFolder } from "../../support/control.ts";
 
 const FILES = { "azimuth.yaml": "1", "zones/lost": "lost", cut: "a whole zone", flushed: "a zone" };

@@ -2,10 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { createMemory } from "../../../src/dataplane/memory.ts";
-import type { ReaderMessage, ReadReply } from "../../../src/dataplane/threads.ts";
-import { CONTROL_BLOCK_STOP, READER_STATE, READER_TURNS } from "../../../src/layout/gen/control.ts";
-import { READER_STATE_SERVING, READER_STATE_STOPPED } from "../../../src/layout/gen/enums.ts";
+import {
+  CONTROL_BLOCK_STOP,
+  READER_STATE,
+  READER_TURNS,
+} from "../../../src/base/layout/gen/control.ts";
+import { READER_STATE_SERVING, READER_STATE_STOPPED } from "../../../src/base/layout/gen/enums.ts";
+import { createMemory } from "../../../src/runtime/dataplane/memory.ts";
+import type { ReaderMessage, ReadReply } from "../../../src/runtime/dataplane/threads.ts";
 import { readerWord } from "../../../workers/boot.ts";
 import { createFolder } from "../../support/control.ts";
 import { readerData } from "../../support/kernel/readers.ts";

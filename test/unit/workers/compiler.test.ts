@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageChannel } from "node:worker_threads";
 import { transferableSymbol, valueSymbol } from "piscina";
-import type { ZoneResult } from "../../../src/compile/zone.ts";
+import type { ZoneResult } from "../../../src/reconciler/compile/zone.ts";
 import { map, zones } from "../../../workers/compiler.ts";
 import { createFolder, desiredState } from "../../support/control.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ReaderSockets } from "../../../src/dataplane/threads.ts";
-import type { ListenAddress } from "../../../src/system/address.ts";
+import type { ListenAddress } from "../../../src/base/system/address.ts";
+import type { ReaderSockets } from "../../../src/runtime/dataplane/threads.ts";
 import { createSocketSet } from "../../../workers/sockets.ts";
 import { bind } from "../../../workers/udp/dgram.ts";
 

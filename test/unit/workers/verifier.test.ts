@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { createMemory } from "../../../src/dataplane/memory.ts";
-import { readTable } from "../../../src/dataplane/saved/read-table.ts";
-import type { VerifierData } from "../../../src/dataplane/threads.ts";
+import { createMemory } from "../../../src/runtime/dataplane/memory.ts";
+import { readTable } from "../../../src/runtime/dataplane/saved/read-table.ts";
+import type { VerifierData } from "../../../src/runtime/dataplane/threads.ts";
 import { createFolder } from "../../support/control.ts";
 import { workerEntry } from "../../support/program.ts";
 import { saved } from "../../support/table/saved.ts";

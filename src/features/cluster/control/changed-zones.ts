@@ -2,24 +2,24 @@
 /** The zones to which a next revision gives another file, or other settings. */
 import { statSync } from "node:fs";
 import { join, relative, sep } from "node:path";
-import { createPool, runInPool } from "../../../compile/pool.ts";
+import { createPool, runInPool } from "../../../reconciler/compile/pool.ts";
 import {
   type NextConfig,
   type NextConfigJob,
   pathsOf,
   readNextConfig,
-} from "../../../compile/revision-files.ts";
-import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
-import { sameNames } from "../../../resource/steered-names.ts";
-import type { DesiredState } from "../../../resource/types.ts";
+} from "../../../reconciler/compile/revision-files.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
 import {
   FILES_FOLDER,
   SHARED_CONFIG_NAME,
   SHARED_FOLDER,
   type TreeChanges,
-} from "../../../revision/revision.ts";
-import type { Host } from "../../../service-host/service.ts";
-import { hasRRsetRows } from "../../../store/zone-rows.ts";
+} from "../../../state/revision/revision.ts";
+import { hasRRsetRows } from "../../../state/store/zone-rows.ts";
+import { zoneAt, zoneChanges } from "../../../steering/resource/changes.ts";
+import { sameNames } from "../../../steering/resource/steered-names.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
 
 export interface ChangedZone {
   readonly apex: string;

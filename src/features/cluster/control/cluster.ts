@@ -6,18 +6,6 @@
  */
 
 import { join } from "node:path";
-import type { Cluster, Standing } from "../../../cluster/access.ts";
-import type { VaultQuestion } from "../../../cluster/keys/vault.ts";
-import type { EarlierQuestion } from "../../../cluster/thread/earlier-servers.ts";
-import { clusterFamilies, type Figures, figureOf } from "../../../cluster/thread/figures.ts";
-import type { NodeConfig } from "../../../config/node.ts";
-import { counterBlock } from "../../../dataplane/memory.ts";
-import type { ReaderInfo } from "../../../dataplane/threads.ts";
-import type { ForcedReply } from "../../../documents/documents.ts";
-import { healthRole } from "../../../failover/cluster-health.ts";
-import type { Outcome } from "../../../health/types.ts";
-import { CONTROL_SOCKET_NAME } from "../../../http/socket.ts";
-import type { Loop } from "../../../job-loop/loop.ts";
 import {
   COUNTER_FORMERR,
   COUNTER_NAME_ERROR,
@@ -26,18 +14,30 @@ import {
   COUNTER_REFUSED,
   COUNTER_SERVFAIL,
   COUNTER_YXDOMAIN,
-} from "../../../layout/gen/counters.ts";
-import type { ForcedRequest } from "../../../planning/forced-order.ts";
-import type { CoreView } from "../../../reconcile/state.ts";
-import type { ClusterQuestion, ClusterReply } from "../../../revision/documents.ts";
-import { type Family, single } from "../../../telemetry/metrics.ts";
-import type { TransitionInput, TransitionRing } from "../../../telemetry/transitions.ts";
+} from "../../../base/layout/gen/counters.ts";
+import type { Cluster, Standing } from "../../../cluster/access.ts";
+import type { VaultQuestion } from "../../../cluster/keys/vault.ts";
+import type { EarlierQuestion } from "../../../cluster/thread/earlier-servers.ts";
+import { clusterFamilies, type Figures, figureOf } from "../../../cluster/thread/figures.ts";
+import type { CoreView } from "../../../reconciler/core/state.ts";
+import type { Loop } from "../../../reconciler/jobs/loop.ts";
+import { counterBlock } from "../../../runtime/dataplane/memory.ts";
+import type { ReaderInfo } from "../../../runtime/dataplane/threads.ts";
+import { healthRole } from "../../../runtime/failover/cluster-health.ts";
+import { CONTROL_SOCKET_NAME } from "../../../runtime/http/socket.ts";
+import { type Family, single } from "../../../runtime/telemetry/metrics.ts";
+import type { TransitionInput, TransitionRing } from "../../../runtime/telemetry/transitions.ts";
 import type {
   ClusterReport,
   ControlCommand,
   RolloutMoved,
   StagedRevision,
-} from "../../../threads/messages.ts";
+} from "../../../runtime/threads/messages.ts";
+import type { NodeConfig } from "../../../state/config/node.ts";
+import type { ForcedReply } from "../../../state/documents/documents.ts";
+import type { ClusterQuestion, ClusterReply } from "../../../state/revision/documents.ts";
+import type { Outcome } from "../../../steering/health/types.ts";
+import type { ForcedRequest } from "../../../steering/planning/forced-order.ts";
 import type { ForcedService } from "../../drain/service.ts";
 import { type AnswerTotals, createRolloutMeter } from "./rollout-figures.ts";
 import { createSharedForced } from "./shared-forced.ts";

@@ -3,7 +3,7 @@
  * A new server may get its first revision before the store, and would be ready without the zones and records
  * of the API. So its start lasts until it serves what the cluster had when it came.
  */
-import type { Host } from "../../../service-host/service.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
 import type { ClusterService } from "./cluster.ts";
 
 /** The figures of the cluster come a moment after the revision. Milliseconds. */

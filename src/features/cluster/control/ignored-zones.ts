@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Edits of a next revision that will not be served, because the API has deleted their zone or made it anew. */
-import { sameValue } from "../../../base/same-value.ts";
-import { ignoredZoneText } from "../../../merge/settings/exported-zones.ts";
-import { zoneAt } from "../../../resource/changes.ts";
-import { sameNames } from "../../../resource/steered-names.ts";
-import type { DesiredState } from "../../../resource/types.ts";
+import { sameValue } from "../../../base/common/same-value.ts";
+import { ignoredZoneText } from "../../../state/merge/settings/exported-zones.ts";
+import { zoneAt } from "../../../steering/resource/changes.ts";
+import { sameNames } from "../../../steering/resource/steered-names.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
 import type { ChangedZone } from "./changed-zones.ts";
 
 export interface IgnoredZones {

@@ -13,43 +13,36 @@
  */
 
 import { setImmediate as turn } from "node:timers/promises";
-import { firstLines } from "../../../base/list-text.ts";
-import { reasonOf } from "../../../base/reason.ts";
-import { withChanges } from "../../../base/sorted-list.ts";
+import { firstLines } from "../../../base/common/list-text.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { withChanges } from "../../../base/common/sorted-list.ts";
 import { treeDigest } from "../../../cluster/thread/files.ts";
-import { addEnds, zonesAfter } from "../../../compile/next-zone.ts";
-import { presentTree } from "../../../compile/revision-files.ts";
+import { addEnds, zonesAfter } from "../../../reconciler/compile/next-zone.ts";
+import { presentTree } from "../../../reconciler/compile/revision-files.ts";
 import {
   type NextSignedZone,
   type NextZone,
   noZones,
   type RevisionZones,
   type RevisionZonesJob,
-} from "../../../compile/revision-zones.ts";
-import { createRevisionBounds } from "../../../config/bounds.ts";
-import { reviewAliases } from "../../../live-review/aliases.ts";
-import { steeredAwayRows } from "../../../live-review/rows.ts";
-import { childZones } from "../../../live-review/signing.ts";
-import { reviewInThread } from "../../../live-review/thread.ts";
-import { staleExport } from "../../../merge/after-export.ts";
-import { settleHome } from "../../../merge/settings/exported-zones.ts";
-import { zoneOfFiles } from "../../../merge/settings/home.ts";
-import { presentHealth } from "../../../planning/lost-addresses.ts";
-import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../resource/changes.ts";
-import { verifiesZonemd } from "../../../resource/roles.ts";
-import { sameNames } from "../../../resource/steered-names.ts";
-import type { DesiredState } from "../../../resource/types.ts";
+} from "../../../reconciler/compile/revision-zones.ts";
+import { faultLine } from "../../../reconciler/desired/unserved-text.ts";
+import { resentZones } from "../../../reconciler/desired/wanted-transfers.ts";
+import { reviewAliases } from "../../../reconciler/live-review/aliases.ts";
+import { steeredAwayRows } from "../../../reconciler/live-review/rows.ts";
+import { childZones } from "../../../reconciler/live-review/signing.ts";
+import { reviewInThread } from "../../../reconciler/live-review/thread.ts";
 import {
   lostTargets,
   ownersToKnow,
   type RecordTypes,
   reviewAddresses,
   reviewRepointed,
-} from "../../../review/addresses.ts";
-import { addEffects } from "../../../review/aliases.ts";
-import { warnOfForcedStates } from "../../../review/changed-endpoints.ts";
-import { servedNames } from "../../../review/served-names.ts";
-import { concernedZones, isSigned, withChildren } from "../../../review/signed-zones.ts";
+} from "../../../reconciler/review/addresses.ts";
+import { addEffects } from "../../../reconciler/review/aliases.ts";
+import { warnOfForcedStates } from "../../../reconciler/review/changed-endpoints.ts";
+import { servedNames } from "../../../reconciler/review/served-names.ts";
+import { concernedZones, isSigned, withChildren } from "../../../reconciler/review/signed-zones.ts";
 import {
   endedCatalogs,
   endedZones,
@@ -57,14 +50,20 @@ import {
   reviewZones,
   staleSecondaries,
   unknownZones,
-} from "../../../review/zones.ts";
+} from "../../../reconciler/review/zones.ts";
+import type { Host, NextRevision } from "../../../reconciler/service-host/service.ts";
+import { currentRoot } from "../../../serving/table/publish.ts";
+import { createRevisionBounds } from "../../../state/config/bounds.ts";
+import { staleExport } from "../../../state/merge/after-export.ts";
+import { settleHome } from "../../../state/merge/settings/exported-zones.ts";
+import { zoneOfFiles } from "../../../state/merge/settings/home.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
   ClusterReply,
   HistoryRow,
   PreviewDocument,
-} from "../../../revision/documents.ts";
+} from "../../../state/revision/documents.ts";
 import {
   changedTree,
   firstWithFiles,
@@ -72,13 +71,14 @@ import {
   type Tree,
   type TreeChanges,
   treeChanges,
-} from "../../../revision/revision.ts";
-import { unreviewed } from "../../../revision/rollout.ts";
-import { faultLine } from "../../../runtime-config/unserved-text.ts";
-import { resentZones } from "../../../runtime-config/wanted-transfers.ts";
-import type { Host, NextRevision } from "../../../service-host/service.ts";
-import { hasRRsetRows } from "../../../store/zone-rows.ts";
-import { currentRoot } from "../../../table/publish.ts";
+} from "../../../state/revision/revision.ts";
+import { unreviewed } from "../../../state/revision/rollout.ts";
+import { hasRRsetRows } from "../../../state/store/zone-rows.ts";
+import { presentHealth } from "../../../steering/planning/lost-addresses.ts";
+import { apexOf, zoneAbove, zoneAt, zoneChanges } from "../../../steering/resource/changes.ts";
+import { verifiesZonemd } from "../../../steering/resource/roles.ts";
+import { sameNames } from "../../../steering/resource/steered-names.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
 import type { ExportRepair } from "../export-repair/control.ts";
 import { mixedVersions, reviewReturn } from "../export-repair/review.ts";
 import {

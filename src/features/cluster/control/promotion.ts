@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reviews a staged revision again before all clients get it, since changes by API go on during its rollout. */
-import { reasonOf } from "../../../base/reason.ts";
-import { currentRevision } from "../../../revision/changes.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { currentRevision } from "../../../state/revision/changes.ts";
 import type {
   ClusterReply,
   PreviewDocument,
   PromotionDocument,
-} from "../../../revision/documents.ts";
-import type { Revision, TreeChanges } from "../../../revision/revision.ts";
-import { isRunning, unreviewed } from "../../../revision/rollout.ts";
+} from "../../../state/revision/documents.ts";
+import type { Revision, TreeChanges } from "../../../state/revision/revision.ts";
+import { isRunning, unreviewed } from "../../../state/revision/rollout.ts";
 import { warningsOf } from "../review-lines.ts";
 import type { TwoTrees } from "../revision-jobs.ts";
 import { type Previewer, preview } from "./preview.ts";

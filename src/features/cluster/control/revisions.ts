@@ -14,24 +14,24 @@
  *   E2  Faults of secondary zones and of the machine's own files are not faults of a revision.
  */
 
-import { errorsOf, type Fault } from "../../../base/faults.ts";
-import { sameValue } from "../../../base/same-value.ts";
-import { isStagedId } from "../../../base/staged-id.ts";
+import { errorsOf, type Fault } from "../../../base/common/faults.ts";
+import { sameValue } from "../../../base/common/same-value.ts";
+import { isStagedId } from "../../../base/common/staged-id.ts";
+import { version } from "../../../base/system/version.ts";
 import { ITS_CLOCK } from "../../../cluster/fixed-texts.ts";
 import type { SignedZones } from "../../../cluster/signed/control.ts";
-import { sharedCredentialFiles } from "../../../config/credential-files.ts";
-import { healthRole } from "../../../failover/cluster-health.ts";
-import type { Loop } from "../../../job-loop/loop.ts";
-import { localForcedOf } from "../../../planning/forced.ts";
-import { lackOf } from "../../../reconcile/serving.ts";
-import type { CoreView, ZoneRecord } from "../../../reconcile/state.ts";
-import type { ConfigurationState } from "../../../reload/configuration.ts";
-import type { CertificateWatch } from "../../../reload/expiries.ts";
-import { isSecondary } from "../../../resource/roles.ts";
-import type { ServerReport } from "../../../revision/served.ts";
-import { faultLine, keylessLines } from "../../../runtime-config/unserved-text.ts";
-import { version } from "../../../system/version.ts";
-import type { ClusterReport, RevisionLoaded } from "../../../threads/messages.ts";
+import { lackOf } from "../../../reconciler/core/serving.ts";
+import type { CoreView, ZoneRecord } from "../../../reconciler/core/state.ts";
+import { faultLine, keylessLines } from "../../../reconciler/desired/unserved-text.ts";
+import type { Loop } from "../../../reconciler/jobs/loop.ts";
+import type { ConfigurationState } from "../../../reconciler/reload/configuration.ts";
+import type { CertificateWatch } from "../../../reconciler/reload/expiries.ts";
+import { healthRole } from "../../../runtime/failover/cluster-health.ts";
+import type { ClusterReport, RevisionLoaded } from "../../../runtime/threads/messages.ts";
+import { sharedCredentialFiles } from "../../../state/config/credential-files.ts";
+import type { ServerReport } from "../../../state/revision/served.ts";
+import { localForcedOf } from "../../../steering/planning/forced.ts";
+import { isSecondary } from "../../../steering/resource/roles.ts";
 import type { Strategies } from "../../strategies/service.ts";
 import type { ClusterService } from "./cluster.ts";
 import { createServedDigester } from "./served-digest.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Measures what the guards of a rollout compare (src/revision/rollout-guard.ts): probes of endpoints that
+ * Measures what the guards of a rollout compare (src/state/revision/rollout-guard.ts): probes of endpoints that
  * only the staged revision has beside those of all others, SERVFAIL, and load.
  *
  * Everything is of the last five minutes, so a guard notices a failure as soon at the end of a long
@@ -8,14 +8,14 @@
  * without notice. A server that has started only after that does not judge SERVFAIL and load.
  */
 
-import { isStagedId, plainId } from "../../../base/staged-id.ts";
-import type { LoadFact } from "../../../health/load.ts";
-import type { Outcome } from "../../../health/types.ts";
-import type { SteeringCore } from "../../../planning/state.ts";
-import type { DesiredState } from "../../../resource/types.ts";
-import type { ProbeCounts, StageFigures } from "../../../revision/rollout-guard.ts";
-import { shownEndpoints } from "../../../steer/endpoints.ts";
-import { fullestOf } from "../../../steer/resources.ts";
+import { isStagedId, plainId } from "../../../base/common/staged-id.ts";
+import type { ProbeCounts, StageFigures } from "../../../state/revision/rollout-guard.ts";
+import type { LoadFact } from "../../../steering/health/load.ts";
+import type { Outcome } from "../../../steering/health/types.ts";
+import type { SteeringCore } from "../../../steering/planning/state.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
+import { shownEndpoints } from "../../../steering/rules/endpoints.ts";
+import { fullestOf } from "../../../steering/rules/resources.ts";
 
 /** Totals since the start of the server. */
 export interface AnswerTotals {

@@ -3,24 +3,24 @@
  * Keeps serials from falling with the next revision, as they would with a rollback.
  *
  * Once the store has the serial of a zone, every server serves a changed file with a higher one
- * (src/merge/records/judge.ts). So the serial is put there before the revision is made, if the new file does
+ * (src/state/merge/records/judge.ts). So the serial is put there before the revision is made, if the new file does
  * not raise it. Clusters whose files always do need no store.
  *
  * A zone that is in the store already is brought up to date with the revision in force. Otherwise two
  * quick revisions would get one serial, and a rollback would bring overridden records back.
  */
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
-import { reasonOf } from "../../../base/reason.ts";
-import { Type } from "../../../dns/iana.ts";
-import { nameFromText } from "../../../dns/names.ts";
-import { SHARED_CONFIG_NAME } from "../../../revision/revision.ts";
-import type { Host } from "../../../service-host/service.ts";
-import { readZoneHead, zoneScope } from "../../../store/zone-rows.ts";
-import type { RevisionProposed } from "../../../threads/messages.ts";
-import { pushPieces } from "../../../zone/chunks.ts";
-import { recordRdata, recordType } from "../../../zone/records.ts";
-import { createScanner } from "../../../zone/scan.ts";
-import { serialNewer, soaSerial } from "../../../zone/serial.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { pushPieces } from "../../../dns/zone/chunks.ts";
+import { recordRdata, recordType } from "../../../dns/zone/records.ts";
+import { createScanner } from "../../../dns/zone/scan.ts";
+import { serialNewer, soaSerial } from "../../../dns/zone/serial.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
+import type { RevisionProposed } from "../../../runtime/threads/messages.ts";
+import { SHARED_CONFIG_NAME } from "../../../state/revision/revision.ts";
+import { readZoneHead, zoneScope } from "../../../state/store/zone-rows.ts";
 import { type ChangedZone, changedZones, nextConfigOf, presentPaths } from "./changed-zones.ts";
 
 /** For the revision in force to be served here. Milliseconds. */

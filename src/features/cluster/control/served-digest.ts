@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The digests by which `azimuth fleet` compares servers (src/revision/served.ts). Zones and maps are read
+ * The digests by which `azimuth fleet` compares servers (src/state/revision/served.ts). Zones and maps are read
  * from the table, so the digests show what clients get, whatever the files say.
  *
  * Left out is what may differ between sound servers:
@@ -10,28 +10,28 @@
  *   - maps with learned resolvers, paths of files, and the place of the server
  */
 import { createHash, hash } from "node:crypto";
-import { nameToText } from "../../../dns/names.ts";
-import { SEGMENT_DIGEST, SEGMENT_SIZE } from "../../../layout/gen/table.ts";
-import { subjectText } from "../../../planning/forced.ts";
-import { served } from "../../../planning/state.ts";
-import type { CoreView, MapRecord } from "../../../reconcile/state.ts";
-import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
-import { isSecondary } from "../../../resource/roles.ts";
-import { unpackedZones } from "../../../resource/steered-names.ts";
-import type { DesiredState } from "../../../resource/types.ts";
-import type { ServedPart } from "../../../revision/served.ts";
-import type { PlacedSegment } from "../../../table/build/build-directory.ts";
-import { DIGEST_SIZE, digestText } from "../../../table/digest.ts";
-import { apexAt, headersIn } from "../../../table/find-zone.ts";
-import { segmentLength } from "../../../table/reader.ts";
+import { SEGMENT_DIGEST, SEGMENT_SIZE } from "../../../base/layout/gen/table.ts";
+import { nameToText } from "../../../dns/protocol/names.ts";
+import type { CoreView, MapRecord } from "../../../reconciler/core/state.ts";
+import type { PlacedSegment } from "../../../serving/table/build/build-directory.ts";
+import { DIGEST_SIZE, digestText } from "../../../serving/table/digest.ts";
+import { apexAt, headersIn } from "../../../serving/table/find-zone.ts";
+import { segmentLength } from "../../../serving/table/reader.ts";
 import {
   readZoneHeader,
   sourceOf,
   type TableImage,
   type ZoneEntry,
   zoneEntry,
-} from "../../../table/table-image.ts";
-import { apexShard, zoneSoa } from "../../../table/zone-records.ts";
+} from "../../../serving/table/table-image.ts";
+import { apexShard, zoneSoa } from "../../../serving/table/zone-records.ts";
+import type { ServedPart } from "../../../state/revision/served.ts";
+import { subjectText } from "../../../steering/planning/forced.ts";
+import { served } from "../../../steering/planning/state.ts";
+import { zoneAt, zoneChanges } from "../../../steering/resource/changes.ts";
+import { isSecondary } from "../../../steering/resource/roles.ts";
+import { unpackedZones } from "../../../steering/resource/steered-names.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
 
 /** One call reads zones for so long: probes and plans need this thread too. Milliseconds. */
 const SLICE_MS = 20;

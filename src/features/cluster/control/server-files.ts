@@ -8,19 +8,19 @@
 
 import { existsSync } from "node:fs";
 import { dirname, normalize, relative, resolve } from "node:path";
-import { errorsOf, type Fault, fault, severityOf } from "../../../base/faults.ts";
-import type { NextConfig } from "../../../compile/revision-files.ts";
-import { createNodeSecretTest, nodeSecretFault } from "../../../config/bounds.ts";
-import { learnFaults, mapFiles } from "../../../config/load.ts";
-import { placeSite } from "../../../config/site.ts";
-import { fileFaults } from "../../../reload/certificates.ts";
-import { plainState } from "../../../resource/changes.ts";
-import { decodeState } from "../../../resource/decode/decode.ts";
-import { placeNowhere } from "../../../resource/place.ts";
-import type { DesiredState, GeoMap } from "../../../resource/types.ts";
-import { isInside, SHARED_CONFIG_NAME, type Tree } from "../../../revision/revision.ts";
-import { faultLine } from "../../../runtime-config/unserved-text.ts";
-import type { Host } from "../../../service-host/service.ts";
+import { errorsOf, type Fault, fault, severityOf } from "../../../base/common/faults.ts";
+import type { NextConfig } from "../../../reconciler/compile/revision-files.ts";
+import { faultLine } from "../../../reconciler/desired/unserved-text.ts";
+import { fileFaults } from "../../../reconciler/reload/certificates.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
+import { createNodeSecretTest, nodeSecretFault } from "../../../state/config/bounds.ts";
+import { learnFaults, mapFiles } from "../../../state/config/load.ts";
+import { placeSite } from "../../../state/config/site.ts";
+import { isInside, SHARED_CONFIG_NAME, type Tree } from "../../../state/revision/revision.ts";
+import { plainState } from "../../../steering/resource/changes.ts";
+import { decodeState } from "../../../steering/resource/decode/decode.ts";
+import { placeNowhere } from "../../../steering/resource/place.ts";
+import type { DesiredState, GeoMap } from "../../../steering/resource/types.ts";
 import { service as strategyService } from "../../strategies/service.ts";
 
 export interface ServerLacks {

@@ -18,22 +18,27 @@
  *   F7  Times in the common list are by the clock of the cluster (src/cluster/thread/clock.ts).
  */
 
-import { describeUnreachable } from "../../../base/absent-text.ts";
+import { describeUnreachable } from "../../../base/common/absent-text.ts";
 import { createTurns } from "../../../cluster/thread/notifier.ts";
-import type { ForcedReply } from "../../../documents/documents.ts";
-import type { ForcedState } from "../../../health/verdict.ts";
-import type { LocalForced } from "../../../planning/forced.ts";
-import { expireForced, SERVER, shiftForced, subjectText } from "../../../planning/forced.ts";
-import type { ForcedRequest } from "../../../planning/forced-order.ts";
-import { parseSubject } from "../../../planning/forced-order.ts";
-import type { CoreView } from "../../../reconcile/state.ts";
+import type { CoreView } from "../../../reconciler/core/state.ts";
+import type { ForcedReply } from "../../../state/documents/documents.ts";
 import type {
   AgreedForced,
   ClusterAnswers,
   ClusterDocument,
   ClusterQuestion,
   ClusterReply,
-} from "../../../revision/documents.ts";
+} from "../../../state/revision/documents.ts";
+import type { ForcedState } from "../../../steering/health/verdict.ts";
+import type { LocalForced } from "../../../steering/planning/forced.ts";
+import {
+  expireForced,
+  SERVER,
+  shiftForced,
+  subjectText,
+} from "../../../steering/planning/forced.ts";
+import type { ForcedRequest } from "../../../steering/planning/forced-order.ts";
+import { parseSubject } from "../../../steering/planning/forced-order.ts";
 import type { ForcedPlan, ForcedService } from "../../drain/service.ts";
 
 export interface SharedForcedService {

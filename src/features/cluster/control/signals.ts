@@ -7,9 +7,9 @@
  * Loads never rest, and are left out.
  */
 import { hash } from "node:crypto";
-import { followOtherFamily } from "../../../planning/families.ts";
-import { type MeasuredLatencies, served } from "../../../planning/state.ts";
-import type { CoreView } from "../../../reconcile/state.ts";
+import type { CoreView } from "../../../reconciler/core/state.ts";
+import { followOtherFamily } from "../../../steering/planning/families.ts";
+import { type MeasuredLatencies, served } from "../../../steering/planning/state.ts";
 
 /** Longer than a server needs to learn of a change and to report it, also through a relay. Milliseconds. */
 export const SETTLED_MS = 15_000;

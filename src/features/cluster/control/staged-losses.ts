@@ -6,10 +6,11 @@
  * The whole revision is judged, also what comes only with the last stage, such as another policy for a
  * name. Zone files are not read here, so a name that is no longer steered is left to `azimuth apply`.
  */
-import { lostAddresses, presentHealth } from "../../../planning/lost-addresses.ts";
-import type { CoreView } from "../../../reconcile/state.ts";
-import { applyPeriods } from "../../../resource/periods.ts";
-import type { DesiredState } from "../../../resource/types.ts";
+
+import type { CoreView } from "../../../reconciler/core/state.ts";
+import { lostAddresses, presentHealth } from "../../../steering/planning/lost-addresses.ts";
+import { applyPeriods } from "../../../steering/resource/periods.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
 
 /** Losses that are reported to the other servers. */
 const REPORTED_MAX = 5;

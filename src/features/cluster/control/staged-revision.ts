@@ -13,21 +13,21 @@
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { errorsOf, type Fault } from "../../../base/faults.ts";
-import { reasonOf } from "../../../base/reason.ts";
-import { isStagedId } from "../../../base/staged-id.ts";
-import { loadConfig } from "../../../config/load.ts";
-import type { Serving, ServingView } from "../../../reconcile/serving.ts";
-import type { CoreView } from "../../../reconcile/state.ts";
-import { type Staged, type WithStaged, withStaged } from "../../../resource/staged.ts";
-import type { DesiredState } from "../../../resource/types.ts";
-import { STAGE_FILE } from "../../../revision/revision.ts";
-import { faultLine } from "../../../runtime-config/unserved-text.ts";
-import { waitUntil } from "../../../service-host/settled.ts";
-import { writePieces } from "../../../state-files/write-file.ts";
-import { defaultCountryFile } from "../../../system/default-country.ts";
-import type { Log } from "../../../telemetry/log.ts";
-import type { ClusterReport, StagedRevision } from "../../../threads/messages.ts";
+import { errorsOf, type Fault } from "../../../base/common/faults.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { isStagedId } from "../../../base/common/staged-id.ts";
+import { defaultCountryFile } from "../../../base/system/default-country.ts";
+import type { Serving, ServingView } from "../../../reconciler/core/serving.ts";
+import type { CoreView } from "../../../reconciler/core/state.ts";
+import { faultLine } from "../../../reconciler/desired/unserved-text.ts";
+import { waitUntil } from "../../../reconciler/service-host/settled.ts";
+import type { Log } from "../../../runtime/telemetry/log.ts";
+import type { ClusterReport, StagedRevision } from "../../../runtime/threads/messages.ts";
+import { loadConfig } from "../../../state/config/load.ts";
+import { writePieces } from "../../../state/files/write-file.ts";
+import { STAGE_FILE } from "../../../state/revision/revision.ts";
+import { type Staged, type WithStaged, withStaged } from "../../../steering/resource/staged.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
 import { stagedLosses } from "./staged-losses.ts";
 
 interface StagedRevisionService {

@@ -5,17 +5,17 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { isClockWarning } from "../../../cluster/fixed-texts.ts";
-import { type Symptom, warned } from "../../../documents/symptom.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
+import { zoneCounts } from "../../../reconciler/service-host/zone-counts.ts";
+import { type Symptom, warned } from "../../../state/documents/symptom.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
   ClusterReply,
   RolloutDocument,
-} from "../../../revision/documents.ts";
-import { CLUSTER_NO_PORT_NAME } from "../../../revision/revision.ts";
-import { FEW_COPIES, hasFewCopies, type Standing } from "../../../revision/served.ts";
-import type { Host } from "../../../service-host/service.ts";
-import { zoneCounts } from "../../../service-host/zone-counts.ts";
+} from "../../../state/revision/documents.ts";
+import { CLUSTER_NO_PORT_NAME } from "../../../state/revision/revision.ts";
+import { FEW_COPIES, hasFewCopies, type Standing } from "../../../state/revision/served.ts";
 
 /** All in milliseconds. The documents are read again after `FRESH_MS`, and `EACH_MS` more for each follower. */
 const [FRESH_MS, EACH_MS] = [1000, 10];

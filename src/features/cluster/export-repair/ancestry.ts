@@ -5,9 +5,13 @@ import {
   type RevisionConfig,
   type RevisionSource,
   readRevisionConfig,
-} from "../../../compile/revision-files.ts";
-import type { HistoryRow } from "../../../revision/documents.ts";
-import { firstWithFiles, SHARED_CONFIG_NAME, wasInForce } from "../../../revision/revision.ts";
+} from "../../../reconciler/compile/revision-files.ts";
+import type { HistoryRow } from "../../../state/revision/documents.ts";
+import {
+  firstWithFiles,
+  SHARED_CONFIG_NAME,
+  wasInForce,
+} from "../../../state/revision/revision.ts";
 import { readKept, treeOf } from "../kept-files.ts";
 
 export interface Ancestor extends RevisionSource {

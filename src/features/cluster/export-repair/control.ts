@@ -1,17 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Looks at all zones after a start, and then at those that change: in a mixed cluster either version may merge them. */
 
-import { reasonOf } from "../../../base/reason.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
 import type { Earlier } from "../../../cluster/thread/earlier-servers.ts";
-import { apexOf, zoneAt, zoneChanges } from "../../../resource/changes.ts";
-import type { ClusterQuestion, ClusterReply, HistoryRow } from "../../../revision/documents.ts";
-import type { StoreChanges } from "../../../runtime-config/store.ts";
-import { ZONES_SCOPE } from "../../../runtime-config/stored-zone-rows.ts";
-import type { Host } from "../../../service-host/service.ts";
-import { waitUntil } from "../../../service-host/settled.ts";
-import { readEarlierRevision } from "../../../store/doubt-rows.ts";
-import type { Put } from "../../../store/transaction.ts";
-import { apexOfScope, FILE_KEY, zoneScope } from "../../../store/zone-rows.ts";
+import type { StoreChanges } from "../../../reconciler/desired/store.ts";
+import { ZONES_SCOPE } from "../../../reconciler/desired/stored-zone-rows.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
+import { waitUntil } from "../../../reconciler/service-host/settled.ts";
+import type {
+  ClusterQuestion,
+  ClusterReply,
+  HistoryRow,
+} from "../../../state/revision/documents.ts";
+import { readEarlierRevision } from "../../../state/store/doubt-rows.ts";
+import type { Put } from "../../../state/store/transaction.ts";
+import { apexOfScope, FILE_KEY, zoneScope } from "../../../state/store/zone-rows.ts";
+import { apexOf, zoneAt, zoneChanges } from "../../../steering/resource/changes.ts";
 import type { RepairJob } from "./job.ts";
 import { type Trace, traceOf } from "./traces.ts";
 

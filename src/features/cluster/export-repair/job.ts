@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Collects the rows that are to be written again. */
 
-import { createScratch } from "../../../compile/revision-files.ts";
-import { collectDoubts, putEarlierRevision } from "../../../store/doubt-rows.ts";
-import { openServedStore } from "../../../store/reader.ts";
-import type { Put } from "../../../store/transaction.ts";
+import { createScratch } from "../../../reconciler/compile/revision-files.ts";
+import { collectDoubts, putEarlierRevision } from "../../../state/store/doubt-rows.ts";
+import { openServedStore } from "../../../state/store/reader.ts";
+import type { Put } from "../../../state/store/transaction.ts";
 import { ancestorAt } from "./ancestry.ts";
 import { recordRows } from "./records.ts";
 import { settingsRows } from "./settings.ts";

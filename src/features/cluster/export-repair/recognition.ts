@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tells the exports of version 0.3.0, which have no mark, from edits. In doubt a revision is an edit. */
 
-import { exportMarkOf, isSameExport } from "../../../config/export-mark.ts";
-import { EXPORTED_FOLDER, zoneExportOf } from "../../../merge/records/export-line.ts";
-import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
-import { resourceOf } from "../../../resource/changes.ts";
-import { SHARED_CONFIG_NAME, treeChanges } from "../../../revision/revision.ts";
-import { ZONES_SCOPE } from "../../../runtime-config/stored-zone-rows.ts";
-import type { StoreReader } from "../../../store/reader.ts";
-import { hasRRsetRows, RRSET_KEYS, readZoneHead, zoneScope } from "../../../store/zone-rows.ts";
-import { serialNewer } from "../../../zone/serial.ts";
+import { serialNewer } from "../../../dns/zone/serial.ts";
+import { ZONES_SCOPE } from "../../../reconciler/desired/stored-zone-rows.ts";
+import { exportMarkOf, isSameExport } from "../../../state/config/export-mark.ts";
+import { EXPORTED_FOLDER, zoneExportOf } from "../../../state/merge/records/export-line.ts";
+import { SHARED_CONFIG_NAME, treeChanges } from "../../../state/revision/revision.ts";
+import type { StoreReader } from "../../../state/store/reader.ts";
+import {
+  hasRRsetRows,
+  RRSET_KEYS,
+  readZoneHead,
+  zoneScope,
+} from "../../../state/store/zone-rows.ts";
+import { EXPORTED_REMOTES } from "../../../steering/resource/address-remote.ts";
+import { resourceOf } from "../../../steering/resource/changes.ts";
 import { type Ancestor, firstWith } from "./ancestry.ts";
 
 const FIRST_LINE = /^(?:;[^\n]*\n|\r?\n)*(\S*\.) \d+ IN SOA \S*\. \S*\. (\d+)(?: \d+){4}\r?\n/;

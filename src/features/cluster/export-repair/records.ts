@@ -1,12 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rows of src/merge/records/past.ts for the exports among the versions of a zone's file. */
+/** The rows of src/state/merge/records/past.ts for the exports among the versions of a zone's file. */
 
 import { rmSync } from "node:fs";
-import { fetchZone } from "../../../compile/revision-files.ts";
-import { digestOfZoneFile, scanZoneFile } from "../../../compile/zone.ts";
-import { zoneExportOf } from "../../../merge/records/export-line.ts";
-import { rrsetsAt, rrsetText, type ScannedFile, serialIn } from "../../../merge/records/judge.ts";
-import { isChange } from "../../../merge/records/judge-rrset.ts";
+import type { RRset } from "../../../dns/zone/records.ts";
+import { serialNewer } from "../../../dns/zone/serial.ts";
+import { fetchZone } from "../../../reconciler/compile/revision-files.ts";
+import { digestOfZoneFile, scanZoneFile } from "../../../reconciler/compile/zone.ts";
+import { zoneExportOf } from "../../../state/merge/records/export-line.ts";
+import {
+  rrsetsAt,
+  rrsetText,
+  type ScannedFile,
+  serialIn,
+} from "../../../state/merge/records/judge.ts";
+import { isChange } from "../../../state/merge/records/judge-rrset.ts";
 import {
   decodeTaken,
   encodeTaken,
@@ -15,22 +22,20 @@ import {
   putTaken,
   putTtls,
   readZonePast,
-} from "../../../merge/records/past.ts";
-import type { Taken } from "../../../merge/records/seen.ts";
-import { zoneAt } from "../../../resource/changes.ts";
-import { hasOwnFile } from "../../../resource/roles.ts";
-import type { AddDoubt } from "../../../store/doubt-rows.ts";
-import type { StoreReader } from "../../../store/reader.ts";
-import type { Put } from "../../../store/transaction.ts";
+} from "../../../state/merge/records/past.ts";
+import type { Taken } from "../../../state/merge/records/seen.ts";
+import type { AddDoubt } from "../../../state/store/doubt-rows.ts";
+import type { StoreReader } from "../../../state/store/reader.ts";
+import type { Put } from "../../../state/store/transaction.ts";
 import {
   baseOf,
   nameOfKey,
   RRSET_KEYS,
   readZoneHead,
   zoneScope,
-} from "../../../store/zone-rows.ts";
-import type { RRset } from "../../../zone/records.ts";
-import { serialNewer } from "../../../zone/serial.ts";
+} from "../../../state/store/zone-rows.ts";
+import { zoneAt } from "../../../steering/resource/changes.ts";
+import { hasOwnFile } from "../../../steering/resource/roles.ts";
 import { type Ancestor, firstWith } from "./ancestry.ts";
 import { isEarlierExport, isExportedPath, mayBeWritten, writtenSoa } from "./recognition.ts";
 import { deletedAt } from "./traces.ts";

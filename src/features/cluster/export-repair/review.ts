@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a review says of the revisions that version 0.3.0 has merged, or may merge. */
 
-import { listText } from "../../../base/list-text.ts";
+import { listText } from "../../../base/common/list-text.ts";
 import { getCluster } from "../../../cluster/access.ts";
-import { isSameExport } from "../../../config/export-mark.ts";
-import type { DesiredState } from "../../../resource/types.ts";
-import { currentRevision } from "../../../revision/changes.ts";
-import type { HistoryRow } from "../../../revision/documents.ts";
-import { type FileDigest, wasInForce } from "../../../revision/revision.ts";
-import type { Host } from "../../../service-host/service.ts";
-import { DOUBTS_MAX, type Doubts, readDoubts } from "../../../store/doubt-rows.ts";
-import type { StoreReader } from "../../../store/reader.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
+import { isSameExport } from "../../../state/config/export-mark.ts";
+import { currentRevision } from "../../../state/revision/changes.ts";
+import type { HistoryRow } from "../../../state/revision/documents.ts";
+import { type FileDigest, wasInForce } from "../../../state/revision/revision.ts";
+import { DOUBTS_MAX, type Doubts, readDoubts } from "../../../state/store/doubt-rows.ts";
+import type { StoreReader } from "../../../state/store/reader.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
 import { isOwnTree } from "../own-files.ts";
 import { lineageOf } from "./ancestry.ts";
 import type { ExportRepair } from "./control.ts";

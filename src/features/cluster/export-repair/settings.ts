@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The row of a zone that an export has brought into the files, with the settings that it had there. */
 
-import { settleHome } from "../../../merge/settings/exported-zones.ts";
-import { exportedSettings } from "../../../merge/settings/fields.ts";
-import { EXPORTED_REMOTES } from "../../../resource/address-remote.ts";
-import { zoneAt } from "../../../resource/changes.ts";
-import { isSecondary } from "../../../resource/roles.ts";
-import type { Zone } from "../../../resource/types.ts";
 import {
   putStoredZone,
   type StoredZone,
   ZONES_SCOPE,
-} from "../../../runtime-config/stored-zone-rows.ts";
-import type { AddDoubt } from "../../../store/doubt-rows.ts";
-import { versionAt } from "../../../store/history-rows.ts";
-import type { StoreReader } from "../../../store/reader.ts";
-import type { Put } from "../../../store/transaction.ts";
+} from "../../../reconciler/desired/stored-zone-rows.ts";
+import { settleHome } from "../../../state/merge/settings/exported-zones.ts";
+import { exportedSettings } from "../../../state/merge/settings/fields.ts";
+import type { AddDoubt } from "../../../state/store/doubt-rows.ts";
+import { versionAt } from "../../../state/store/history-rows.ts";
+import type { StoreReader } from "../../../state/store/reader.ts";
+import type { Put } from "../../../state/store/transaction.ts";
+import { EXPORTED_REMOTES } from "../../../steering/resource/address-remote.ts";
+import { zoneAt } from "../../../steering/resource/changes.ts";
+import { isSecondary } from "../../../steering/resource/roles.ts";
+import type { Zone } from "../../../steering/resource/types.ts";
 import { type Ancestor, configurations } from "./ancestry.ts";
 import { isEarlierExport, isExportedPath, newExportPoint } from "./recognition.ts";
 

@@ -1,23 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The steering of exports that other revisions have followed. Until then its rows remain (`rememberEnded`). */
 
-import { readRevisionConfig } from "../../../compile/revision-files.ts";
-import { settleRow } from "../../../merge/steering/settle-row.ts";
-import { isSame, rowValueIn } from "../../../merge/steering/three-way.ts";
+import { readRevisionConfig } from "../../../reconciler/compile/revision-files.ts";
+import { settleRow } from "../../../state/merge/steering/settle-row.ts";
+import { isSame, rowValueIn } from "../../../state/merge/steering/three-way.ts";
+import type { HistoryRow } from "../../../state/revision/documents.ts";
+import { firstWithFiles } from "../../../state/revision/revision.ts";
+import type { AddDoubt } from "../../../state/store/doubt-rows.ts";
+import type { StoreReader } from "../../../state/store/reader.ts";
+import {
+  readOverrides,
+  STEERING_SCOPE,
+  steeringWrites,
+} from "../../../state/store/steering-rows.ts";
+import type { Put } from "../../../state/store/transaction.ts";
 import {
   keyOf,
   type Override,
   resourceKinds,
   resourceText,
-} from "../../../resource/overlay/keys.ts";
-import { baseOf, type View, viewOfFiles } from "../../../resource/overlay/view.ts";
-import { writtenRows } from "../../../resource/written.ts";
-import type { HistoryRow } from "../../../revision/documents.ts";
-import { firstWithFiles } from "../../../revision/revision.ts";
-import type { AddDoubt } from "../../../store/doubt-rows.ts";
-import type { StoreReader } from "../../../store/reader.ts";
-import { readOverrides, STEERING_SCOPE, steeringWrites } from "../../../store/steering-rows.ts";
-import type { Put } from "../../../store/transaction.ts";
+} from "../../../steering/resource/overlay/keys.ts";
+import { baseOf, type View, viewOfFiles } from "../../../steering/resource/overlay/view.ts";
+import { writtenRows } from "../../../steering/resource/written.ts";
 import { type Ancestor, configurations } from "./ancestry.ts";
 import { isEarlierExport } from "./recognition.ts";
 

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the store alone says. Without deleted rows, the files may be an export of another cluster. */
 
-import { hasKnownFile } from "../../../merge/records/seen.ts";
-import { hasFilePast } from "../../../merge/settings/home.ts";
-import { hasOwnFile, isSecondary } from "../../../resource/roles.ts";
-import type { Zone } from "../../../resource/types.ts";
-import { type StoredZone, ZONES_SCOPE } from "../../../runtime-config/stored-zone-rows.ts";
-import type { Host } from "../../../service-host/service.ts";
-import type { StoreReader } from "../../../store/reader.ts";
+import { type StoredZone, ZONES_SCOPE } from "../../../reconciler/desired/stored-zone-rows.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
+import { hasKnownFile } from "../../../state/merge/records/seen.ts";
+import { hasFilePast } from "../../../state/merge/settings/home.ts";
+import type { StoreReader } from "../../../state/store/reader.ts";
 import {
   LAST_SERIALS_SCOPE,
   NO_FILE,
   RRSET_KEYS,
   readZoneHead,
   zoneScope,
-} from "../../../store/zone-rows.ts";
+} from "../../../state/store/zone-rows.ts";
+import { hasOwnFile, isSecondary } from "../../../steering/resource/roles.ts";
+import type { Zone } from "../../../steering/resource/types.ts";
 
 export interface Trace {
   readonly apex: string;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts the reply of Consul's `/v1/health/service/:name` to targets. */
 import * as z from "zod";
-import type { Target } from "../../../discovery/types.ts";
-import type { ConsulLookup } from "../../../resource/listings.ts";
+import type { Target } from "../../../steering/discovery/types.ts";
+import type { ConsulLookup } from "../../../steering/resource/listings.ts";
 import { quoted } from "./http.ts";
 import { listOf, type Mapping, mapping, shaped } from "./shapes.ts";
 import { checkCount, joinLocations, locationOf, pickLabels, prefixedLabels } from "./targets.ts";

@@ -10,8 +10,8 @@
  */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import * as z from "zod";
-import type { Source } from "../../../discovery/types.ts";
-import type { ConsulLookup } from "../../../resource/listings.ts";
+import type { Source } from "../../../steering/discovery/types.ts";
+import type { ConsulLookup } from "../../../steering/resource/listings.ts";
 import { type Instances, readInstances } from "./consul-instances.ts";
 import { credentialsOf, exchange, quoted, readJson, readRefusal } from "./http.ts";
 import { RefusalError, repeat } from "./repeat.ts";

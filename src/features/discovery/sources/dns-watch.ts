@@ -3,9 +3,15 @@
  * What all sources that ask a resolver share: when to ask again, the full TTL, how long NXDOMAIN is
  * doubted, and how often a change is reported.
  */
-import type { LookupFacts, Sink, SourceContext, Target } from "../../../discovery/types.ts";
-import type { Answered, Resolve } from "../../../net/resolver.ts";
-import { monotonicMs } from "../../../system/clock.ts";
+
+import { monotonicMs } from "../../../base/system/clock.ts";
+import type { Answered, Resolve } from "../../../runtime/net/resolver.ts";
+import type {
+  LookupFacts,
+  Sink,
+  SourceContext,
+  Target,
+} from "../../../steering/discovery/types.ts";
 
 const ASK_MIN_MS = 10_000;
 const ASK_MAX_MS = 3_600_000;
@@ -34,7 +40,7 @@ export const realWorld: DnsWorld = {
     const timer = setTimeout(run, ms);
     return () => clearTimeout(timer);
   },
-  resolver: async (list) => (await import("../../../net/resolver.ts")).sharedResolver(list),
+  resolver: async (list) => (await import("../../../runtime/net/resolver.ts")).sharedResolver(list),
 };
 
 /** What is known of the records of one type. */

@@ -13,14 +13,14 @@
 
 import { type FSWatcher, readdirSync, realpathSync, statSync, watch } from "node:fs";
 import { basename, dirname, join, matchesGlob } from "node:path";
-import { severityOf } from "../../../base/faults.ts";
-import { isTransientCode, reasonOf } from "../../../base/reason.ts";
-import { textOf } from "../../../base/text.ts";
-import { parseYaml } from "../../../config/yaml.ts";
-import type { Sink, Source, Target } from "../../../discovery/types.ts";
-import { ENDPOINTS_MAX } from "../../../layout/limits.ts";
-import type { FileLookup } from "../../../resource/listings.ts";
-import { tryReadRegular } from "../../../system/file.ts";
+import { severityOf } from "../../../base/common/faults.ts";
+import { isTransientCode, reasonOf } from "../../../base/common/reason.ts";
+import { textOf } from "../../../base/common/text.ts";
+import { ENDPOINTS_MAX } from "../../../base/layout/limits.ts";
+import { tryReadRegular } from "../../../base/system/file.ts";
+import { parseYaml } from "../../../state/config/yaml.ts";
+import type { Sink, Source, Target } from "../../../steering/discovery/types.ts";
+import type { FileLookup } from "../../../steering/resource/listings.ts";
 import { DOCUMENT_SIZE_MAX, parseJson, ShapeError } from "./shapes.ts";
 import { targetsOfGroups } from "./target-groups.ts";
 

@@ -7,11 +7,11 @@
  *   timeout, SERVFAIL, REFUSED   the last ones stay, and the source fails
  *   NXDOMAIN                     the same for five minutes, then none: they may have a new owner
  */
-import { addressFromText, addressText } from "../../../base/address.ts";
-import type { HostLookup, LookupFacts, Source, Target } from "../../../discovery/types.ts";
-import { Type } from "../../../dns/iana.ts";
-import type { ClientSubnet } from "../../../dns/message.ts";
-import type { Answered, Resolve } from "../../../net/resolver.ts";
+import { addressFromText, addressText } from "../../../base/common/address.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import type { ClientSubnet } from "../../../dns/protocol/message.ts";
+import type { Answered, Resolve } from "../../../runtime/net/resolver.ts";
+import type { HostLookup, LookupFacts, Source, Target } from "../../../steering/discovery/types.ts";
 import {
   believe,
   type DnsWorld,

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Requests of sources: bounded in time and size, with errors in words for an operator. */
 import type { IncomingMessage } from "node:http";
-import { textOf } from "../../../base/text.ts";
-import { createAuthorities } from "../../../net/authorities.ts";
-import { type HttpRequest, readBody, sendRequest } from "../../../net/http-client.ts";
-import { createTokens } from "../../../net/token-file.ts";
-import type { HttpSettings } from "../../../resource/listings.ts";
+import { textOf } from "../../../base/common/text.ts";
+import { createAuthorities } from "../../../runtime/net/authorities.ts";
+import { type HttpRequest, readBody, sendRequest } from "../../../runtime/net/http-client.ts";
+import { createTokens } from "../../../runtime/net/token-file.ts";
+import type { HttpSettings } from "../../../steering/resource/listings.ts";
 import { DOCUMENT_SIZE_MAX, parseJson } from "./shapes.ts";
 
 const ERROR_SIZE_MAX = 16_384;

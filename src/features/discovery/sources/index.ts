@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The source of each kind of lookup. Its module is imported with the first lookup of that kind. */
-import type { Lookup, Source } from "../../../discovery/types.ts";
+import type { Lookup, Source } from "../../../steering/discovery/types.ts";
 
 export type Sources = {
   readonly [L in Lookup as L["kind"]]?: () => Promise<Source<L>>;

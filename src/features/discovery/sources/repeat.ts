@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The loop of a source that asks a server: its pauses, and longer ones after failures. */
 import { setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../../base/reason.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
 
 const BACKOFF_MS = { first: 500, max: 15_000 };
 /** A server cannot keep a source from asking for longer. */

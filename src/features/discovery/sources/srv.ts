@@ -5,11 +5,12 @@
  *
  * RFC 2782.
  */
-import type { Source, Target } from "../../../discovery/types.ts";
-import { Type } from "../../../dns/iana.ts";
-import { lowerName, nameToText } from "../../../dns/names.ts";
-import { get16 } from "../../../dns/sink.ts";
-import type { SrvLookup } from "../../../resource/listings.ts";
+
+import { Type } from "../../../dns/protocol/iana.ts";
+import { lowerName, nameToText } from "../../../dns/protocol/names.ts";
+import { get16 } from "../../../dns/protocol/sink.ts";
+import type { Source, Target } from "../../../steering/discovery/types.ts";
+import type { SrvLookup } from "../../../steering/resource/listings.ts";
 import { believe, type DnsWorld, realWorld, recordsFrom, watchDns } from "./dns-watch.ts";
 
 interface Service {

@@ -5,7 +5,7 @@
  * typing error.
  */
 import * as z from "zod";
-import type { Target } from "../../../discovery/types.ts";
+import type { Target } from "../../../steering/discovery/types.ts";
 import { listOf, mapping, ShapeError, shaped } from "./shapes.ts";
 import { checkCount, locationOf, locationText, pickLabels } from "./targets.ts";
 

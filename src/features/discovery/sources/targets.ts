@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Makes the parts of a `Target` from what a list says. */
 
-import { addressFromText, addressText } from "../../../base/address.ts";
-import type { Target } from "../../../discovery/types.ts";
-import { ENDPOINTS_MAX } from "../../../layout/limits.ts";
-import { asciiHost } from "../../../resource/host.ts";
+import { addressFromText, addressText } from "../../../base/common/address.ts";
+import { ENDPOINTS_MAX } from "../../../base/layout/limits.ts";
+import type { Target } from "../../../steering/discovery/types.ts";
+import { asciiHost } from "../../../steering/resource/host.ts";
 import type { Mapping } from "./shapes.ts";
 
 /** An annotation may have 256 KiB. Characters. */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Targets from a URL in the format of Prometheus's `http_sd_configs`. */
 import type { IncomingMessage } from "node:http";
-import type { Source, Target } from "../../../discovery/types.ts";
-import type { UrlLookup } from "../../../resource/listings.ts";
+import type { Source, Target } from "../../../steering/discovery/types.ts";
+import type { UrlLookup } from "../../../steering/resource/listings.ts";
 import { credentialsOf, exchange, readJson } from "./http.ts";
 import { RefusalError, repeat } from "./repeat.ts";
 import { targetsOfGroups } from "./target-groups.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Imports keys on a running server. */
-import { nameFromText } from "../../../dns/names.ts";
-import { currentRoot } from "../../../table/publish.ts";
-import { servedZone } from "../../../table/zone-records.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { currentRoot } from "../../../serving/table/publish.ts";
+import { servedZone } from "../../../serving/table/zone-records.ts";
 import type { ImportDocument } from "../schemas.ts";
 import { viewOf } from "../stepping/parent.ts";
 import { adopting, type Change } from "../stepping/requests.ts";

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The records at the apex that show how a zone is signed, from a server or from the text of a zone. */
 import { randomInt } from "node:crypto";
-import { errorsOf, mainFault } from "../../../base/faults.ts";
-import { composeQuery } from "../../../dns/compose.ts";
-import { Rcode, rcodeText, Type } from "../../../dns/iana.ts";
-import { isMessage, type Message, readMessage } from "../../../dns/message.ts";
-import { equalName, lowerName } from "../../../dns/names.ts";
-import { get16 } from "../../../dns/sink.ts";
-import { exchange } from "../../../net/exchange.ts";
-import { CLIENT_LIMITS } from "../../../net/zone-client.ts";
-import type { ServerAddress } from "../../../resource/server-address.ts";
-import { recordOwner, recordRdata, recordTtl, recordType } from "../../../zone/records.ts";
-import { scanZone } from "../../../zone/scan.ts";
-import { soaSerial } from "../../../zone/serial.ts";
-import type { ZoneValue } from "../../../zone/value.ts";
+import { errorsOf, mainFault } from "../../../base/common/faults.ts";
+import { composeQuery } from "../../../dns/protocol/compose.ts";
+import { Rcode, rcodeText, Type } from "../../../dns/protocol/iana.ts";
+import { isMessage, type Message, readMessage } from "../../../dns/protocol/message.ts";
+import { equalName, lowerName } from "../../../dns/protocol/names.ts";
+import { get16 } from "../../../dns/protocol/sink.ts";
+import { recordOwner, recordRdata, recordTtl, recordType } from "../../../dns/zone/records.ts";
+import { scanZone } from "../../../dns/zone/scan.ts";
+import { soaSerial } from "../../../dns/zone/serial.ts";
+import type { ZoneValue } from "../../../dns/zone/value.ts";
+import { exchange } from "../../../runtime/net/exchange.ts";
+import { CLIENT_LIMITS } from "../../../runtime/net/zone-client.ts";
+import type { ServerAddress } from "../../../steering/resource/server-address.ts";
 import { headOf } from "./key-files.ts";
 
 export interface ApexRecord {

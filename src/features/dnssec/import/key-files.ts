@@ -2,10 +2,10 @@
 /** Finds private keys in the files, folders and SQLite databases of other signers. */
 import { closeSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf } from "../../../base/reason.ts";
-import { textOf } from "../../../base/text.ts";
-import { openRegular, readRegular } from "../../../system/file.ts";
-import { loadSqlite } from "../../../system/sqlite.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { textOf } from "../../../base/common/text.ts";
+import { openRegular, readRegular } from "../../../base/system/file.ts";
+import { loadSqlite } from "../../../base/system/sqlite.ts";
 import { type PrivateKey, privateKeysIn } from "./private-text.ts";
 
 export interface FoundKey extends PrivateKey {

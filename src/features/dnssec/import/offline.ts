@@ -5,23 +5,23 @@
  */
 import { lchownSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf } from "../../../base/reason.ts";
-import { loadConfig } from "../../../config/load.ts";
-import { CONTROL_SOCKET_NAME } from "../../../http/socket.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { defaultCountryFile } from "../../../base/system/default-country.ts";
+import { makeFolder } from "../../../base/system/folder.ts";
+import { CONTROL_SOCKET_NAME } from "../../../runtime/http/socket.ts";
 import {
   findKeys,
   KEYS_FOLDER,
   writeKey,
   writeStateCopy,
   zoneFolder,
-} from "../../../keys/key-folder.ts";
-import { zoneAt } from "../../../resource/changes.ts";
-import { readKeyOctets } from "../../../store/key-rows.ts";
-import { openStoreReader } from "../../../store/reader.ts";
-import { defaultCountryFile } from "../../../system/default-country.ts";
-import { makeFolder } from "../../../system/folder.ts";
-import type { Refusal } from "../../../terminal/actions.ts";
-import { claimFolder } from "../../../threads/claim.ts";
+} from "../../../runtime/keys/key-folder.ts";
+import type { Refusal } from "../../../runtime/terminal/actions.ts";
+import { claimFolder } from "../../../runtime/threads/claim.ts";
+import { loadConfig } from "../../../state/config/load.ts";
+import { readKeyOctets } from "../../../state/store/key-rows.ts";
+import { openStoreReader } from "../../../state/store/reader.ts";
+import { zoneAt } from "../../../steering/resource/changes.ts";
 import type { ImportDocument } from "../schemas.ts";
 import { createAsker } from "../stepping/ask.ts";
 import { createParents } from "../stepping/parent.ts";

@@ -7,19 +7,19 @@
  *   M2  CDS records ask the parent for nothing that the former signer has not asked for.
  *   M3  The serial is above that of the former signer.
  */
-import { sameOctets } from "../../../base/octets.ts";
-import { Type } from "../../../dns/iana.ts";
-import { nameFromText } from "../../../dns/names.ts";
-import type { KeyPair } from "../../../keys/key-pair.ts";
-import { DEFAULT_SIGNING } from "../../../resource/signing.ts";
-import type { Zone } from "../../../resource/types.ts";
-import { NSEC3_PARAMETERS } from "../../../sign/apex.ts";
-import { dnskeyOf, flagsOf } from "../../../sign/key-records.ts";
-import { importedState, type KeyState, specOf } from "../../../sign/key-state.ts";
-import { dateText } from "../../../sign/key-status.ts";
-import { type ParentView, withParent } from "../../../sign/key-steps.ts";
-import { SERIAL_STEP } from "../../../sign/windows.ts";
-import { SERIAL_STEP_MAX, serialAdd, serialNewer } from "../../../zone/serial.ts";
+import { sameOctets } from "../../../base/common/octets.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { SERIAL_STEP_MAX, serialAdd, serialNewer } from "../../../dns/zone/serial.ts";
+import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
+import { NSEC3_PARAMETERS } from "../../../serving/sign/apex.ts";
+import { dnskeyOf, flagsOf } from "../../../serving/sign/key-records.ts";
+import { importedState, type KeyState, specOf } from "../../../serving/sign/key-state.ts";
+import { dateText } from "../../../serving/sign/key-status.ts";
+import { type ParentView, withParent } from "../../../serving/sign/key-steps.ts";
+import { SERIAL_STEP } from "../../../serving/sign/windows.ts";
+import { DEFAULT_SIGNING } from "../../../steering/resource/signing.ts";
+import type { Zone } from "../../../steering/resource/types.ts";
 import type { ImportDocument } from "../schemas.ts";
 import { foreignDsText, type ParentAnswers, type Parents, viewOf } from "../stepping/parent.ts";
 import { recordsInText, serialOfSource } from "./apex-records.ts";

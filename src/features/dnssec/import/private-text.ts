@@ -4,7 +4,7 @@
  * in a dump of a database, and PEM. No reason has a part of the text.
  */
 import { createECDH, createPrivateKey, type KeyObject } from "node:crypto";
-import { ALGORITHMS, type Algorithm } from "../../../keys/algorithms.ts";
+import { ALGORITHMS, type Algorithm } from "../../../runtime/keys/algorithms.ts";
 
 export interface PrivateKey {
   /** DER. */

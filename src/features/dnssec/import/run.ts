@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handler of `azimuth dnssec import`. Only the private keys of published keys leave this process. */
-import { encodingOf, textOf } from "../../../base/text.ts";
-import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
-import { parseServer } from "../../../resource/server-address.ts";
-import { dateText } from "../../../sign/key-status.ts";
-import { readRegular } from "../../../system/file.ts";
+import { encodingOf, textOf } from "../../../base/common/text.ts";
+import { readRegular } from "../../../base/system/file.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { lineOfReceived } from "../../../dns/zone/master.ts";
 import {
   type Call,
   type Outcome,
   pathOf,
   withConfig,
   withServer,
-} from "../../../terminal/command.ts";
-import { printDocument, refuse } from "../../../terminal/context.ts";
-import { ask } from "../../../terminal/request.ts";
-import { printable } from "../../../terminal/table.ts";
-import { exitCodes } from "../../../terminal/verb-rows.ts";
-import { lineOfReceived } from "../../../zone/master.ts";
+} from "../../../runtime/terminal/command.ts";
+import { printDocument, refuse } from "../../../runtime/terminal/context.ts";
+import { ask } from "../../../runtime/terminal/request.ts";
+import { printable } from "../../../runtime/terminal/table.ts";
+import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
+import { dateText } from "../../../serving/sign/key-status.ts";
+import { parseServer } from "../../../steering/resource/server-address.ts";
 import { type ImportDocument, importDocument } from "../schemas.ts";
 import { type ApexRecord, recordsInText, recordsOfServer } from "./apex-records.ts";
 import { findPrivateKeys } from "./key-files.ts";

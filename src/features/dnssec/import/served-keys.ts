@@ -3,16 +3,21 @@
  * What each key of a zone does at its former signer. Only signatures that verify count: flags and the
  * times in key files often say something else.
  */
-import { Type } from "../../../dns/iana.ts";
-import { get16, get32 } from "../../../dns/sink.ts";
-import { ALGORITHMS } from "../../../keys/algorithms.ts";
-import { digest, type KeyPair, publicKeyOf } from "../../../keys/key-pair.ts";
-import { createSigner } from "../../../keys/signer.ts";
-import { canonicalSet, isOfKey, verifyAtApex } from "../../../sign/batch.ts";
-import { DNSKEY_HEAD_SIZE, dnskeyOf, flagsOf, keyOfDnskey } from "../../../sign/key-records.ts";
-import type { Role } from "../../../sign/key-state.ts";
-import type { PublicKey } from "../../../sign/types.ts";
-import { soaSerial } from "../../../zone/serial.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { get16, get32 } from "../../../dns/protocol/sink.ts";
+import { soaSerial } from "../../../dns/zone/serial.ts";
+import { ALGORITHMS } from "../../../runtime/keys/algorithms.ts";
+import { digest, type KeyPair, publicKeyOf } from "../../../runtime/keys/key-pair.ts";
+import { createSigner } from "../../../runtime/keys/signer.ts";
+import { canonicalSet, isOfKey, verifyAtApex } from "../../../serving/sign/batch.ts";
+import {
+  DNSKEY_HEAD_SIZE,
+  dnskeyOf,
+  flagsOf,
+  keyOfDnskey,
+} from "../../../serving/sign/key-records.ts";
+import type { Role } from "../../../serving/sign/key-state.ts";
+import type { PublicKey } from "../../../serving/sign/types.ts";
 import type { ApexRecord } from "./apex-records.ts";
 
 export interface ServedKey {

@@ -4,16 +4,16 @@
  * questions is limited, and a server that is silent is left alone for a while.
  */
 import { randomInt } from "node:crypto";
-import { composeQuery } from "../../../dns/compose.ts";
-import { Rcode, rcodeText, Type } from "../../../dns/iana.ts";
-import { isMessage, type Message, readMessage } from "../../../dns/message.ts";
-import { equalName } from "../../../dns/names.ts";
-import type { TsigKey } from "../../../dns/tsig.ts";
-import { askUdp } from "../../../net/ask-udp.ts";
-import { exchange } from "../../../net/exchange.ts";
-import { askSoa, CLIENT_LIMITS } from "../../../net/zone-client.ts";
-import { printServer, type ServerAddress } from "../../../resource/server-address.ts";
-import type { Remote } from "../../../resource/types.ts";
+import { composeQuery } from "../../../dns/protocol/compose.ts";
+import { Rcode, rcodeText, Type } from "../../../dns/protocol/iana.ts";
+import { isMessage, type Message, readMessage } from "../../../dns/protocol/message.ts";
+import { equalName } from "../../../dns/protocol/names.ts";
+import type { TsigKey } from "../../../dns/protocol/tsig.ts";
+import { askUdp } from "../../../runtime/net/ask-udp.ts";
+import { exchange } from "../../../runtime/net/exchange.ts";
+import { askSoa, CLIENT_LIMITS } from "../../../runtime/net/zone-client.ts";
+import { printServer, type ServerAddress } from "../../../steering/resource/server-address.ts";
+import type { Remote } from "../../../steering/resource/types.ts";
 
 /** Empty if the server denies it. */
 export interface Found {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the parts of stepping share, and the one way in which they write. */
-import type { Fault } from "../../../base/faults.ts";
-import type { SortedList } from "../../../base/sorted-list.ts";
-import type { Alarms } from "../../../job-loop/alarms.ts";
-import type { Zone } from "../../../resource/types.ts";
-import type { Host } from "../../../service-host/service.ts";
-import type { KeyState } from "../../../sign/key-state.ts";
-import type { DsConfirmation } from "../../../sign/key-steps.ts";
-import type { Write } from "../../../store/transaction.ts";
+import type { Fault } from "../../../base/common/faults.ts";
+import type { SortedList } from "../../../base/common/sorted-list.ts";
+import type { Alarms } from "../../../reconciler/jobs/alarms.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
+import type { KeyState } from "../../../serving/sign/key-state.ts";
+import type { DsConfirmation } from "../../../serving/sign/key-steps.ts";
+import type { Write } from "../../../state/store/transaction.ts";
+import type { Zone } from "../../../steering/resource/types.ts";
 import type { KeyBook } from "../key-book.ts";
 import type { Keyring } from "../keyring.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds out who has added a DS that src/store/own-ds-rows.ts does not list: the operator, or release 0.4.0,
+ * Finds out who has added a DS that src/state/store/own-ds-rows.ts does not list: the operator, or release 0.4.0,
  * which kept no such list.
  *
  * That release wrote the DS into the store alone, with the TTL of the keys, and without an entry in the
@@ -12,10 +12,10 @@
  */
 import { glob, open } from "node:fs/promises";
 import { join } from "node:path";
-import { DS_SHA256 } from "../../../sign/key-records.ts";
-import { HISTORY_SCOPE, hasGapAfter } from "../../../store/history-rows.ts";
-import { decodeRRset, RRSET_KEYS, rowKey, zoneScope } from "../../../store/zone-rows.ts";
-import type { RRset } from "../../../zone/records.ts";
+import type { RRset } from "../../../dns/zone/records.ts";
+import { DS_SHA256 } from "../../../serving/sign/key-records.ts";
+import { HISTORY_SCOPE, hasGapAfter } from "../../../state/store/history-rows.ts";
+import { decodeRRset, RRSET_KEYS, rowKey, zoneScope } from "../../../state/store/zone-rows.ts";
 import type { Tools } from "./tools.ts";
 
 export interface Delegation {

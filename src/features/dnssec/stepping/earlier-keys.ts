@@ -5,9 +5,9 @@
  * A cluster that has never had a key cannot have made the signatures of its followers. New keys would split the
  * servers, and the DS at the parent fits only one side. The parent alone is no guard, because it may be unreachable.
  */
-import { type Fault, fault } from "../../../base/faults.ts";
+import { type Fault, fault } from "../../../base/common/faults.ts";
 import { refusesAsOlder } from "../../../cluster/fixed-texts.ts";
-import type { ClusterDocument } from "../../../revision/documents.ts";
+import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import type { Tools } from "./tools.ts";
 
 /** Why a zone must not get its first keys; null if it may. */

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds who holds up the wait of a zone: servers, followers, secondaries and other providers. */
-import { phaseRow } from "../../../sign/key-phases.ts";
-import type { KeyState } from "../../../sign/key-state.ts";
-import { dateText } from "../../../sign/key-status.ts";
-import { keysForProviders } from "../../../sign/key-steps.ts";
-import { keyScope } from "../../../store/key-rows.ts";
+import { phaseRow } from "../../../serving/sign/key-phases.ts";
+import type { KeyState } from "../../../serving/sign/key-state.ts";
+import { dateText } from "../../../serving/sign/key-status.ts";
+import { keysForProviders } from "../../../serving/sign/key-steps.ts";
+import { keyScope } from "../../../state/store/key-rows.ts";
 import { OTHER_ZONES_SCOPE } from "../key-book.ts";
 import { absentIn, presentIn } from "./roster.ts";
 import type { Awaited, Tools } from "./tools.ts";

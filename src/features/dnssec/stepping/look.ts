@@ -2,15 +2,19 @@
 /** One look at a zone: observes what its state waits for, takes the step that is due, and writes the row. */
 
 import { join } from "node:path";
-import type { Fault } from "../../../base/faults.ts";
-import { reasonOf } from "../../../base/reason.ts";
-import { sameValue } from "../../../base/same-value.ts";
+import type { Fault } from "../../../base/common/faults.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { sameValue } from "../../../base/common/same-value.ts";
 import { isDiskFull } from "../../../cluster/fixed-texts.ts";
-import { unsaved } from "../../../keys/key-folder.ts";
-import type { Zone } from "../../../resource/types.ts";
-import { awaitsParent, phaseEnd, phaseRow } from "../../../sign/key-phases.ts";
-import { plannedRollover } from "../../../sign/key-rollovers.ts";
-import { isKeyState, type KeyState, mismatchIn, type Obstacles } from "../../../sign/key-state.ts";
+import { unsaved } from "../../../runtime/keys/key-folder.ts";
+import { awaitsParent, phaseEnd, phaseRow } from "../../../serving/sign/key-phases.ts";
+import { plannedRollover } from "../../../serving/sign/key-rollovers.ts";
+import {
+  isKeyState,
+  type KeyState,
+  mismatchIn,
+  type Obstacles,
+} from "../../../serving/sign/key-state.ts";
 import {
   advanced,
   awaitsServers,
@@ -22,9 +26,10 @@ import {
   withSetting,
   withZoneTtl,
   writtenAt,
-} from "../../../sign/key-steps.ts";
-import { STORE_FILE } from "../../../store/database.ts";
-import { keyRowWrite } from "../../../store/key-rows.ts";
+} from "../../../serving/sign/key-steps.ts";
+import { STORE_FILE } from "../../../state/store/database.ts";
+import { keyRowWrite } from "../../../state/store/key-rows.ts";
+import type { Zone } from "../../../steering/resource/types.ts";
 import { JUMP_SECS } from "../clock.ts";
 import { baseOf, submit } from "./context.ts";
 import { findHolders } from "./holders.ts";

@@ -7,22 +7,31 @@
  *   N2  No key is made in the place of one that is there, or that cannot be read.
  *   N3  A key is saved before a row names it, and has a tag that no other key of the zone has.
  */
-import { type Fault, fault } from "../../../base/faults.ts";
-import { Type } from "../../../dns/iana.ts";
-import { nameFromText } from "../../../dns/names.ts";
-import { KeyError } from "../../../keys/key-folder.ts";
-import { generateKeyAsync, type KeyPair } from "../../../keys/key-pair.ts";
-import { DEFAULT_SIGNING } from "../../../resource/signing.ts";
-import type { SigningPolicy } from "../../../resource/types.ts";
-import { dnskeyOf, FLAGS_KSK, FLAGS_ZSK, flagsOf, keyTag } from "../../../sign/key-records.ts";
+import { type Fault, fault } from "../../../base/common/faults.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { KeyError } from "../../../runtime/keys/key-folder.ts";
+import { generateKeyAsync, type KeyPair } from "../../../runtime/keys/key-pair.ts";
+import {
+  dnskeyOf,
+  FLAGS_KSK,
+  FLAGS_ZSK,
+  flagsOf,
+  keyTag,
+} from "../../../serving/sign/key-records.ts";
 import {
   firstNeeds,
   type KeyNeed,
   type Rollover,
   rolloverNeeds,
   takenTags,
-} from "../../../sign/key-rollovers.ts";
-import { firstState, isKeyState, type KeyState, signingKeyIds } from "../../../sign/key-state.ts";
+} from "../../../serving/sign/key-rollovers.ts";
+import {
+  firstState,
+  isKeyState,
+  type KeyState,
+  signingKeyIds,
+} from "../../../serving/sign/key-state.ts";
 import {
   beyond,
   type Moment,
@@ -30,9 +39,11 @@ import {
   unobserved,
   withParent,
   withRollover,
-} from "../../../sign/key-steps.ts";
-import type { PublicKey } from "../../../sign/types.ts";
-import { decodeKeyState, unreadableKeyState } from "../../../store/key-rows.ts";
+} from "../../../serving/sign/key-steps.ts";
+import type { PublicKey } from "../../../serving/sign/types.ts";
+import { decodeKeyState, unreadableKeyState } from "../../../state/store/key-rows.ts";
+import { DEFAULT_SIGNING } from "../../../steering/resource/signing.ts";
+import type { SigningPolicy } from "../../../steering/resource/types.ts";
 import { notImported } from "../key-book.ts";
 import { checkEarlierKeys } from "./earlier-keys.ts";
 import { foreignDsText, type ParentAnswers, viewOf } from "./parent.ts";

@@ -10,25 +10,25 @@
  *                    zone at its next provider. It returns with the zone, also beside the DS of other keys.
  *                    It stays if the keys were handed over, because the next signer uses them.
  */
-import { sameValue } from "../../../base/same-value.ts";
-import { Type } from "../../../dns/iana.ts";
-import { equalName, lowerName, nameFromText } from "../../../dns/names.ts";
-import { get16 } from "../../../dns/sink.ts";
-import { digest } from "../../../keys/key-pair.ts";
-import { isPrimary } from "../../../resource/roles.ts";
-import { awaitsParent } from "../../../sign/key-phases.ts";
-import { DS_SHA256, dnskeyOf, dsRdata } from "../../../sign/key-records.ts";
-import { type KeyState, specOf } from "../../../sign/key-state.ts";
-import type { PublicKey } from "../../../sign/types.ts";
-import { keyScope } from "../../../store/key-rows.ts";
+import { sameValue } from "../../../base/common/same-value.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { equalName, lowerName, nameFromText } from "../../../dns/protocol/names.ts";
+import { get16 } from "../../../dns/protocol/sink.ts";
+import type { RRset } from "../../../dns/zone/records.ts";
+import { digest } from "../../../runtime/keys/key-pair.ts";
+import { awaitsParent } from "../../../serving/sign/key-phases.ts";
+import { DS_SHA256, dnskeyOf, dsRdata } from "../../../serving/sign/key-records.ts";
+import { type KeyState, specOf } from "../../../serving/sign/key-state.ts";
+import type { PublicKey } from "../../../serving/sign/types.ts";
+import { keyScope } from "../../../state/store/key-rows.ts";
 import {
   type DsOrigins,
   putDsOrigins,
   readDsOrigins,
   warnOfRemainingDs,
-} from "../../../store/own-ds-rows.ts";
-import { baseOf as tagOf } from "../../../store/zone-rows.ts";
-import type { RRset } from "../../../zone/records.ts";
+} from "../../../state/store/own-ds-rows.ts";
+import { baseOf as tagOf } from "../../../state/store/zone-rows.ts";
+import { isPrimary } from "../../../steering/resource/roles.ts";
 import { type Base, submit } from "./context.ts";
 import { type Delegation, wasAddedByAzimuth } from "./ds-origin.ts";
 import { isDsOf } from "./parent.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the servers of a zone's parent by the system's resolver. Zones with the same parent share a lookup. */
 import { Resolver } from "node:dns/promises";
-import { nameFromText, nameToText, parentName } from "../../../dns/names.ts";
-import type { ServerAddress } from "../../../resource/server-address.ts";
+import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
+import type { ServerAddress } from "../../../steering/resource/server-address.ts";
 import { createAddressLookup } from "../../transfers/address-lookup.ts";
 
 export interface NamedServer {

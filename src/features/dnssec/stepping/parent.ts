@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Observes the DS records of a zone at its parent, and the DNSKEY records at its other providers. */
-import { Type } from "../../../dns/iana.ts";
-import { nameFromText, nameToText, parentName } from "../../../dns/names.ts";
-import { digest } from "../../../keys/key-pair.ts";
-import { parseServer, type ServerAddress } from "../../../resource/server-address.ts";
-import type { SigningPolicy } from "../../../resource/types.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
+import { digest } from "../../../runtime/keys/key-pair.ts";
 import {
   type DigestType,
   DNSKEY_HEAD_SIZE,
@@ -12,10 +10,12 @@ import {
   dnskeyOf,
   dsRdata,
   keyOfDnskey,
-} from "../../../sign/key-records.ts";
-import { DS_MISMATCH } from "../../../sign/key-state.ts";
-import type { ParentView } from "../../../sign/key-steps.ts";
-import type { PublicKey } from "../../../sign/types.ts";
+} from "../../../serving/sign/key-records.ts";
+import { DS_MISMATCH } from "../../../serving/sign/key-state.ts";
+import type { ParentView } from "../../../serving/sign/key-steps.ts";
+import type { PublicKey } from "../../../serving/sign/types.ts";
+import { parseServer, type ServerAddress } from "../../../steering/resource/server-address.ts";
+import type { SigningPolicy } from "../../../steering/resource/types.ts";
 import type { Asker, Found } from "./ask.ts";
 import type { NamedServer, ParentServers } from "./parent-servers.ts";
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The changes of a zone's key state that an operator asks for. Any signer makes them. */
 
-import type { Fault } from "../../../base/faults.ts";
-import type { KeyPair } from "../../../keys/key-pair.ts";
-import { type Rollover, rolloverRefusal } from "../../../sign/key-rollovers.ts";
-import { isKeyState, type KeyState, signingKeyIds } from "../../../sign/key-state.ts";
+import type { Fault } from "../../../base/common/faults.ts";
+import { attempts } from "../../../base/system/attempts.ts";
+import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
+import { type Rollover, rolloverRefusal } from "../../../serving/sign/key-rollovers.ts";
+import { isKeyState, type KeyState, signingKeyIds } from "../../../serving/sign/key-state.ts";
 import {
   type DsConfirmation,
   succeeding,
@@ -13,9 +14,8 @@ import {
   withConfirmation,
   withoutKeys,
   withParent,
-} from "../../../sign/key-steps.ts";
-import { decodeKeyState, keyRowWrite } from "../../../store/key-rows.ts";
-import { attempts } from "../../../system/attempts.ts";
+} from "../../../serving/sign/key-steps.ts";
+import { decodeKeyState, keyRowWrite } from "../../../state/store/key-rows.ts";
 import { baseOf, type Outcome, submit } from "./context.ts";
 import {
   addKeys,

@@ -6,9 +6,9 @@
  * they expire. So each follower has a row, and so has each server that an operator has dismissed.
  */
 import { getCluster } from "../../../cluster/access.ts";
-import type { ClusterDocument } from "../../../revision/documents.ts";
-import type { Host } from "../../../service-host/service.ts";
-import type { Write } from "../../../store/transaction.ts";
+import type { Host } from "../../../reconciler/service-host/service.ts";
+import type { ClusterDocument } from "../../../state/revision/documents.ts";
+import type { Write } from "../../../state/store/transaction.ts";
 import { OTHER_ZONES_SCOPE } from "../key-book.ts";
 
 export interface RosterEntry {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gives the zones that are due their looks, many at a time, if this signer is the one that steps. */
-import { reasonOf } from "../../../base/reason.ts";
-import { sameValue } from "../../../base/same-value.ts";
-import type { KeyPair } from "../../../keys/key-pair.ts";
-import type { Rollover } from "../../../sign/key-rollovers.ts";
-import { isKeyState, type KeyState } from "../../../sign/key-state.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { sameValue } from "../../../base/common/same-value.ts";
+import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
+import type { Rollover } from "../../../serving/sign/key-rollovers.ts";
+import { isKeyState, type KeyState } from "../../../serving/sign/key-state.ts";
 import type { KeyImport } from "../import/adopt.ts";
 import { baseOf, type Confirmation, type Outcome, type Shared, submit } from "./context.ts";
 import { advanceKeyState } from "./look.ts";

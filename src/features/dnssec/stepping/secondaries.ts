@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Compares the serials of a zone's notified secondaries with that which this server serves. */
-import { nameFromText } from "../../../dns/names.ts";
-import type { TsigKey } from "../../../dns/tsig.ts";
-import { createKeyring } from "../../../reload/keyring.ts";
-import type { Remote } from "../../../resource/types.ts";
-import { currentRoot } from "../../../table/publish.ts";
-import { servedZone, zoneNode } from "../../../table/zone-records.ts";
-import { serialNewer } from "../../../zone/serial.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import type { TsigKey } from "../../../dns/protocol/tsig.ts";
+import { serialNewer } from "../../../dns/zone/serial.ts";
+import { createKeyring } from "../../../reconciler/reload/keyring.ts";
+import { currentRoot } from "../../../serving/table/publish.ts";
+import { servedZone, zoneNode } from "../../../serving/table/zone-records.ts";
+import type { Remote } from "../../../steering/resource/types.ts";
 import { createNameServers } from "../../transfers/name-servers.ts";
 import type { Asker, Found } from "./ask.ts";
 import type { Shared } from "./context.ts";

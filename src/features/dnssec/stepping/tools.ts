@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a signer observes with, and what it remembers between two looks at a zone. */
-import type { KeyPair } from "../../../keys/key-pair.ts";
-import type { ClusterDocument } from "../../../revision/documents.ts";
+import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
+import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import { createAsker } from "./ask.ts";
 import type { Shared } from "./context.ts";
 import { createParents, type Parents } from "./parent.ts";

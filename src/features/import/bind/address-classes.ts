@@ -3,11 +3,11 @@
  * Divides all addresses into classes that no list of a view tells apart. Lists may have hundreds of
  * thousands of networks, but these form a few classes, and each class is decided once.
  */
-import { getOrCompute } from "../../../base/remembered.ts";
-import type { Steps } from "../../../geo/partition.ts";
-import { covers, type Prefix, parsePrefix } from "../../../geo/prefix.ts";
-import { privatePrefixes } from "../../../geo/private.ts";
-import { comparePrefixes, type PrefixValue, stepsOfPrefixes } from "../../../geo/rules.ts";
+import { getOrCompute } from "../../../base/common/remembered.ts";
+import type { Steps } from "../../../steering/geo/partition.ts";
+import { covers, type Prefix, parsePrefix } from "../../../steering/geo/prefix.ts";
+import { privatePrefixes } from "../../../steering/geo/private.ts";
+import { comparePrefixes, type PrefixValue, stepsOfPrefixes } from "../../../steering/geo/rules.ts";
 import { EVERYBODY } from "../everybody.ts";
 import { isTooLong, type NetworkTest } from "./match.ts";
 

@@ -6,8 +6,8 @@
  * the zones are public: these are converted, and the networks are taken out of all access lists. A list
  * with most of the Internet keeps the zones private, and is treated like `allow-query`.
  */
-import { type Prefix, parsePrefix } from "../../../geo/prefix.ts";
-import { subtractPrefixes } from "../../../geo/subtract.ts";
+import { type Prefix, parsePrefix } from "../../../steering/geo/prefix.ts";
+import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
 import { createDraft, type Draft, networkOf, note } from "../draft.ts";
 import { EVERYBODY } from "../everybody.ts";
 import { type BindLists, type Blackhole, mayEnter, rowsOf } from "./lists.ts";

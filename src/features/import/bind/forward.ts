@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones whose queries BIND passes on: to resolvers (`forward`), or to their name servers (`stub`, `static-stub`). */
-import { covers, type Prefix, parsePrefix, printPrefix } from "../../../geo/prefix.ts";
-import { parseServer, printServer } from "../../../resource/server-address.ts";
+import { covers, type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
+import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
 import { type Draft, leaveZone, networkOf, note, putZone } from "../draft.ts";
 import { isNo } from "./clients.ts";
 import { accessOf, isOpen, type ListContext } from "./lists.ts";

@@ -6,9 +6,9 @@
  * becomes an empty list with a note: leaving out only the exception would allow the clients that it
  * excludes.
  */
-import { append } from "../../../base/append.ts";
-import { type Prefix, parsePrefix, printPrefix } from "../../../geo/prefix.ts";
-import { subtractPrefixes } from "../../../geo/subtract.ts";
+import { append } from "../../../base/common/append.ts";
+import { type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
+import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
 import {
   accessRow,
   createDraft,

@@ -6,10 +6,10 @@
  * The first element that matches decides. A nested list matches only the clients that it accepts, so
  * those that it rejects go on to the next element: `{ !{ !A; any; }; B; }` means A and B.
  */
-import { countries } from "../../../base/countries.ts";
-import { getOrCompute } from "../../../base/remembered.ts";
-import { type Prefix, parseNetwork, printPrefix } from "../../../geo/prefix.ts";
-import type { GeoRecord } from "../../../geo/types.ts";
+import { countries } from "../../../base/common/countries.ts";
+import { getOrCompute } from "../../../base/common/remembered.ts";
+import { type Prefix, parseNetwork, printPrefix } from "../../../steering/geo/prefix.ts";
+import type { GeoRecord } from "../../../steering/geo/types.ts";
 import { V6_LENGTH_MAX } from "../steering/maps.ts";
 import { type BindLists, mayEnter, wholePrefix } from "./lists.ts";
 import { blockOf, type Part, type Statement, splitNegation, wordOf } from "./text.ts";

@@ -2,13 +2,13 @@
 /** The database in which BIND looks up `geoip`, and the places of it that the lists can tell apart. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { continents, countries } from "../../../base/countries.ts";
-import { getOrCompute } from "../../../base/remembered.ts";
-import { packagedFile } from "../../../compile/builtin-map.ts";
-import { stateCodesOf } from "../../../compile/state-codes.ts";
-import type { GeoRecord, WalkedDatabase } from "../../../geo/types.ts";
-import { readMmdb } from "../../../mmdb/mmdb.ts";
-import { readRecord } from "../../../mmdb/record.ts";
+import { continents, countries } from "../../../base/common/countries.ts";
+import { getOrCompute } from "../../../base/common/remembered.ts";
+import { packagedFile } from "../../../reconciler/compile/builtin-map.ts";
+import { stateCodesOf } from "../../../reconciler/compile/state-codes.ts";
+import type { GeoRecord, WalkedDatabase } from "../../../steering/geo/types.ts";
+import { readMmdb } from "../../../steering/mmdb/mmdb.ts";
+import { readRecord } from "../../../steering/mmdb/record.ts";
 import type { PlaceTest } from "./match.ts";
 
 export interface Places {

@@ -5,7 +5,7 @@
  * A server may have its key in a statement of its own, `server 192.0.2.1 { keys k; };`. Without the
  * key, a zone would be accepted from any server at that address.
  */
-import { contains, covers, parseAddress, parsePrefix } from "../../../geo/prefix.ts";
+import { contains, covers, parseAddress, parsePrefix } from "../../../steering/geo/prefix.ts";
 import { type Draft, note, remoteId, sourceFor } from "../draft.ts";
 import { isNo } from "./clients.ts";
 import type { ListContext } from "./lists.ts";

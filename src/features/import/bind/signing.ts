@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How BIND signs a zone: `dnssec-policy`, or `auto-dnssec` and `inline-signing` of older versions. */
 import { resolve } from "node:path";
-import { DAY_SECS } from "../../../resource/signing.ts";
+import { DAY_SECS } from "../../../steering/resource/signing.ts";
 import { type Draft, note } from "../draft.ts";
 import { type FormerSigner, secondsOf, TIME_UNITS } from "../signing.ts";
 import { isNo } from "./clients.ts";

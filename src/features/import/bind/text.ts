@@ -6,7 +6,7 @@
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { append } from "../../../base/append.ts";
+import { append } from "../../../base/common/append.ts";
 import {
   folderOf,
   ImportError,

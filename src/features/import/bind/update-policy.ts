@@ -5,8 +5,8 @@
  * The first rule that matches decides, there as here. So a rule without an equivalent is left out if
  * it grants, and applies to more than it did if it denies.
  */
-import { isMetaType, Type, typeNumber, typeText } from "../../../dns/iana.ts";
-import { isSubdomain, nameFromText } from "../../../dns/names.ts";
+import { isMetaType, Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
+import { isSubdomain, nameFromText } from "../../../dns/protocol/names.ts";
 import { type Draft, note, wireName } from "../draft.ts";
 import { patternsOf, type Reach, withNames, type ZoneRule } from "../rights.ts";
 import { blockOf, keyword, type Statement, wordOf } from "./text.ts";

@@ -6,12 +6,12 @@
  * chooses another view than the row of its place becomes a network of the map. That one rule covers
  * lists of networks, exceptions from places, cities, and private networks that the database places.
  */
-import { getOrCompute } from "../../../base/remembered.ts";
-import { stepsOfDatabase } from "../../../geo/build.ts";
-import { combineSteps, coverOf, NONE } from "../../../geo/partition.ts";
-import { covers, type Prefix, parsePrefix, printPrefix } from "../../../geo/prefix.ts";
-import { embeddedPrefixes } from "../../../geo/private.ts";
-import { pathOfRecord } from "../../../geo/regions.ts";
+import { getOrCompute } from "../../../base/common/remembered.ts";
+import { stepsOfDatabase } from "../../../steering/geo/build.ts";
+import { combineSteps, coverOf, NONE } from "../../../steering/geo/partition.ts";
+import { covers, type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
+import { embeddedPrefixes } from "../../../steering/geo/private.ts";
+import { pathOfRecord } from "../../../steering/geo/regions.ts";
 import { prefixOfWords } from "../gdnsd/grain.ts";
 import { freeId } from "../steering/ids.ts";
 import type { AddressClasses } from "./address-classes.ts";

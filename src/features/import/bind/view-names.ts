@@ -3,7 +3,7 @@
  * Merges the versions that views have of one zone. What is equal in all of them stays in the zone
  * file, and each other name and type gets the answer of every view.
  */
-import { isSteerable, typeNumber } from "../../../dns/iana.ts";
+import { isSteerable, typeNumber } from "../../../dns/protocol/iana.ts";
 import { wireName } from "../draft.ts";
 import { type RecordSet, setOf } from "../steering/form.ts";
 import {

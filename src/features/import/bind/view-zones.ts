@@ -7,9 +7,9 @@
  *   by-resolver  BIND chooses a view by the source address, so policies ignore client subnets.
  *       Otherwise anybody could ask for the answers of any view.
  */
-import { getOrCompute } from "../../../base/remembered.ts";
-import { typeNumber } from "../../../dns/iana.ts";
-import { readRegular } from "../../../system/file.ts";
+import { getOrCompute } from "../../../base/common/remembered.ts";
+import { readRegular } from "../../../base/system/file.ts";
+import { typeNumber } from "../../../dns/protocol/iana.ts";
 import { type Draft, note, type ReadText, wireName } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
 import { type FormerSigner, isFromSigner, isSignature } from "../signing.ts";

@@ -2,7 +2,7 @@
 /** The kinds of zones in a named.conf, and which of them can be served. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { nameFromText } from "../../../dns/names.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
 import { type Draft, note, wireName } from "../draft.ts";
 import { findQueryObstacle } from "./clients.ts";
 import type { BindLists } from "./lists.ts";

@@ -3,10 +3,10 @@
  * Finds clients that `auto_dc_coords` sends elsewhere here. gdnsd measures from the coordinates of each
  * record of the database. Azimuth measures from one point for each city, region or country.
  */
-import { distanceKm } from "../../../geo/distance.ts";
-import { ancestors } from "../../../geo/location.ts";
-import { meansOf, type Point, pathOfRecord, pointOfPath } from "../../../geo/regions.ts";
-import type { WalkedDatabase } from "../../../geo/types.ts";
+import { distanceKm } from "../../../steering/geo/distance.ts";
+import { ancestors } from "../../../steering/geo/location.ts";
+import { meansOf, type Point, pathOfRecord, pointOfPath } from "../../../steering/geo/regions.ts";
+import type { WalkedDatabase } from "../../../steering/geo/types.ts";
 
 /** Locations at granularity `city` in which some record gets another order of datacenters. */
 export function findMovedPlaces(

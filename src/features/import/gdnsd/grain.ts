@@ -8,10 +8,10 @@
  * measured from regions.
  */
 
-import { type Prefix, parsePrefix, printPrefix } from "../../../geo/prefix.ts";
-import { pathOfRecord } from "../../../geo/regions.ts";
-import type { WalkedDatabase } from "../../../geo/types.ts";
-import { REGIONS_MAX } from "../../../layout/limits.ts";
+import { REGIONS_MAX } from "../../../base/layout/limits.ts";
+import { type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
+import { pathOfRecord } from "../../../steering/geo/regions.ts";
+import type { WalkedDatabase } from "../../../steering/geo/types.ts";
 import { type Draft, note, type Place } from "../draft.ts";
 import { freeId } from "../steering/ids.ts";
 import { HARMLESS } from "./effects.ts";

@@ -8,10 +8,10 @@
  * default.
  */
 import { resolve } from "node:path";
-import { countries } from "../../../base/countries.ts";
-import { listText } from "../../../base/list-text.ts";
-import { distanceKm } from "../../../geo/distance.ts";
-import type { WalkedDatabase } from "../../../geo/types.ts";
+import { countries } from "../../../base/common/countries.ts";
+import { listText } from "../../../base/common/list-text.ts";
+import { distanceKm } from "../../../steering/geo/distance.ts";
+import type { WalkedDatabase } from "../../../steering/geo/types.ts";
 import { type Draft, folderOf, ImportError, note, type Place, type ReadText } from "../draft.ts";
 import { freeId } from "../steering/ids.ts";
 import { UNINHABITED } from "../steering/maps.ts";

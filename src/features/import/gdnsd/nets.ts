@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `nets` of a gdnsd map: converts networks with their own datacenters to rows `net/<id>`. */
-import { parseAddress, parsePrefix, printPrefix } from "../../../geo/prefix.ts";
+import { parseAddress, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { type Draft, note } from "../draft.ts";
 import { freeId } from "../steering/ids.ts";
 import { V6_LENGTH_MAX } from "../steering/maps.ts";

@@ -4,8 +4,8 @@
  * `node`, and options that affect zones and steered names (gdnsd.config(5)).
  */
 
-import { parseListen } from "../../../config/listen.ts";
-import { UDP_PLAIN_SIZE_MAX, UDP_SIZE_MAX } from "../../../layout/limits.ts";
+import { UDP_PLAIN_SIZE_MAX, UDP_SIZE_MAX } from "../../../base/layout/limits.ts";
+import { parseListen } from "../../../state/config/listen.ts";
 import { type Draft, ImportError, note, type Place } from "../draft.ts";
 import { HARMLESS } from "./effects.ts";
 import { flagOf, type Hash, integerOf, textOf, textsOf, type Value } from "./text.ts";

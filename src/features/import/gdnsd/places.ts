@@ -8,10 +8,10 @@
  * the rows are made from the results. Without the database a short key is read as a region, and
  * other keys get a note. As in gdnsd, the case of ASCII letters in a key does not matter.
  */
-import { continentOf, continents } from "../../../base/countries.ts";
-import { cleanPart } from "../../../geo/location.ts";
-import { pathOfRecord } from "../../../geo/regions.ts";
-import type { GeoRecord, WalkedDatabase } from "../../../geo/types.ts";
+import { continentOf, continents } from "../../../base/common/countries.ts";
+import { cleanPart } from "../../../steering/geo/location.ts";
+import { pathOfRecord } from "../../../steering/geo/regions.ts";
+import type { GeoRecord, WalkedDatabase } from "../../../steering/geo/types.ts";
 import { type Draft, note } from "../draft.ts";
 import { HARMLESS } from "./effects.ts";
 import type { Hash, Value } from "./text.ts";

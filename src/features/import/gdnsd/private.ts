@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Private networks that a database of the operator's own places. gdnsd follows the database there.
- * Our maps do not (src/geo/private.ts), so these become networks of the map, at the same locations.
+ * Our maps do not (src/steering/geo/private.ts), so these become networks of the map, at the same locations.
  */
-import { covers, keyHigh, type Prefix, parsePrefix, printPrefix } from "../../../geo/prefix.ts";
-import { embeddedPrefixes, privatePrefixes } from "../../../geo/private.ts";
-import { pathOfRecord } from "../../../geo/regions.ts";
-import { subtractPrefixes } from "../../../geo/subtract.ts";
-import type { MapRules } from "../../../geo/types.ts";
+import {
+  covers,
+  keyHigh,
+  type Prefix,
+  parsePrefix,
+  printPrefix,
+} from "../../../steering/geo/prefix.ts";
+import { embeddedPrefixes, privatePrefixes } from "../../../steering/geo/private.ts";
+import { pathOfRecord } from "../../../steering/geo/regions.ts";
+import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
+import type { MapRules } from "../../../steering/geo/types.ts";
 import { note } from "../draft.ts";
 import { freeId } from "../steering/ids.ts";
 import { HARMLESS } from "./effects.ts";

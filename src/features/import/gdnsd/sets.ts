@@ -6,8 +6,8 @@
  * Settings are inherited: an address family inherits from its resource, and a resource from its
  * plugin. So they are looked up in a list of scopes, the innermost first.
  */
-import { addressText } from "../../../base/address.ts";
-import { parseAddress } from "../../../geo/prefix.ts";
+import { addressText } from "../../../base/common/address.ts";
+import { parseAddress } from "../../../steering/geo/prefix.ts";
 import { type Draft, ImportError, note, type Place } from "../draft.ts";
 import type { GdnsdMap } from "./maps.ts";
 import type { WatchOf } from "./probes.ts";

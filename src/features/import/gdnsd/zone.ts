@@ -12,8 +12,8 @@
  * The new text is a single file: included files are inserted.
  */
 import { resolve } from "node:path";
-import { tokenText, tokenTtl } from "../../../dns/fields.ts";
-import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { tokenText, tokenTtl } from "../../../dns/protocol/fields.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import {
   createTokeniser,
   Entry,
@@ -21,7 +21,7 @@ import {
   startNextEntry,
   TOKEN_QUOTED,
   type Tokeniser,
-} from "../../../dns/tokens.ts";
+} from "../../../dns/protocol/tokens.ts";
 import { folderOf, ImportError, type Place, type ReadText, readIncluded } from "../draft.ts";
 
 /** A record that a plugin answers. */

@@ -6,7 +6,7 @@
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import { type Draft, isFolder, note, type ReadText, wireName } from "../draft.ts";
 import type { SteeredName } from "../steering/form.ts";
 import { writeSteering } from "../steering/write.ts";

@@ -7,7 +7,7 @@
  */
 
 import { resolve } from "node:path";
-import { nameFromText } from "../../../dns/names.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
 import {
   addKey,
   type Draft,

@@ -7,13 +7,13 @@
  * listed, as the database has them now.
  */
 import { Reader, type Response } from "maxmind";
-import { addressText } from "../../../base/address.ts";
-import { continents, countries } from "../../../base/countries.ts";
-import { cut, type Prefix, parseAddress, printPrefix } from "../../../geo/prefix.ts";
-import { pathOfRecord } from "../../../geo/regions.ts";
-import type { WalkedDatabase } from "../../../geo/types.ts";
-import { walkMmdb } from "../../../mmdb/mmdb.ts";
-import { readRegular } from "../../../system/file.ts";
+import { addressText } from "../../../base/common/address.ts";
+import { continents, countries } from "../../../base/common/countries.ts";
+import { readRegular } from "../../../base/system/file.ts";
+import { cut, type Prefix, parseAddress, printPrefix } from "../../../steering/geo/prefix.ts";
+import { pathOfRecord } from "../../../steering/geo/regions.ts";
+import type { WalkedDatabase } from "../../../steering/geo/types.ts";
+import { walkMmdb } from "../../../steering/mmdb/mmdb.ts";
 import { ImportError, type Place } from "../draft.ts";
 import { CITIES_MAX, prefixOfWords } from "../gdnsd/grain.ts";
 import { mayBePrivate } from "../gdnsd/private.ts";

@@ -5,10 +5,10 @@
  * Its syntax is that of knot.conf, but its keys are names and types, and its values go to the reader of
  * zone files with their backslashes.
  */
-import { typeNumber, typeText } from "../../../dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
-import { rdataToText } from "../../../dns/rdata.ts";
-import { rdataFromText } from "../../../dns/rdata-text.ts";
+import { typeNumber, typeText } from "../../../dns/protocol/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { rdataToText } from "../../../dns/protocol/rdata.ts";
+import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
 import { ImportError, type Place } from "../draft.ts";
 import { withoutComment } from "./text.ts";
 

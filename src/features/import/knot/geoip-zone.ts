@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The records of a zone that mod-geoip falls back on, and the zone's file without those that are steered. */
-import { readRegular } from "../../../system/file.ts";
+import { readRegular } from "../../../base/system/file.ts";
 import type { Draft } from "../draft.ts";
 import type { SteeredName } from "../steering/form.ts";
 import {

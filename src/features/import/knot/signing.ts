@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How Knot signs a zone: `dnssec-signing` with its `policy`, or the module onlinesign. */
 import { resolve } from "node:path";
-import { parseServer, printServer } from "../../../resource/server-address.ts";
-import { DAY_SECS } from "../../../resource/signing.ts";
+import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
+import { DAY_SECS } from "../../../steering/resource/signing.ts";
 import { type Draft, note } from "../draft.ts";
 import { type FormerSigner, secondsOf, TIME_UNITS } from "../signing.ts";
 import { type Block, isOn, lastOf, type Section } from "./text.ts";

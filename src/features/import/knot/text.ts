@@ -7,7 +7,7 @@
  * several values, and words may begin with characters that are reserved in YAML (`%s.zone`).
  */
 import { posix } from "node:path";
-import { append } from "../../../base/append.ts";
+import { append } from "../../../base/common/append.ts";
 import {
   folderOf,
   ImportError,

@@ -5,7 +5,7 @@
  * A rule of Knot has addresses and limits together. Here the addresses admit a key, and its rights are the
  * same from all of them. Where that makes a difference, a key gets less than it had, with a note.
  */
-import { isMetaType, Type, typeNumber, typeText } from "../../../dns/iana.ts";
+import { isMetaType, Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
 import { type Draft, type DraftAccess, note, wireName } from "../draft.ts";
 import { patternsOf, type Reach, withNames, type ZoneRule } from "../rights.ts";
 import { allowedBy, type KnotNames, remotesOf, wordsOf } from "./acl.ts";

@@ -8,7 +8,7 @@
  */
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { nameFromText } from "../../../dns/names.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
 import {
   accessRow,
   addKey,

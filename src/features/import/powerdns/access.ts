@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The primaries of a zone, and its transfers, NOTIFY, updates and signing: from its metadata and pdns.conf. */
-import { parseServer } from "../../../resource/server-address.ts";
+import { parseServer } from "../../../steering/resource/server-address.ts";
 import {
   accessRow,
   type Draft,

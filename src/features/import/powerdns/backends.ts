@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones of the backends that have files: bind and geoip. */
 import { basename, resolve } from "node:path";
-import { reasonOf } from "../../../base/reason.ts";
-import { typeNumber } from "../../../dns/iana.ts";
-import { nameFromText } from "../../../dns/names.ts";
-import { rdataToText } from "../../../dns/rdata.ts";
-import { rdataFromText } from "../../../dns/rdata-text.ts";
-import { loadSqlite } from "../../../system/sqlite.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { loadSqlite } from "../../../base/system/sqlite.ts";
+import { typeNumber } from "../../../dns/protocol/iana.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { rdataToText } from "../../../dns/protocol/rdata.ts";
+import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
 import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "../bind/text.ts";
 import {
   addKey,

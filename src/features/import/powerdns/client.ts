@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads from the API of a running PowerDNS. It sends only GET, and the key to no other server. */
 import * as z from "zod";
-import { reasonOf } from "../../../base/reason.ts";
-import { loadAuthorities, systemAuthorities } from "../../../net/authorities.ts";
-import { createConnectionPool, readBody, sendRequest } from "../../../net/http-client.ts";
-import { readRegular } from "../../../system/file.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { readRegular } from "../../../base/system/file.ts";
+import { loadAuthorities, systemAuthorities } from "../../../runtime/net/authorities.ts";
+import { createConnectionPool, readBody, sendRequest } from "../../../runtime/net/http-client.ts";
 import { type Draft, ImportError, note } from "../draft.ts";
 
 export interface PowerDnsSource {

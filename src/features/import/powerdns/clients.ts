@@ -7,9 +7,15 @@
  * Each named network stands for its addresses outside of longer named ones. These get the same
  * answer to every question, so the first match of a script becomes the longest match of a map.
  */
-import { addressText } from "../../../base/address.ts";
-import { covers, cut, type Prefix, parseAddress, printPrefix } from "../../../geo/prefix.ts";
-import { privatePrefixes } from "../../../geo/private.ts";
+import { addressText } from "../../../base/common/address.ts";
+import {
+  covers,
+  cut,
+  type Prefix,
+  parseAddress,
+  printPrefix,
+} from "../../../steering/geo/prefix.ts";
+import { privatePrefixes } from "../../../steering/geo/private.ts";
 import type { Geography } from "../steering/form.ts";
 import { freeId } from "../steering/ids.ts";
 import type { Databases, Location } from "./geography.ts";

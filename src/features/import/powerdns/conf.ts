@@ -2,7 +2,7 @@
 /** Reads pdns.conf and its `include-dir`. Notes never have values, since some are passwords. */
 import { readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { reasonOf } from "../../../base/reason.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
 import { type Draft, folderOf, ImportError, note, type Place, readIncluded } from "../draft.ts";
 import { readText } from "../read.ts";
 import type { Settings } from "./access.ts";

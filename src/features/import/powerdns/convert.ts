@@ -7,8 +7,8 @@
  *   P1  If a request fails, there is no result: a missing zone or rule could go unnoticed. Only keys
  *       and metadata may be missing, which some backends do not have: that allows less.
  */
-import { lowerName, nameFromText } from "../../../dns/names.ts";
-import { parseServer, printServer } from "../../../resource/server-address.ts";
+import { lowerName, nameFromText } from "../../../dns/protocol/names.ts";
+import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
 import {
   addKey,
   createDraft,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Leaves out the records of PowerDNS for which our API would refuse their whole zone. Each gets a note. */
-import { nameFromText } from "../../../dns/names.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
 import { Refusal } from "../../powerdns/fields.ts";
 import { readEdits } from "../../powerdns/rrsets.ts";
 import { type Effect, note } from "../draft.ts";

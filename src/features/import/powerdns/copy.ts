@@ -9,9 +9,9 @@
  *   Y3  A signed zone gets a policy that waits for its keys, and is never served unsigned.
  */
 
-import { DEFAULTS } from "../../../resource/added-lists.ts";
-import { storedKeyId } from "../../../runtime-config/stored-keys.ts";
-import type { ServerReply } from "../../../terminal/client.ts";
+import { storedKeyId } from "../../../reconciler/desired/stored-keys.ts";
+import type { ServerReply } from "../../../runtime/terminal/client.ts";
+import { DEFAULTS } from "../../../steering/resource/added-lists.ts";
 import { SERVER } from "../../powerdns/protocol.ts";
 import {
   addKey,

@@ -4,11 +4,11 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { Reader } from "maxmind";
-import { continents, countries } from "../../../base/countries.ts";
-import { pathOfRecord } from "../../../geo/regions.ts";
-import type { GeoRecord } from "../../../geo/types.ts";
-import { readMmdb } from "../../../mmdb/mmdb.ts";
-import { readRecord } from "../../../mmdb/record.ts";
+import { continents, countries } from "../../../base/common/countries.ts";
+import { pathOfRecord } from "../../../steering/geo/regions.ts";
+import type { GeoRecord } from "../../../steering/geo/types.ts";
+import { readMmdb } from "../../../steering/mmdb/mmdb.ts";
+import { readRecord } from "../../../steering/mmdb/record.ts";
 import { listOf } from "./access.ts";
 
 export interface Location {

@@ -8,11 +8,11 @@
  */
 
 import { resolve } from "node:path";
-import { typeNumber } from "../../../dns/iana.ts";
-import { ROOT_NAME } from "../../../dns/names.ts";
-import { rdataToText } from "../../../dns/rdata.ts";
-import { rdataFromText } from "../../../dns/rdata-text.ts";
-import { parseAddress } from "../../../geo/prefix.ts";
+import { typeNumber } from "../../../dns/protocol/iana.ts";
+import { ROOT_NAME } from "../../../dns/protocol/names.ts";
+import { rdataToText } from "../../../dns/protocol/rdata.ts";
+import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
+import { parseAddress } from "../../../steering/geo/prefix.ts";
 import {
   type Draft,
   type DraftZone,

@@ -5,8 +5,8 @@
  * Invariant
  *   Z1  Each record is served, or is both a comment in the file and a note.
  */
-import { OCTODNS } from "../../../base/limited-endpoint.ts";
-import { Type, typeNumber } from "../../../dns/iana.ts";
+import { OCTODNS } from "../../../base/common/limited-endpoint.ts";
+import { Type, typeNumber } from "../../../dns/protocol/iana.ts";
 import {
   equalName,
   isSubdomain,
@@ -14,10 +14,10 @@ import {
   nameFromText,
   nameToText,
   ROOT_NAME,
-} from "../../../dns/names.ts";
-import { rdataFromText } from "../../../dns/rdata-text.ts";
-import { linesOf } from "../../../zone/master.ts";
-import { soaWithSerial } from "../../../zone/serial.ts";
+} from "../../../dns/protocol/names.ts";
+import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
+import { linesOf } from "../../../dns/zone/master.ts";
+import { soaWithSerial } from "../../../dns/zone/serial.ts";
 import { readDynamic } from "../../powerdns/dynamic.ts";
 import { dynamicRows, POP_ROW, policyIdOf } from "../../powerdns/dynamic-rows.ts";
 import { SharedMaps } from "../../powerdns/shared-maps.ts";

@@ -7,8 +7,8 @@
  * are LUA records. The copy is one file, and keeps all other text with its comments.
  */
 import { join, resolve } from "node:path";
-import { tokenText, tokenTtl } from "../../../dns/fields.ts";
-import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { tokenText, tokenTtl } from "../../../dns/protocol/fields.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import {
   createTokeniser,
   Entry,
@@ -16,7 +16,7 @@ import {
   startNextEntry,
   TOKEN_QUOTED,
   type TokenList,
-} from "../../../dns/tokens.ts";
+} from "../../../dns/protocol/tokens.ts";
 import { idOf } from "../../powerdns/fields.ts";
 import {
   type Draft,

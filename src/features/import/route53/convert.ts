@@ -7,11 +7,11 @@
  * become records as in any import of a zone.
  */
 import { join } from "node:path";
-import { nameFromText } from "../../../dns/names.ts";
-import { lineOf } from "../../../formats/records.ts";
-import type { Route53Set } from "../../../formats/route53.ts";
-import { familiesAt, plainRecords } from "../../../formats/route53-plain.ts";
-import { zoneFileName } from "../../../keys/key-folder.ts";
+import { lineOf } from "../../../dns/formats/records.ts";
+import type { Route53Set } from "../../../dns/formats/route53.ts";
+import { familiesAt, plainRecords } from "../../../dns/formats/route53-plain.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { zoneFileName } from "../../../runtime/keys/key-folder.ts";
 import {
   type Draft,
   ImportError,

@@ -3,8 +3,8 @@
 import { readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import * as z from "zod";
-import { parseJson, shaped, Unreadable } from "../../../formats/records.ts";
-import { type Route53Set, route53Sets } from "../../../formats/route53.ts";
+import { parseJson, shaped, Unreadable } from "../../../dns/formats/records.ts";
+import { type Route53Set, route53Sets } from "../../../dns/formats/route53.ts";
 import { ImportError, isFolder, type ReadText } from "../draft.ts";
 
 const configShape = z.object({

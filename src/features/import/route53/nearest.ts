@@ -5,7 +5,7 @@
  * Only endpoints can be compared by distance, and not lists of them. So if sites have a failover of
  * their own, the first sets of all sites are one tier, the second sets the next one, and so on.
  */
-import type { Routing } from "../../../formats/route53.ts";
+import type { Routing } from "../../../dns/formats/route53.ts";
 import type { Branch, Member, RecordSet, Site, Tier } from "../steering/form.ts";
 
 /** The cities after which AWS names its regions, or their largest ones: country, latitude, longitude. */

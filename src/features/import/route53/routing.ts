@@ -4,11 +4,11 @@
  * its target, so a tree of aliases becomes routes within routes.
  */
 
-import { continentOf, continents } from "../../../base/countries.ts";
-import type { Route53Set } from "../../../formats/route53.ts";
-import { familiesAt } from "../../../formats/route53-plain.ts";
-import { ancestors } from "../../../geo/location.ts";
-import { ANSWERS_MAX } from "../../../layout/limits.ts";
+import { continentOf, continents } from "../../../base/common/countries.ts";
+import { ANSWERS_MAX } from "../../../base/layout/limits.ts";
+import type { Route53Set } from "../../../dns/formats/route53.ts";
+import { familiesAt } from "../../../dns/formats/route53-plain.ts";
+import { ancestors } from "../../../steering/geo/location.ts";
 import {
   hasChecks,
   type Member,

@@ -4,8 +4,8 @@
  * rejects them unless `allowAddresses` has their network. The import asks nobody, so only the name of
  * a target can show it.
  */
-import type { Route53Set } from "../../../formats/route53.ts";
-import { familiesAt } from "../../../formats/route53-plain.ts";
+import type { Route53Set } from "../../../dns/formats/route53.ts";
+import { familiesAt } from "../../../dns/formats/route53-plain.ts";
 import { type Draft, note, noteUncertain, type Place, wireName } from "../draft.ts";
 import type { RoutingContext } from "./routing.ts";
 

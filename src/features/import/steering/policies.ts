@@ -8,7 +8,7 @@
  *   W2  Standbys are a pool of their own, right after their set (F3). With `weight: 0` they would
  *       come after all pools of the row.
  */
-import { ANSWERS_MAX } from "../../../layout/limits.ts";
+import { ANSWERS_MAX } from "../../../base/layout/limits.ts";
 import {
   hasChecks,
   type Member,
@@ -243,7 +243,7 @@ function idOf({ writing, route, style }: Outer, tier: Tier, hint: string): strin
   return `policy:${policyOf(writing, own, inner)}`;
 }
 
-/** Of one step (src/resource/schema/schema-shares.ts). */
+/** Of one step (src/steering/resource/schema/schema-shares.ts). */
 const STEP_BRANCHES_MAX = 16;
 
 function sharesOf(outer: Outer, shares: Shares, hint: string): Entry {

@@ -7,15 +7,15 @@
  * place that the database lacks.
  */
 import { Document, isMap, isSeq } from "yaml";
-import { loadConfig } from "../../../config/load.ts";
-import { geoLayers } from "../../../geo/layers.ts";
-import { ancestors, matchLocation } from "../../../geo/location.ts";
-import type { Region } from "../../../geo/types.ts";
-import { namedPolicy } from "../../../resource/chain.ts";
-import { stepsOf } from "../../../resource/shares.ts";
-import { namesIn } from "../../../resource/steered-names.ts";
-import type { DesiredState, Policy, Pool } from "../../../resource/types.ts";
-import { defaultCountryFile } from "../../../system/default-country.ts";
+import { defaultCountryFile } from "../../../base/system/default-country.ts";
+import { loadConfig } from "../../../state/config/load.ts";
+import { geoLayers } from "../../../steering/geo/layers.ts";
+import { ancestors, matchLocation } from "../../../steering/geo/location.ts";
+import type { Region } from "../../../steering/geo/types.ts";
+import { namedPolicy } from "../../../steering/resource/chain.ts";
+import { stepsOf } from "../../../steering/resource/shares.ts";
+import { namesIn } from "../../../steering/resource/steered-names.ts";
+import type { DesiredState, Policy, Pool } from "../../../steering/resource/types.ts";
 import { type Trial, trySteered } from "../../what-if/trial.ts";
 
 /** Each takes a moment to run, and more are not read by anybody. */

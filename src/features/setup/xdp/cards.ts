@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the network cards on which queries for a server arrive. */
-import { isLoopback, type ListenAddress } from "../../../config/listen.ts";
+import { isLoopback, type ListenAddress } from "../../../state/config/listen.ts";
 import { readIp } from "./tools.ts";
 
 /** An interface, with the names that `ip -json -details address` uses. */

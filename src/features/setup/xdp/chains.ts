@@ -9,7 +9,7 @@
  *   doubt-counts  A condition that is not understood may hold, or may not. So a rule is reported unless it surely spares
  *                 every query.
  */
-import { contains, parseAddress, parseNetwork } from "../../../geo/prefix.ts";
+import { contains, parseAddress, parseNetwork } from "../../../steering/geo/prefix.ts";
 
 /** A query, or its answer. Address, port and interface are those of this machine. */
 export interface Packet {

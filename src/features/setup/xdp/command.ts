@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth xdp on`, `off` and `check`. */
-import type { Call } from "../../../terminal/command.ts";
-import { printable } from "../../../terminal/table.ts";
-import { exitCodes } from "../../../terminal/verb-rows.ts";
-import { serverIn } from "../../../threads/claim.ts";
+import type { Call } from "../../../runtime/terminal/command.ts";
+import { printable } from "../../../runtime/terminal/table.ts";
+import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
+import { serverIn } from "../../../runtime/threads/claim.ts";
 import { NodeEditor } from "../node-editor.ts";
 import { findSite, loadText, type SetupOptions, type Site } from "../site.ts";
 import { bringUp, isRunning, prepare } from "../start.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the rules of nftables, iptables and tc that would no longer apply to queries, because XDP answers before them. */
-import { isLoopback, type ListenAddress } from "../../../config/listen.ts";
+import { isLoopback, type ListenAddress } from "../../../state/config/listen.ts";
 import { type Link, listRelatives } from "./cards.ts";
 import { listStoppingRules, type Packet, type Table } from "./chains.ts";
 import { readIptables } from "./iptables.ts";

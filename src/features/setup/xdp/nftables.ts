@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the rules of nftables from their JSON form, which libnftables-json(5) describes. */
-import { valueAt } from "../../../resource/place.ts";
-import { isMapping, type Written } from "../../../resource/written.ts";
+import { valueAt } from "../../../steering/resource/place.ts";
+import { isMapping, type Written } from "../../../steering/resource/written.ts";
 import {
   type Action,
   anyHolds,

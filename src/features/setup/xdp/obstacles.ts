@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds XDP to the configuration of a site, and finds what is in its way before anything is changed. */
-import { ROUTES_MAX } from "../../../dataplane/xdp/network.ts";
-import type { StatusDocument } from "../../../documents/documents.ts";
-import type { Call } from "../../../terminal/command.ts";
-import { printable } from "../../../terminal/table.ts";
+import { ROUTES_MAX } from "../../../runtime/dataplane/xdp/network.ts";
+import type { Call } from "../../../runtime/terminal/command.ts";
+import { printable } from "../../../runtime/terminal/table.ts";
+import type { StatusDocument } from "../../../state/documents/documents.ts";
 import { NodeEditor } from "../node-editor.ts";
 import { loadText, type Site, warn } from "../site.ts";
 import { findCards, type Link, listPorts, readLinks } from "./cards.ts";

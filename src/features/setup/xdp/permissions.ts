@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The capabilities that a server needs for XDP, and the drop-in that grants them to the service. */
 import { readFileSync } from "node:fs";
-import { parseCapabilities, XDP_CAPABILITY_NUMBERS } from "../../../system/capabilities.ts";
+import { parseCapabilities, XDP_CAPABILITY_NUMBERS } from "../../../base/system/capabilities.ts";
 import type { SystemdFile } from "../units.ts";
 
 export const XDP_CAPABILITIES = Object.keys(XDP_CAPABILITY_NUMBERS);

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tells what XDP does on a running server, from the state and the counters of the program itself. */
-import { isLoopback } from "../../../config/listen.ts";
+
+import type { Call } from "../../../runtime/terminal/command.ts";
+import { request } from "../../../runtime/terminal/request.ts";
+import { printable } from "../../../runtime/terminal/table.ts";
+import { isLoopback } from "../../../state/config/listen.ts";
 import type {
   StatusDocument,
   XdpDocument,
   XdpInterfaceDocument,
-} from "../../../documents/documents.ts";
-import type { Call } from "../../../terminal/command.ts";
-import { request } from "../../../terminal/request.ts";
-import { printable } from "../../../terminal/table.ts";
+} from "../../../state/documents/documents.ts";
 import type { Site } from "../site.ts";
 import { logOf, socketOf, waitFor } from "../start.ts";
 import { type Link, listPorts, listRelatives, readLinks } from "./cards.ts";

@@ -4,20 +4,20 @@
  * makes to the zone, or the reason why it is refused. `evaluateChange` has the steps in order.
  */
 
-import type { ZoneChange } from "../../../dataplane/transfer-link.ts";
-import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../../dns/iana.ts";
-import type { ResourceRecord } from "../../../dns/message.ts";
-import { equalName, lowerName, nameToText, parentName } from "../../../dns/names.ts";
-import { equalRdata } from "../../../dns/rdata.ts";
-import type { ChangeResult } from "../../../documents/documents.ts";
-import { rrsetText } from "../../../merge/records/judge.ts";
-import { NEEDS_FORCE } from "../../../review/records.ts";
-import { nextCount } from "../../../store/transaction.ts";
-import { baseOf } from "../../../store/zone-rows.ts";
-import { evaluateUpdate, SIGNER_TYPES, type UpdateView } from "../../../transfer/update.ts";
-import { isSteeredAway } from "../../../zone/exclusion.ts";
-import { type RRset, rrsetKey } from "../../../zone/records.ts";
-import { serialNewer, soaSerial, soaWithSerial } from "../../../zone/serial.ts";
+import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../../dns/protocol/iana.ts";
+import type { ResourceRecord } from "../../../dns/protocol/message.ts";
+import { equalName, lowerName, nameToText, parentName } from "../../../dns/protocol/names.ts";
+import { equalRdata } from "../../../dns/protocol/rdata.ts";
+import { isSteeredAway } from "../../../dns/zone/exclusion.ts";
+import { type RRset, rrsetKey } from "../../../dns/zone/records.ts";
+import { serialNewer, soaSerial, soaWithSerial } from "../../../dns/zone/serial.ts";
+import { NEEDS_FORCE } from "../../../reconciler/review/records.ts";
+import type { ZoneChange } from "../../../runtime/dataplane/transfer-link.ts";
+import { evaluateUpdate, SIGNER_TYPES, type UpdateView } from "../../../serving/transfer/update.ts";
+import type { ChangeResult } from "../../../state/documents/documents.ts";
+import { rrsetText } from "../../../state/merge/records/judge.ts";
+import { nextCount } from "../../../state/store/transaction.ts";
+import { baseOf } from "../../../state/store/zone-rows.ts";
 import {
   type ChangeContext,
   createSteering,

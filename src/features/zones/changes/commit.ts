@@ -14,25 +14,25 @@
  */
 
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
-import { reasonOf } from "../../../base/reason.ts";
-import type { WantedZone } from "../../../dataplane/transfer-link.ts";
-import { Class, Rcode } from "../../../dns/iana.ts";
-import { type ResourceRecord } from "../../../dns/message.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
 import {
   COUNTER_UPDATE_APPENDED,
   COUNTER_UPDATE_FAILED,
   COUNTER_UPDATE_FOLDED,
-} from "../../../layout/gen/counters.ts";
-import { isPrimary, isSecondary } from "../../../resource/roles.ts";
-import type { Made, Unserved } from "../../../store/progress.ts";
-import type { Result } from "../../../store/transaction.ts";
-import { zoneScope } from "../../../store/zone-rows.ts";
-import { estimateChange } from "../../../system/budget/estimates.ts";
-import { findRefusal, SMALL_NEED } from "../../../system/budget/room.ts";
-import { orderChange, withWork } from "../../../system/budget/work.ts";
-import type { TransferContext } from "../../../threads/transfer/context.ts";
-import { TooLarge } from "../../../threads/transfer/store-log.ts";
-import { measureVolume } from "../../../zone/volume.ts";
+} from "../../../base/layout/gen/counters.ts";
+import { estimateChange } from "../../../base/system/budget/estimates.ts";
+import { findRefusal, SMALL_NEED } from "../../../base/system/budget/room.ts";
+import { orderChange, withWork } from "../../../base/system/budget/work.ts";
+import { Class, Rcode } from "../../../dns/protocol/iana.ts";
+import { type ResourceRecord } from "../../../dns/protocol/message.ts";
+import { measureVolume } from "../../../dns/zone/volume.ts";
+import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
+import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
+import { TooLarge } from "../../../runtime/threads/transfer/store-log.ts";
+import type { Made, Unserved } from "../../../state/store/progress.ts";
+import type { Result } from "../../../state/store/transaction.ts";
+import { zoneScope } from "../../../state/store/zone-rows.ts";
+import { isPrimary, isSecondary } from "../../../steering/resource/roles.ts";
 import { type Applied, type ChangeRequest, refuse } from "./change.ts";
 import { type Prepared, type PreparedChanges, prepare } from "./prepare.ts";
 

@@ -3,22 +3,28 @@
  * The warnings of `azimuth check` that a change of records brings about. The check gets an excerpt of the zone: the
  * changed names, the apex, the cuts above them and the targets of their records, or what stands in for a target.
  */
-import { type Fault, type FaultKey, severityOf } from "../../../base/faults.ts";
-import { Type } from "../../../dns/iana.ts";
-import { equalName, isSubdomain, lowerName, nameToText, parentName } from "../../../dns/names.ts";
-import { rdataNames } from "../../../dns/rdata.ts";
-import { wildcardBelow } from "../../../review/pointers.ts";
-import type { UpdateView } from "../../../transfer/update.ts";
-import { TARGET_AT } from "../../../zone/check-names.ts";
-import { checkRecords } from "../../../zone/check-records.ts";
-import { indexZone } from "../../../zone/owner-index.ts";
-import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../../../zone/records.ts";
+import { type Fault, type FaultKey, severityOf } from "../../../base/common/faults.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import {
+  equalName,
+  isSubdomain,
+  lowerName,
+  nameToText,
+  parentName,
+} from "../../../dns/protocol/names.ts";
+import { rdataNames } from "../../../dns/protocol/rdata.ts";
+import { TARGET_AT } from "../../../dns/zone/check-names.ts";
+import { checkRecords } from "../../../dns/zone/check-records.ts";
+import { indexZone } from "../../../dns/zone/owner-index.ts";
+import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../../../dns/zone/records.ts";
 import {
   RECORD_LINE,
   RECORD_WORDS,
   type SteeredOwner,
   type ZoneValue,
-} from "../../../zone/value.ts";
+} from "../../../dns/zone/value.ts";
+import { wildcardBelow } from "../../../reconciler/review/pointers.ts";
+import type { UpdateView } from "../../../serving/transfer/update.ts";
 
 const WARNINGS_MAX = 20;
 

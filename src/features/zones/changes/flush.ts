@@ -10,23 +10,26 @@
  */
 import { createHash } from "node:crypto";
 import { realpathSync, statSync } from "node:fs";
-import { reasonOf } from "../../../base/reason.ts";
-import { digestOfFiles, stampOf } from "../../../compile/zone.ts";
-import type { WantedZone } from "../../../dataplane/transfer-link.ts";
-import { nameFromText } from "../../../dns/names.ts";
-import { COUNTER_UPDATE_FAILED, COUNTER_UPDATE_FLUSHED } from "../../../layout/gen/counters.ts";
-import { isPrimary, verifiesZonemd } from "../../../resource/roles.ts";
-import { beginFile } from "../../../state-files/write-file.ts";
+import { reasonOf } from "../../../base/common/reason.ts";
+import {
+  COUNTER_UPDATE_FAILED,
+  COUNTER_UPDATE_FLUSHED,
+} from "../../../base/layout/gen/counters.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { masterFile } from "../../../dns/zone/master.ts";
+import { digestOfFiles, stampOf } from "../../../reconciler/compile/zone.ts";
+import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
+import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
+import { sourceZone, zoneRRsets, zoneSoa } from "../../../serving/table/zone-records.ts";
+import { beginFile } from "../../../state/files/write-file.ts";
 import {
   putFile,
   RRSET_KEYS,
   readZoneHead,
   type ZoneHead,
   zoneScope,
-} from "../../../store/zone-rows.ts";
-import { sourceZone, zoneRRsets, zoneSoa } from "../../../table/zone-records.ts";
-import type { TransferContext } from "../../../threads/transfer/context.ts";
-import { masterFile } from "../../../zone/master.ts";
+} from "../../../state/store/zone-rows.ts";
+import { isPrimary, verifiesZonemd } from "../../../steering/resource/roles.ts";
 import type { Commits } from "./commit.ts";
 
 /** Why it was not done, in words, or null. */

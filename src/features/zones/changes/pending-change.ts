@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A change of records that is being evaluated: the zone before and after it, seen without changing the zone. */
 
-import { steeredKind, steeredOwner } from "../../../compile/steered-owners.ts";
-import type { WantedZone } from "../../../dataplane/transfer-link.ts";
-import { Type } from "../../../dns/iana.ts";
-import { lowerName, nameToText } from "../../../dns/names.ts";
-import { rightsIn } from "../../../resource/rights.ts";
-import { namesAt, ownersBelow } from "../../../resource/steered-names.ts";
-import type { Rights, SteeredNames } from "../../../resource/types.ts";
-import { type Children, filterChildren } from "../../../review/children.ts";
-import { filterZones, type Zones } from "../../../review/pointers.ts";
-import { baseOf } from "../../../store/zone-rows.ts";
-import type { Log } from "../../../telemetry/log.ts";
-import { type UpdateView } from "../../../transfer/update.ts";
-import type { ZoneDiff } from "../../../zone/diff.ts";
-import { isSteeredAway } from "../../../zone/exclusion.ts";
-import { type RRset } from "../../../zone/records.ts";
-import { type SteeredTypes, typesOfKind } from "../../../zone/steered.ts";
-import type { SteeredOwner } from "../../../zone/value.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { lowerName, nameToText } from "../../../dns/protocol/names.ts";
+import type { ZoneDiff } from "../../../dns/zone/diff.ts";
+import { isSteeredAway } from "../../../dns/zone/exclusion.ts";
+import { type RRset } from "../../../dns/zone/records.ts";
+import { type SteeredTypes, typesOfKind } from "../../../dns/zone/steered.ts";
+import type { SteeredOwner } from "../../../dns/zone/value.ts";
+import { steeredKind, steeredOwner } from "../../../reconciler/compile/steered-owners.ts";
+import { type Children, filterChildren } from "../../../reconciler/review/children.ts";
+import { filterZones, type Zones } from "../../../reconciler/review/pointers.ts";
+import type { WantedZone } from "../../../runtime/dataplane/transfer-link.ts";
+import type { Log } from "../../../runtime/telemetry/log.ts";
+import { type UpdateView } from "../../../serving/transfer/update.ts";
+import { baseOf } from "../../../state/store/zone-rows.ts";
+import { rightsIn } from "../../../steering/resource/rights.ts";
+import { namesAt, ownersBelow } from "../../../steering/resource/steered-names.ts";
+import type { Rights, SteeredNames } from "../../../steering/resource/types.ts";
 import type { StoredZone } from "./stored-zone.ts";
 
 /** What the evaluation needs beside the records of the zone. */

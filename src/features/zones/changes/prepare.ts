@@ -11,22 +11,33 @@
  *       prepared until a transaction of its own, the rebase, has made them belong to the new file.
  */
 
-import type { WantedZone, ZoneBasis } from "../../../dataplane/transfer-link.ts";
-import { Rcode } from "../../../dns/iana.ts";
-import { nameFromText } from "../../../dns/names.ts";
-import { digest } from "../../../keys/key-pair.ts";
-import { STAGED_KEYS } from "../../../merge/records/past.ts";
-import { childrenOf } from "../../../review/children.ts";
-import { zonesInTable } from "../../../review/served-names.ts";
+import { estimateObjects } from "../../../base/system/budget/estimates.ts";
+import { requireRoom } from "../../../base/system/budget/room.ts";
+import { Rcode } from "../../../dns/protocol/iana.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { childrenOf } from "../../../reconciler/review/children.ts";
+import { zonesInTable } from "../../../reconciler/review/served-names.ts";
+import type { WantedZone, ZoneBasis } from "../../../runtime/dataplane/transfer-link.ts";
+import { digest } from "../../../runtime/keys/key-pair.ts";
+import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
+import { createRoomTaker } from "../../../serving/table/room.ts";
+import { sourceZone } from "../../../serving/table/zone-records.ts";
+import { measureZone } from "../../../serving/table/zone-volume.ts";
+import { STAGED_KEYS } from "../../../state/merge/records/past.ts";
 import {
   formerNotes,
   formerSets,
   type HistoryEntry,
   withHistory,
-} from "../../../store/history-rows.ts";
-import { unpackPuts } from "../../../store/packed-puts.ts";
-import type { StoreReader } from "../../../store/reader.ts";
-import { horizonOf, type Range, type Transaction, type Write } from "../../../store/transaction.ts";
+} from "../../../state/store/history-rows.ts";
+import { unpackPuts } from "../../../state/store/packed-puts.ts";
+import type { StoreReader } from "../../../state/store/reader.ts";
+import {
+  horizonOf,
+  type Range,
+  type Transaction,
+  type Write,
+} from "../../../state/store/transaction.ts";
 import {
   FILE_KEY,
   putFile,
@@ -36,13 +47,7 @@ import {
   SERIAL_KEY,
   type ZoneHead,
   zoneScope,
-} from "../../../store/zone-rows.ts";
-import { estimateObjects } from "../../../system/budget/estimates.ts";
-import { requireRoom } from "../../../system/budget/room.ts";
-import { createRoomTaker } from "../../../table/room.ts";
-import { sourceZone } from "../../../table/zone-records.ts";
-import { measureZone } from "../../../table/zone-volume.ts";
-import type { TransferContext } from "../../../threads/transfer/context.ts";
+} from "../../../state/store/zone-rows.ts";
 import { type Applied, type ChangeRequest, evaluateChange, refuse } from "./change.ts";
 import { openStoredZone, type StoredZone, TableBehind } from "./stored-zone.ts";
 

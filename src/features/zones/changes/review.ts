@@ -4,11 +4,11 @@
  * force. Findings are the new warnings of `azimuth check`.
  */
 
-import { Type } from "../../../dns/iana.ts";
-import { isSubdomain } from "../../../dns/names.ts";
-import type { ChangeResult } from "../../../documents/documents.ts";
-import { changedNames } from "../../../resource/steered-names.ts";
-import { type RecordsAt, withZone } from "../../../review/pointers.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { isSubdomain } from "../../../dns/protocol/names.ts";
+import type { ZoneDiff } from "../../../dns/zone/diff.ts";
+import { type RRset, rrsetKey } from "../../../dns/zone/records.ts";
+import { type RecordsAt, withZone } from "../../../reconciler/review/pointers.ts";
 import {
   type ChangedZone,
   givesAddress,
@@ -17,9 +17,9 @@ import {
   listTypes,
   RecordReview,
   reviewRecords,
-} from "../../../review/records.ts";
-import type { ZoneDiff } from "../../../zone/diff.ts";
-import { type RRset, rrsetKey } from "../../../zone/records.ts";
+} from "../../../reconciler/review/records.ts";
+import type { ChangeResult } from "../../../state/documents/documents.ts";
+import { changedNames } from "../../../steering/resource/steered-names.ts";
 import { newFindings } from "./findings.ts";
 import {
   type ChangeContext,

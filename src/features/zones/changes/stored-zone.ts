@@ -7,13 +7,21 @@
  * The table may lack the latest rows. But an RRset without a row is in the table as the file has it, so
  * the two together are exact, and no change waits for the publication of the one before.
  */
-import { ALIAS_TYPES } from "../../../base/alias-id.ts";
-import type { ZoneBasis } from "../../../dataplane/transfer-link.ts";
-import { Type } from "../../../dns/iana.ts";
-import { isSubdomain } from "../../../dns/names.ts";
-import { putStaged, putTtls } from "../../../merge/records/past.ts";
-import type { StoreReader } from "../../../store/reader.ts";
-import type { Put, Range, Write } from "../../../store/transaction.ts";
+import { ALIAS_TYPES } from "../../../base/common/alias-id.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { isSubdomain } from "../../../dns/protocol/names.ts";
+import type { ZoneDiff } from "../../../dns/zone/diff.ts";
+import type { RRset } from "../../../dns/zone/records.ts";
+import { soaSerial, soaWithSerial } from "../../../dns/zone/serial.ts";
+import type { ZoneBasis } from "../../../runtime/dataplane/transfer-link.ts";
+import type { TableViews } from "../../../serving/table/reader.ts";
+import { readNames } from "../../../serving/table/shard-nodes.ts";
+import type { ZoneHeader } from "../../../serving/table/table-image.ts";
+import { wholeNode, zoneNode, zoneRRsets } from "../../../serving/table/zone-records.ts";
+import type { UpdateView } from "../../../serving/transfer/update.ts";
+import { putStaged, putTtls } from "../../../state/merge/records/past.ts";
+import type { StoreReader } from "../../../state/store/reader.ts";
+import type { Put, Range, Write } from "../../../state/store/transaction.ts";
 import {
   baseOf,
   decodeRRset,
@@ -24,15 +32,7 @@ import {
   rowKey,
   SERIAL_KEY,
   type ZoneHead,
-} from "../../../store/zone-rows.ts";
-import type { TableViews } from "../../../table/reader.ts";
-import { readNames } from "../../../table/shard-nodes.ts";
-import type { ZoneHeader } from "../../../table/table-image.ts";
-import { wholeNode, zoneNode, zoneRRsets } from "../../../table/zone-records.ts";
-import type { UpdateView } from "../../../transfer/update.ts";
-import type { ZoneDiff } from "../../../zone/diff.ts";
-import type { RRset } from "../../../zone/records.ts";
-import { soaSerial, soaWithSerial } from "../../../zone/serial.ts";
+} from "../../../state/store/zone-rows.ts";
 
 /** Thrown if the table has to catch up with the store first. */
 export class TableBehind extends Error {}

@@ -7,19 +7,19 @@
  * update is served later.
  */
 
-import { nameWithFollower } from "../../../base/follower-text.ts";
-import type { ZoneChange } from "../../../dataplane/transfer-link.ts";
-import { Class, Rcode, Type } from "../../../dns/iana.ts";
-import type { ResourceRecord } from "../../../dns/message.ts";
-import { lowerName, nameToText } from "../../../dns/names.ts";
-import type { ChangeResult } from "../../../documents/documents.ts";
-import { listAliasTargets } from "../../../review/aliases.ts";
-import { concernsSigning } from "../../../review/signed-zones.ts";
-import { servedZone } from "../../../table/zone-records.ts";
-import { addressOf, askerOf, mayAsk } from "../../../threads/transfer/asker.ts";
-import type { TransferContext } from "../../../threads/transfer/context.ts";
-import type { Asked, Handler } from "../../../threads/transfer/requests.ts";
-import { soaSerial, soaWithSerial } from "../../../zone/serial.ts";
+import { nameWithFollower } from "../../../base/common/follower-text.ts";
+import { Class, Rcode, Type } from "../../../dns/protocol/iana.ts";
+import type { ResourceRecord } from "../../../dns/protocol/message.ts";
+import { lowerName, nameToText } from "../../../dns/protocol/names.ts";
+import { soaSerial, soaWithSerial } from "../../../dns/zone/serial.ts";
+import { listAliasTargets } from "../../../reconciler/review/aliases.ts";
+import { concernsSigning } from "../../../reconciler/review/signed-zones.ts";
+import type { ZoneChange } from "../../../runtime/dataplane/transfer-link.ts";
+import { addressOf, askerOf, mayAsk } from "../../../runtime/threads/transfer/asker.ts";
+import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
+import type { Asked, Handler } from "../../../runtime/threads/transfer/requests.ts";
+import { servedZone } from "../../../serving/table/zone-records.ts";
+import type { ChangeResult } from "../../../state/documents/documents.ts";
 import type { ChangeRequest } from "./change.ts";
 import { type Commits, createCommits } from "./commit.ts";
 import { flushZone } from "./flush.ts";

@@ -5,15 +5,15 @@
  * As in BIND and Knot, only the update section is judged, and before the prerequisites: these may test
  * any name, since a query could do so too.
  */
-import { Type, typeText } from "../../../dns/iana.ts";
-import type { ResourceRecord } from "../../../dns/message.ts";
-import { isSubdomain, nameFromText, nameToText } from "../../../dns/names.ts";
-import { rightsIn } from "../../../resource/rights.ts";
-import type { Rights } from "../../../resource/types.ts";
-import { addressOf, askerOf } from "../../../threads/transfer/asker.ts";
-import type { TransferContext } from "../../../threads/transfer/context.ts";
-import type { Asked } from "../../../threads/transfer/requests.ts";
-import type { UpdateView } from "../../../transfer/update.ts";
+import { Type, typeText } from "../../../dns/protocol/iana.ts";
+import type { ResourceRecord } from "../../../dns/protocol/message.ts";
+import { isSubdomain, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { addressOf, askerOf } from "../../../runtime/threads/transfer/asker.ts";
+import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
+import type { Asked } from "../../../runtime/threads/transfer/requests.ts";
+import type { UpdateView } from "../../../serving/transfer/update.ts";
+import { rightsIn } from "../../../steering/resource/rights.ts";
+import type { Rights } from "../../../steering/resource/types.ts";
 
 /**
  * For one signed request. The commit calls `guard` at each attempt, since the types of a name may change

@@ -5,14 +5,14 @@
  * The follower cannot check the signature, so it never applies such an update: a voter checks it, and signs
  * the reply. But a voter sees only the follower's address, so the rule for the client is checked here.
  */
-import { Opcode, Rcode } from "../../../dns/iana.ts";
-import { isMessage, readMessage } from "../../../dns/message.ts";
-import { lowerName, nameToText } from "../../../dns/names.ts";
-import { checksOf, describeClient } from "../../../threads/transfer/asker.ts";
-import type { TransferContext } from "../../../threads/transfer/context.ts";
-import { replyTo, type UnknownKeyHandler } from "../../../threads/transfer/requests.ts";
-import type { SlowJob } from "../../../threads/transfer/slow-jobs.ts";
-import { mayPass } from "../../../transfer/access.ts";
+import { Opcode, Rcode } from "../../../dns/protocol/iana.ts";
+import { isMessage, readMessage } from "../../../dns/protocol/message.ts";
+import { lowerName, nameToText } from "../../../dns/protocol/names.ts";
+import { checksOf, describeClient } from "../../../runtime/threads/transfer/asker.ts";
+import type { TransferContext } from "../../../runtime/threads/transfer/context.ts";
+import { replyTo, type UnknownKeyHandler } from "../../../runtime/threads/transfer/requests.ts";
+import type { SlowJob } from "../../../runtime/threads/transfer/slow-jobs.ts";
+import { mayPass } from "../../../serving/transfer/access.ts";
 
 /** Anybody can name a key, and must not fill the connection to the cluster with that. */
 const PASSING_MAX = 32;

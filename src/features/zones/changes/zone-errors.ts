@@ -8,19 +8,19 @@
  *                 as a whole, because it also refuses warnings, and those may concern other owners.
  */
 
-import { ZONE_ALIASES_MAX } from "../../../base/alias-id.ts";
-import { steeredIndex } from "../../../compile/steered-owners.ts";
-import { Type } from "../../../dns/iana.ts";
-import { equalName, lowerName } from "../../../dns/names.ts";
-import { patchRRsets } from "../../../transfer/steps.ts";
-import { type UpdateView } from "../../../transfer/update.ts";
-import { aliasError, aliasKey, tooManyAliases } from "../../../zone/aliases.ts";
-import { checkRecords } from "../../../zone/check-records.ts";
-import type { ZoneDiff } from "../../../zone/diff.ts";
-import { isAliasTarget } from "../../../zone/exclusion.ts";
-import { indexZone } from "../../../zone/owner-index.ts";
-import { type RRset, zoneOfRRsets } from "../../../zone/records.ts";
-import { refusesZone } from "../../../zone/strict.ts";
+import { ZONE_ALIASES_MAX } from "../../../base/common/alias-id.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { equalName, lowerName } from "../../../dns/protocol/names.ts";
+import { aliasError, aliasKey, tooManyAliases } from "../../../dns/zone/aliases.ts";
+import { checkRecords } from "../../../dns/zone/check-records.ts";
+import type { ZoneDiff } from "../../../dns/zone/diff.ts";
+import { isAliasTarget } from "../../../dns/zone/exclusion.ts";
+import { indexZone } from "../../../dns/zone/owner-index.ts";
+import { type RRset, zoneOfRRsets } from "../../../dns/zone/records.ts";
+import { refusesZone } from "../../../dns/zone/strict.ts";
+import { steeredIndex } from "../../../reconciler/compile/steered-owners.ts";
+import { patchRRsets } from "../../../serving/transfer/steps.ts";
+import { type UpdateView } from "../../../serving/transfer/update.ts";
 import {
   type ChangeContext,
   listChangedOwners,

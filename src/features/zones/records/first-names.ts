@@ -5,7 +5,7 @@
  * The order is that of DNS, label by label from the right, so the apex is first and a name stands before
  * those below it. Labels of digits come first and by their value, as people read reverse zones.
  */
-import { LABELS_MAX, NAME_SIZE_MAX } from "../../../dns/names.ts";
+import { LABELS_MAX, NAME_SIZE_MAX } from "../../../dns/protocol/names.ts";
 import { type OwnerPlace, wholeName } from "./record-match.ts";
 
 export interface FirstNames {

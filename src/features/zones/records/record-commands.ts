@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth record list`, `get`, `set`, `add` and `remove`. Their handlers are in record-run.ts. */
-import { must, typeCheck } from "../../../terminal/checks.ts";
-import { lazy, type Verb } from "../../../terminal/command.ts";
-import { type ArgumentRow, type GroupRow, ofServer } from "../../../terminal/verb-rows.ts";
+import { must, typeCheck } from "../../../runtime/terminal/checks.ts";
+import { lazy, type Verb } from "../../../runtime/terminal/command.ts";
+import { type ArgumentRow, type GroupRow, ofServer } from "../../../runtime/terminal/verb-rows.ts";
 import { apex, dryRun, force } from "../resource-commands.ts";
 
 export const recordGroup: GroupRow = {

@@ -7,16 +7,21 @@
  * record. Case never matters.
  */
 import { domainToASCII } from "node:url";
-import { ipv6Text } from "../../../base/address.ts";
-import { Type } from "../../../dns/iana.ts";
-import { escapedOctet, escapeSize, lowerInPlace, NAME_SIZE_MAX } from "../../../dns/names.ts";
-import { rdataToText } from "../../../dns/rdata.ts";
-import { get16, RDATA_SIZE_MAX } from "../../../dns/sink.ts";
-import * as layout from "../../../layout/gen/table.ts";
-import { copyEnd } from "../../../table/build/name-ends.ts";
-import type { TableViews } from "../../../table/reader.ts";
-import { RR_FIXED_SIZE } from "../../../table/rrset.ts";
-import { readRRset } from "../../../table/shard-nodes.ts";
+import { ipv6Text } from "../../../base/common/address.ts";
+import * as layout from "../../../base/layout/gen/table.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import {
+  escapedOctet,
+  escapeSize,
+  lowerInPlace,
+  NAME_SIZE_MAX,
+} from "../../../dns/protocol/names.ts";
+import { rdataToText } from "../../../dns/protocol/rdata.ts";
+import { get16, RDATA_SIZE_MAX } from "../../../dns/protocol/sink.ts";
+import { copyEnd } from "../../../serving/table/build/name-ends.ts";
+import type { TableViews } from "../../../serving/table/reader.ts";
+import { RR_FIXED_SIZE } from "../../../serving/table/rrset.ts";
+import { readRRset } from "../../../serving/table/shard-nodes.ts";
 import { isAscii } from "./record-data.ts";
 
 /** The labels of a name in front of the apex. */

@@ -11,20 +11,20 @@
  */
 
 import * as z from "zod";
-import { listAbsent } from "../../../base/absent-text.ts";
-import { deferStrictObject } from "../../../base/deferred-object.ts";
-import { Class, Type, typeNumber } from "../../../dns/iana.ts";
-import { lowerName, nameFromText } from "../../../dns/names.ts";
-import type { ChangeResult, RecordSet } from "../../../documents/documents.ts";
-import { pageQuery, partReply } from "../../../http/paging.ts";
+import { listAbsent } from "../../../base/common/absent-text.ts";
+import { deferStrictObject } from "../../../base/common/deferred-object.ts";
+import { Class, Type, typeNumber } from "../../../dns/protocol/iana.ts";
+import { lowerName, nameFromText } from "../../../dns/protocol/names.ts";
+import { type RRset, rrsetKey } from "../../../dns/zone/records.ts";
+import { pageQuery, partReply } from "../../../runtime/http/paging.ts";
 import {
   type FieldError,
   fieldReply,
   jsonReply,
   problemReply,
   type Reply,
-} from "../../../http/problem.ts";
-import { refuseWrite } from "../../../http/rights.ts";
+} from "../../../runtime/http/problem.ts";
+import { refuseWrite } from "../../../runtime/http/rights.ts";
 import {
   ERRORS_MAX,
   errorsReply,
@@ -35,10 +35,10 @@ import {
   type RouteRequest,
   type RouteRow,
   routeOf,
-} from "../../../http/route.ts";
-import { inSlices } from "../../../http/work-queue.ts";
-import { baseOf } from "../../../store/zone-rows.ts";
-import { type RRset, rrsetKey } from "../../../zone/records.ts";
+} from "../../../runtime/http/route.ts";
+import { inSlices } from "../../../runtime/http/work-queue.ts";
+import type { ChangeResult, RecordSet } from "../../../state/documents/documents.ts";
+import { baseOf } from "../../../state/store/zone-rows.ts";
 import { apexIn, changeQuery, NO_ZONE, serialOf, withApex, zoneParam } from "../requests.ts";
 import type { Imported } from "../schemas.ts";
 import { type RecordsChange, service, type ZoneService } from "../service.ts";

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The handlers of `azimuth record`. */
 import type * as z from "zod";
-import { isSubdomain, labelCount, nameFromText, nameToText } from "../../../dns/names.ts";
-import type { RecordSet } from "../../../documents/documents.ts";
-import { recordSetShape, zoneVersionShape } from "../../../documents/schemas.ts";
-import { type Call, type Outcome, withServer } from "../../../terminal/command.ts";
-import { askForChange } from "../../../terminal/confirm.ts";
-import { jsonText } from "../../../terminal/context.ts";
+import { isSubdomain, labelCount, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { type Call, type Outcome, withServer } from "../../../runtime/terminal/command.ts";
+import { askForChange } from "../../../runtime/terminal/confirm.ts";
+import { jsonText } from "../../../runtime/terminal/context.ts";
 import {
   ask,
   printRefusal,
@@ -14,9 +12,11 @@ import {
   type Question,
   request,
   type ServerContext,
-} from "../../../terminal/request.ts";
-import { paint, printable } from "../../../terminal/table.ts";
-import { exitCodes } from "../../../terminal/verb-rows.ts";
+} from "../../../runtime/terminal/request.ts";
+import { paint, printable } from "../../../runtime/terminal/table.ts";
+import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
+import type { RecordSet } from "../../../state/documents/documents.ts";
+import { recordSetShape, zoneVersionShape } from "../../../state/documents/schemas.ts";
 import { zonePath } from "../run.ts";
 import { absentText, changePath, DRY_RUN_TEXT, warningsText } from "../text.ts";
 

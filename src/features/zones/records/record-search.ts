@@ -9,21 +9,21 @@
  *   S1  The search yields after each shard, and the table may change meanwhile. No place in the table is
  *       kept across a yield. The rows are read at the end, so they are never older than `serial`.
  */
-import { aliasOf, isHidden } from "../../../base/alias-id.ts";
-import type { Memory } from "../../../dataplane/memory.ts";
-import { Type, typeText } from "../../../dns/iana.ts";
-import { equalName, nameToText } from "../../../dns/names.ts";
-import { RRSET_FLAG_SIGNED, RRSET_FLAG_STEERED } from "../../../layout/gen/enums.ts";
-import * as layout from "../../../layout/gen/table.ts";
-import { baseOf } from "../../../store/zone-rows.ts";
-import { policyIds } from "../../../table/alias-nodes.ts";
-import { nsec3At, readDenial } from "../../../table/denial-entries.ts";
-import { currentEpoch, currentRoot } from "../../../table/publish.ts";
-import type { TableViews } from "../../../table/reader.ts";
-import { findNode, labelsAt } from "../../../table/shard-nodes.ts";
-import { sourceOf, type ZoneHeader } from "../../../table/table-image.ts";
-import { ownerShard, servedZone, wholeNode } from "../../../table/zone-records.ts";
-import type { RRset } from "../../../zone/records.ts";
+import { aliasOf, isHidden } from "../../../base/common/alias-id.ts";
+import { RRSET_FLAG_SIGNED, RRSET_FLAG_STEERED } from "../../../base/layout/gen/enums.ts";
+import * as layout from "../../../base/layout/gen/table.ts";
+import { Type, typeText } from "../../../dns/protocol/iana.ts";
+import { equalName, nameToText } from "../../../dns/protocol/names.ts";
+import type { RRset } from "../../../dns/zone/records.ts";
+import type { Memory } from "../../../runtime/dataplane/memory.ts";
+import { policyIds } from "../../../serving/table/alias-nodes.ts";
+import { nsec3At, readDenial } from "../../../serving/table/denial-entries.ts";
+import { currentEpoch, currentRoot } from "../../../serving/table/publish.ts";
+import type { TableViews } from "../../../serving/table/reader.ts";
+import { findNode, labelsAt } from "../../../serving/table/shard-nodes.ts";
+import { sourceOf, type ZoneHeader } from "../../../serving/table/table-image.ts";
+import { ownerShard, servedZone, wholeNode } from "../../../serving/table/zone-records.ts";
+import { baseOf } from "../../../state/store/zone-rows.ts";
 import type { RecordRow } from "../schemas.ts";
 import { createFirstNames, type FirstNames } from "./first-names.ts";
 import { createMatcher, type Matcher, type OwnerPlace } from "./record-match.ts";

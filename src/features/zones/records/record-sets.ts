@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** RRsets as clients of the API write them: their shape, and their conversion to octets. */
 import * as z from "zod";
-import { deferStrictObject } from "../../../base/deferred-object.ts";
-import { Type, typeNumber, typeText } from "../../../dns/iana.ts";
-import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
-import { equalRdata } from "../../../dns/rdata.ts";
-import type { RecordSet } from "../../../documents/documents.ts";
-import type { FieldError } from "../../../http/problem.ts";
-import { ERRORS_MAX } from "../../../http/route.ts";
-import { inSlices } from "../../../http/work-queue.ts";
-import { type RRset, rrsetKey, TTL_MAX } from "../../../zone/records.ts";
+import { deferStrictObject } from "../../../base/common/deferred-object.ts";
+import { Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
+import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { equalRdata } from "../../../dns/protocol/rdata.ts";
+import { type RRset, rrsetKey, TTL_MAX } from "../../../dns/zone/records.ts";
+import type { FieldError } from "../../../runtime/http/problem.ts";
+import { ERRORS_MAX } from "../../../runtime/http/route.ts";
+import { inSlices } from "../../../runtime/http/work-queue.ts";
+import type { RecordSet } from "../../../state/documents/documents.ts";
 import { hasOriginSign, isAscii, notAscii, ORIGIN_SIGN, readRecordData } from "./record-data.ts";
 
 /** Octets before the data of a record whose name is compressed (RFC 1035 §4.1.3). */

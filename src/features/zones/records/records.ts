@@ -9,29 +9,29 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Memory } from "../../../dataplane/memory.ts";
-import { typeNumber, typeText } from "../../../dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
-import { rdataToText } from "../../../dns/rdata.ts";
-import type { RecordPart, RecordSet, RecordsQuery } from "../../../documents/documents.ts";
-import { isSecondary } from "../../../resource/roles.ts";
-import { namesIn } from "../../../resource/steered-names.ts";
-import type { SteeredNames, Zone } from "../../../resource/types.ts";
-import { requireRoom } from "../../../system/budget/room.ts";
-import { policyIds, writtenNode } from "../../../table/alias-nodes.ts";
-import { currentRoot } from "../../../table/publish.ts";
-import { readShard } from "../../../table/shard-nodes.ts";
-import { sourceOf } from "../../../table/table-image.ts";
+import { requireRoom } from "../../../base/system/budget/room.ts";
+import { typeNumber, typeText } from "../../../dns/protocol/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { rdataToText } from "../../../dns/protocol/rdata.ts";
+import { masterFile } from "../../../dns/zone/master.ts";
+import type { RRset } from "../../../dns/zone/records.ts";
+import type { Memory } from "../../../runtime/dataplane/memory.ts";
+import { policyIds, writtenNode } from "../../../serving/table/alias-nodes.ts";
+import { currentRoot } from "../../../serving/table/publish.ts";
+import { readShard } from "../../../serving/table/shard-nodes.ts";
+import { sourceOf } from "../../../serving/table/table-image.ts";
 import {
   copiedRRsets,
   servedZone,
   sourceZone,
   zoneNode,
   zoneSoa,
-} from "../../../table/zone-records.ts";
-import { measureZone } from "../../../table/zone-volume.ts";
-import { masterFile } from "../../../zone/master.ts";
-import type { RRset } from "../../../zone/records.ts";
+} from "../../../serving/table/zone-records.ts";
+import { measureZone } from "../../../serving/table/zone-volume.ts";
+import type { RecordPart, RecordSet, RecordsQuery } from "../../../state/documents/documents.ts";
+import { isSecondary } from "../../../steering/resource/roles.ts";
+import { namesIn } from "../../../steering/resource/steered-names.ts";
+import type { SteeredNames, Zone } from "../../../steering/resource/types.ts";
 import type { RecordState } from "../schemas.ts";
 
 /** A part ends after so many names, however few of them have the type that is asked for. */

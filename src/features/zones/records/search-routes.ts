@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for editors of records: a sorted page with a search, and the small document that they poll. */
 import * as z from "zod";
-import { typeNumber } from "../../../dns/iana.ts";
-import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
-import { pageQuery, partReply } from "../../../http/paging.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../../http/problem.ts";
-import { refuseWrite } from "../../../http/rights.ts";
+import { typeNumber } from "../../../dns/protocol/iana.ts";
+import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { pageQuery, partReply } from "../../../runtime/http/paging.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../../runtime/http/problem.ts";
+import { refuseWrite } from "../../../runtime/http/rights.ts";
 import {
   list,
   noQuery,
@@ -13,8 +13,8 @@ import {
   type RouteRequest,
   type RouteRow,
   routeOf,
-} from "../../../http/route.ts";
-import { finishInSlices } from "../../../http/work-queue.ts";
+} from "../../../runtime/http/route.ts";
+import { finishInSlices } from "../../../runtime/http/work-queue.ts";
 import { unicodeOf, withApex, zoneParam } from "../requests.ts";
 import { type RecordRow, recordRowDocument, recordStateDocument } from "../schemas.ts";
 import { service, type ZoneService } from "../service.ts";

@@ -15,12 +15,12 @@ function slowTree(t: TestContext): string {
   t.after(() => rmSync(folder, { recursive: true }));
   const link = (path: string): void => symlinkSync(join(ROOT, path), join(folder, path));
   for (const path of ["bench", "test", "node_modules", "package.json"]) link(path);
-  mkdirSync(join(folder, "src/answer"), { recursive: true });
-  mkdirSync(join(folder, "src/layout/gen"), { recursive: true });
-  for (const path of ["src/layout/limits.ts", "src/layout/gen/slab.ts"]) link(path);
-  const kernel = JSON.stringify(join(ROOT, "src/answer/kernel.ts"));
+  mkdirSync(join(folder, "src/serving/answer"), { recursive: true });
+  mkdirSync(join(folder, "src/base/layout/gen"), { recursive: true });
+  for (const path of ["src/base/layout/limits.ts", "src/base/layout/gen/slab.ts"]) link(path);
+  const kernel = JSON.stringify(join(ROOT, "src/serving/answer/kernel.ts"));
   writeFileSync(
-    join(folder, "src/answer/kernel.ts"),
+    join(folder, "src/serving/answer/kernel.ts"),
     `export * from ${kernel};
     import { answerBatch as soundAnswerBatch } from ${kernel};
     const elsewhere = new Uint8Array(1 << 20);

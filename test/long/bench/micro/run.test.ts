@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { partsOf } from "../../../../bench/micro/run.ts";
-import { loadNative } from "../../../../src/dataplane/native.ts";
+import { loadNative } from "../../../../src/runtime/dataplane/native.ts";
 
 const parts = partsOf([]);
 

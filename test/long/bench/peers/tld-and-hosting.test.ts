@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queryOf } from "../../../../bench/load/questions.ts";
 import { dataSets, faultOf } from "../../../../bench/peers/tld-and-hosting.ts";
-import { composeMessage } from "../../../../src/dns/compose.ts";
-import { Type } from "../../../../src/dns/iana.ts";
-import { type Message, readMessage } from "../../../../src/dns/message.ts";
+import { composeMessage } from "../../../../src/dns/protocol/compose.ts";
+import { Type } from "../../../../src/dns/protocol/iana.ts";
+import { type Message, readMessage } from "../../../../src/dns/protocol/message.ts";
 
 const sets = dataSets({ delegations: 1, zones: 1 });
 const firstOf = (name: string) => sets.find((set) => set.name === name)!.cases(1)[0]!;

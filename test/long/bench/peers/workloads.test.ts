@@ -9,7 +9,7 @@ import {
   QUICK,
   recordLine,
 } from "../../../../bench/peers/workloads.ts";
-import { parsePrefix } from "../../../../src/geo/prefix.ts";
+import { parsePrefix } from "../../../../src/steering/geo/prefix.ts";
 
 const SIZES = { ...QUICK, largeNames: 1000, questions: 2000 };
 

@@ -25,7 +25,7 @@ function boxes(page: string): [string, number, number, number][] {
 }
 
 test("G1: widths are parts of the work of all threads, children lie below their parents", () => {
-  const lookup = frame("lookup", 300, [], "src/answer/lookup.ts:84");
+  const lookup = frame("lookup", 300, [], "src/serving/answer/lookup.ts:84");
   const udp = frame("udp-0", 750, [frame("send", 400, [], "node:dgram:733"), lookup]);
   const page = flameGraph(
     [

@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { ChangeResult } from "../../../../src/revision/documents.ts";
+import type { ChangeResult } from "../../../../src/state/revision/documents.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { skipEtcd, startEtcd } from "../../../support/cluster/etcd.ts";
 import { createRaftThreads, type RaftThreads } from "../../../support/cluster/raft-threads.ts";

@@ -11,8 +11,8 @@ import {
 } from "../../../../src/cluster/follow/receiver.ts";
 import { openSavedState } from "../../../../src/cluster/follow/saved.ts";
 import { openStore } from "../../../../src/cluster/thread/store.ts";
-import { NOTHING_SAVED } from "../../../../src/revision/changes.ts";
-import type { FollowedReport } from "../../../../src/threads/messages.ts";
+import type { FollowedReport } from "../../../../src/runtime/threads/messages.ts";
+import { NOTHING_SAVED } from "../../../../src/state/revision/changes.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const sign = (published: Published, author = "ns1"): Signed => ({

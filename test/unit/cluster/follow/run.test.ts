@@ -6,15 +6,15 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createClusterBackend } from "../../../../src/cluster/store-backend.ts";
-import type { ChangeRequest } from "../../../../src/revision/documents.ts";
-import type { Progress } from "../../../../src/store/progress.ts";
-import { openStoreReader } from "../../../../src/store/reader.ts";
-import type { RaftReport } from "../../../../src/threads/messages.ts";
+import type { RaftReport } from "../../../../src/runtime/threads/messages.ts";
+import type { ChangeRequest } from "../../../../src/state/revision/documents.ts";
+import type { Progress } from "../../../../src/state/store/progress.ts";
+import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { newAuthority, skipTls } from "../../../support/certificates.ts";
 import { skipEtcd, startEtcd } from "../../../support/cluster/etcd.ts";
 import { createRaftThreads, type RaftThreads } from "../../../support/cluster/raft-threads.ts";
 import { until } from "../../../support/daemon.ts";
-import { put } from "../../store/support.ts";
+import { put } from "../../state/store/support.ts";
 
 const SERVERS = ["ns1", "ns2", "ns3"];
 /** A relay, and a server behind it. */

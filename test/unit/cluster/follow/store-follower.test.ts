@@ -11,13 +11,13 @@ import { createStoreFollower } from "../../../../src/cluster/follow/store-follow
 import { createSigner, createVerifier } from "../../../../src/cluster/publish/signatures.ts";
 import { createStoreFeed } from "../../../../src/cluster/publish/store-feed.ts";
 import { openStoreFile } from "../../../../src/cluster/store/file.ts";
-import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
-import { readPage } from "../../../../src/store/copy.ts";
-import type { Cursor } from "../../../../src/store/reader.ts";
-import type { Write } from "../../../../src/store/transaction.ts";
+import { makeSelfSigned } from "../../../../src/runtime/net/self-signed.ts";
+import { readPage } from "../../../../src/state/store/copy.ts";
+import type { Cursor } from "../../../../src/state/store/reader.ts";
+import type { Write } from "../../../../src/state/store/transaction.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
-import { createStore, put } from "../../store/support.ts";
+import { createStore, put } from "../../state/store/support.ts";
 
 function setUp(t: TestContext) {
   const { write } = createFolder(t);

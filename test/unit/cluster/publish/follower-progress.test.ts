@@ -9,7 +9,7 @@ import {
   summarise,
   unservedFollowers,
 } from "../../../../src/cluster/publish/follower-progress.ts";
-import { type Lag, servingOf } from "../../../../src/store/progress.ts";
+import { type Lag, servingOf } from "../../../../src/state/store/progress.ts";
 
 const at = (name: string, version: number, ...lagging: Lag[]) => ({
   name,

@@ -7,7 +7,7 @@ import {
   createFollowerBoard,
   followerDocument,
 } from "../../../../src/cluster/publish/followers.ts";
-import { receiveFrames } from "../../../../src/net/frames.ts";
+import { receiveFrames } from "../../../../src/runtime/net/frames.ts";
 import { until } from "../../../support/daemon.ts";
 
 const signed = (size: number, mark: number): Signed => ({

@@ -10,8 +10,8 @@ import {
   createVerifier,
   identityTrouble,
 } from "../../../../src/cluster/publish/signatures.ts";
-import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
-import { NO_GENERATION } from "../../../../src/revision/generation.ts";
+import { makeSelfSigned } from "../../../../src/runtime/net/self-signed.ts";
+import { NO_GENERATION } from "../../../../src/state/revision/generation.ts";
 import {
   newAuthority,
   newCertificate,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createGatherer } from "../../../../src/cluster/raft/gather.ts";
-import type { Raft } from "../../../../src/raft/state.ts";
+import type { Raft } from "../../../../src/state/raft/state.ts";
 
 function create(t: TestContext, isLeader = true) {
   t.mock.timers.enable({ apis: ["setTimeout"] });

@@ -19,7 +19,7 @@ import {
   resumePoint,
 } from "../../../../src/cluster/raft/history.ts";
 import { openStore } from "../../../../src/cluster/thread/store.ts";
-import { createLog } from "../../../../src/raft/log.ts";
+import { createLog } from "../../../../src/state/raft/log.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { createRaftThreads } from "../../../support/cluster/raft-threads.ts";
 import { useClusterStore } from "../../../support/cluster/store.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { LogDamaged, type LogWrite, openLogFile } from "../../../../src/cluster/raft/log-file.ts";
-import type { Entry } from "../../../../src/raft/types.ts";
+import type { Entry } from "../../../../src/state/raft/types.ts";
 
 function newFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-log-"));

@@ -7,10 +7,10 @@ import {
   connectedServers,
   currentServers,
 } from "../../../../src/cluster/raft/servers.ts";
-import { listenText } from "../../../../src/config/listen.ts";
-import { found } from "../../../../src/raft/members.ts";
-import { createRaft, NO_SNAPSHOT } from "../../../../src/raft/raft.ts";
-import type { ServerChange } from "../../../../src/revision/changes.ts";
+import { listenText } from "../../../../src/state/config/listen.ts";
+import { found } from "../../../../src/state/raft/members.ts";
+import { createRaft, NO_SNAPSHOT } from "../../../../src/state/raft/raft.ts";
+import type { ServerChange } from "../../../../src/state/revision/changes.ts";
 
 const serverAt = (name: string, last: number): ClusterServer => {
   const address = { family: 4, address: `192.0.2.${last}`, port: 5301, every: false } as const;

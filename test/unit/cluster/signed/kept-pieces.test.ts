@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createKeptPieces } from "../../../../src/cluster/signed/kept-pieces.ts";
-import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import {
   createPublisher,
   publish,
   reclaimAll,
   tableUse,
-} from "../../../../src/dataplane/publisher.ts";
-import { shardOctets } from "../../../../src/table/build/build-zone.ts";
-import { pieceKey } from "../../../../src/table/zone-pieces.ts";
+} from "../../../../src/runtime/dataplane/publisher.ts";
+import { shardOctets } from "../../../../src/serving/table/build/build-zone.ts";
+import { pieceKey } from "../../../../src/serving/table/zone-pieces.ts";
 import { apexText, builtZone } from "../../../support/table/tables.ts";
 
 const APEX = "example.org.";

@@ -5,7 +5,7 @@ import { encode } from "@msgpack/msgpack";
 import type { Signed } from "../../../../src/cluster/follow/frames.ts";
 import { openLine } from "../../../../src/cluster/signed/line.ts";
 import { openFollowerPost, openMemberPost } from "../../../../src/cluster/signed/thread.ts";
-import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
+import { makeSelfSigned } from "../../../../src/runtime/net/self-signed.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const offersAfter = (sequence: number) => ({ kind: "zone-offers", after: { life: "", sequence } });

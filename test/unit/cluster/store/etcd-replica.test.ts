@@ -6,16 +6,21 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createEtcdClient } from "../../../../src/cluster/etcd/client.ts";
-import { serialOf } from "../../../../src/merge/records/judge.ts";
-import { openStoreReader } from "../../../../src/store/reader.ts";
-import { openStoreWriter } from "../../../../src/store/writer.ts";
-import { putFile, putSerial, readZoneHead, zoneScope } from "../../../../src/store/zone-rows.ts";
+import { serialOf } from "../../../../src/state/merge/records/judge.ts";
+import { openStoreReader } from "../../../../src/state/store/reader.ts";
+import { openStoreWriter } from "../../../../src/state/store/writer.ts";
+import {
+  putFile,
+  putSerial,
+  readZoneHead,
+  zoneScope,
+} from "../../../../src/state/store/zone-rows.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { skipEtcd, startEtcd } from "../../../support/cluster/etcd.ts";
 import { createRaftThreads } from "../../../support/cluster/raft-threads.ts";
 import { useClusterStore } from "../../../support/cluster/store.ts";
 import { until } from "../../../support/daemon.ts";
-import { put } from "../../store/support.ts";
+import { put } from "../../state/store/support.ts";
 
 test("the store in etcd", { skip: skipTls || skipEtcd }, async (t) => {
   const etcd = await startEtcd(t);

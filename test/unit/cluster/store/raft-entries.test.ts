@@ -7,12 +7,12 @@ import {
   beginEntry,
   readEntries,
 } from "../../../../src/cluster/store/raft-entries.ts";
-import { NO_SNAPSHOT } from "../../../../src/raft/raft.ts";
+import { NO_SNAPSHOT } from "../../../../src/state/raft/raft.ts";
 import {
   applyCommand,
   type Command,
   createClusterState,
-} from "../../../../src/revision/changes.ts";
+} from "../../../../src/state/revision/changes.ts";
 
 const batch = (id: string, { seen = 0, term = 1, size = 1 } = {}) =>
   batchEntries({ id, term, seen, revision: 5 }, new Uint8Array(size));

@@ -5,13 +5,13 @@ import { randomBytes } from "node:crypto";
 import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { openServedStore } from "../../../../src/store/reader.ts";
-import { openStoreWriter } from "../../../../src/store/writer.ts";
+import { openServedStore } from "../../../../src/state/store/reader.ts";
+import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { createRaftThreads } from "../../../support/cluster/raft-threads.ts";
 import { compactedUpTo, useClusterStore } from "../../../support/cluster/store.ts";
 import { until } from "../../../support/daemon.ts";
-import { put } from "../../store/support.ts";
+import { put } from "../../state/store/support.ts";
 
 function writeAlone(folder: string, keys: readonly string[]): void {
   const writer = openStoreWriter(folder, false);

@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { absentLines, listAbsent } from "../../../../src/base/absent-text.ts";
+import { absentLines, listAbsent } from "../../../../src/base/common/absent-text.ts";
 import {
   absentFollower,
   summarise,
   UNREACHABLE,
 } from "../../../../src/cluster/publish/follower-progress.ts";
 import { createServing } from "../../../../src/cluster/store/serving.ts";
-import { EMPTY_HEAD } from "../../../../src/store/database.ts";
+import { EMPTY_HEAD } from "../../../../src/state/store/database.ts";
 
 function create(isShared = true) {
   const others = new Map([

@@ -7,8 +7,8 @@ import { test } from "node:test";
 import type { Worker } from "node:worker_threads";
 import { encodeBatch, piecesOf } from "../../../../src/cluster/store/batch.ts";
 import { openWrites } from "../../../../src/cluster/store/writes.ts";
-import { threadEntries } from "../../../../src/threads/entries.ts";
-import { createStore, put } from "../../store/support.ts";
+import { threadEntries } from "../../../../src/runtime/threads/entries.ts";
+import { createStore, put } from "../../state/store/support.ts";
 
 test("another thread applies batches, and reports the errors of SQLite", async (t) => {
   const { folder, texts, reader } = createStore(t);

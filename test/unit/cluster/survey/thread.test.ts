@@ -5,7 +5,7 @@ import { openLine } from "../../../../src/cluster/signed/line.ts";
 import { type Asked, SURVEY_LINE } from "../../../../src/cluster/survey/messages.ts";
 import { decodeTally, encodeTally, tallyOf } from "../../../../src/cluster/survey/tally.ts";
 import { askEach, openMemberSurveys } from "../../../../src/cluster/survey/thread.ts";
-import { addSum, type Sums, sumOf } from "../../../../src/documents/survey.ts";
+import { addSum, type Sums, sumOf } from "../../../../src/state/documents/survey.ts";
 
 /** One query a second in each of 360 steps, and one trouble. */
 function partOf(rank = 0) {

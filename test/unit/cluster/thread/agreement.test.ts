@@ -9,7 +9,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import type { ChangeResult, RolloutDocument } from "../../../../src/revision/documents.ts";
+import type { ChangeResult, RolloutDocument } from "../../../../src/state/revision/documents.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { skipEtcd, startEtcd } from "../../../support/cluster/etcd.ts";
 import { createRaftThreads, type RaftThreads } from "../../../support/cluster/raft-threads.ts";

@@ -6,8 +6,8 @@ import {
   createTableTime,
   usualClock,
 } from "../../../../src/cluster/thread/clock.ts";
-import { createLog } from "../../../../src/telemetry/log.ts";
-import type { RaftReport } from "../../../../src/threads/messages.ts";
+import { createLog } from "../../../../src/runtime/telemetry/log.ts";
+import type { RaftReport } from "../../../../src/runtime/threads/messages.ts";
 
 test("the clock of most servers counts, and none while that is open", () => {
   assert.equal(usualClock([-720_000, 10, 20]), 10);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { openEarlierServers } from "../../../../src/cluster/thread/earlier-servers.ts";
 import { openFiles } from "../../../../src/cluster/thread/files.ts";
-import { FILES_FOLDER, UPGRADED_FILE } from "../../../../src/revision/revision.ts";
+import { FILES_FOLDER, UPGRADED_FILE } from "../../../../src/state/revision/revision.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const [OLD, NEW, STOPPED] = [{ digest: { version: "0.3.0" } }, { version: "0.4.0" }, undefined];

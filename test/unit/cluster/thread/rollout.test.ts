@@ -4,15 +4,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createRolloutService } from "../../../../src/cluster/thread/rollout.ts";
 import { isAwaited } from "../../../../src/features/cluster/run.ts";
-import type { Revision } from "../../../../src/revision/revision.ts";
+import { createLog } from "../../../../src/runtime/telemetry/log.ts";
+import type { RolloutMoved } from "../../../../src/runtime/threads/messages.ts";
+import type { Revision } from "../../../../src/state/revision/revision.ts";
 import {
   beginRollout,
   moveRollout,
   type RolloutMove,
   type RolloutPlan,
-} from "../../../../src/revision/rollout.ts";
-import { createLog } from "../../../../src/telemetry/log.ts";
-import type { RolloutMoved } from "../../../../src/threads/messages.ts";
+} from "../../../../src/state/revision/rollout.ts";
 
 const plan: RolloutPlan = {
   stages: [5, 30, 100],

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { createSigner } from "../../../../src/cluster/publish/signatures.ts";
 import { openLine } from "../../../../src/cluster/signed/line.ts";
 import { openFollowerCopies } from "../../../../src/cluster/thread/secondary-copies.ts";
-import { COPY_LINE } from "../../../../src/dataplane/transfer-link.ts";
+import { COPY_LINE } from "../../../../src/runtime/dataplane/transfer-link.ts";
 import { newAuthority, skipTls } from "../../../support/certificates.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";

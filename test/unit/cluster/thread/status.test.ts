@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withDifferences } from "../../../../src/cluster/thread/status.ts";
-import { progressOf } from "../../../../src/revision/progress.ts";
+import { progressOf } from "../../../../src/state/revision/progress.ts";
 
 test("the revision of an earlier cluster is not in force, even if it has the same number", () => {
   const server = (zones: string, reasons: readonly string[]) => {

@@ -7,8 +7,8 @@ import { installFrom } from "../../../../src/cluster/raft/install.ts";
 import { digestOf } from "../../../../src/cluster/thread/files.ts";
 import { createNotifier } from "../../../../src/cluster/thread/notifier.ts";
 import { openStore, type Store, StoreDamaged } from "../../../../src/cluster/thread/store.ts";
-import { type Command, REVISIONS_MAX, savedOf } from "../../../../src/revision/changes.ts";
-import { treeText } from "../../../../src/revision/revision.ts";
+import { type Command, REVISIONS_MAX, savedOf } from "../../../../src/state/revision/changes.ts";
+import { treeText } from "../../../../src/state/revision/revision.ts";
 import { createFolder } from "../../../support/control.ts";
 
 /** Makes a revision of these files. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { run } from "../../cli/fake.ts";
+import { run } from "../../app/cli/fake.ts";
 
 test("announce runs with the configuration, and ends with the exit code of the announcer", async () => {
   const configs: string[] = [];

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseListen } from "../../../../src/config/listen.ts";
 import { createGobgp, hasOwnPath } from "../../../../src/features/anycast/gobgp.ts";
+import { parseListen } from "../../../../src/state/config/listen.ts";
 
 const PREFIXES = [
   { family: 4, text: "198.51.100.0/24" },

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { loadConfigText } from "../../../../src/config/load.ts";
 import { openRoute } from "../../../../src/features/anycast/route.ts";
+import { loadConfigText } from "../../../../src/state/config/load.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("a command is told what to do with the prefixes, and its last words are the reason", async (t) => {

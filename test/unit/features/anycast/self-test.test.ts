@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { type TestContext, test } from "node:test";
-import { parseListen } from "../../../../src/config/listen.ts";
 import {
   createSelfTest,
   findingOf,
   targetsOf,
 } from "../../../../src/features/anycast/self-test.ts";
+import { parseListen } from "../../../../src/state/config/listen.ts";
 
 const listen = (...texts: readonly string[]) =>
   texts.flatMap((text) => parseListen(text) as Exclude<ReturnType<typeof parseListen>, string>);

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createAnycastService } from "../../../../src/features/anycast/service.ts";
-import { SERVER } from "../../../../src/planning/forced.ts";
-import { createCore } from "../../../../src/reconcile/core.ts";
-import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
+import { createCore } from "../../../../src/reconciler/core/core.ts";
+import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
+import { SERVER } from "../../../../src/steering/planning/forced.ts";
 
 const GOOD = { announced: true, reason: "", trouble: "" };
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { parseListen } from "../../../../src/config/listen.ts";
 import { openSites } from "../../../../src/features/anycast/sites.ts";
+import { parseListen } from "../../../../src/state/config/listen.ts";
 import { freePort } from "../../../support/ports.ts";
 
 test("a site counts the others that are announced, and none that is silent", async (t: TestContext) => {

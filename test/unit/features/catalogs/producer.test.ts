@@ -2,15 +2,15 @@
 /** The rows of produced catalogs in a real store, read back as a secondary would. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { nameFromText } from "../../../../src/dns/names.ts";
+import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import { createProducer, type Producer } from "../../../../src/features/catalogs/producer.ts";
 import { readStates, writesOfLaterSerial } from "../../../../src/features/catalogs/rows.ts";
-import type { ProducedCatalog, Zone } from "../../../../src/resource/types.ts";
-import { ZONES_SCOPE } from "../../../../src/runtime-config/stored-zone-rows.ts";
-import { openStoreReader } from "../../../../src/store/reader.ts";
-import { openStoreWriter } from "../../../../src/store/writer.ts";
-import { readRRsetRows, readZoneHead, zoneScope } from "../../../../src/store/zone-rows.ts";
-import { readCatalog } from "../../../../src/transfer/catalog.ts";
+import { ZONES_SCOPE } from "../../../../src/reconciler/desired/stored-zone-rows.ts";
+import { readCatalog } from "../../../../src/serving/transfer/catalog.ts";
+import { openStoreReader } from "../../../../src/state/store/reader.ts";
+import { openStoreWriter } from "../../../../src/state/store/writer.ts";
+import { readRRsetRows, readZoneHead, zoneScope } from "../../../../src/state/store/zone-rows.ts";
+import type { ProducedCatalog, Zone } from "../../../../src/steering/resource/types.ts";
 import { createFolder } from "../../../support/control.ts";
 import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
 

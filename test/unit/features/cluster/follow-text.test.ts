@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterText } from "../../../../src/features/cluster/text.ts";
-import type { FollowerDocument } from "../../../../src/revision/followers.ts";
+import type { FollowerDocument } from "../../../../src/state/revision/followers.ts";
 
 const FLEET = { name: "ns1", leader: "ns1", term: 3, revision: 12, trouble: "", members: [] };
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SHARED_DENIAL } from "../../../../src/base/scope-text.ts";
-import type { EndpointStatus } from "../../../../src/documents/documents.ts";
+import { SHARED_DENIAL } from "../../../../src/base/common/scope-text.ts";
 import { localLosses } from "../../../../src/features/cluster/local-losses.ts";
+import type { EndpointStatus } from "../../../../src/state/documents/documents.ts";
 import { zoneText } from "../../../support/daemon.ts";
 
 const CONFIG = `

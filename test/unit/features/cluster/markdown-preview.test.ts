@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { diffTexts } from "../../../../src/features/cluster/line-diff.ts";
 import { MarkdownPreview, SIZE_MAX } from "../../../../src/features/cluster/markdown-preview.ts";
 import { createFolder } from "../../../support/control.ts";
-import { run } from "../../cli/fake.ts";
-import { clusterOf } from "../../cli/fake-cluster.ts";
+import { run } from "../../app/cli/fake.ts";
+import { clusterOf } from "../../app/cli/fake-cluster.ts";
 
 /** The lines that CommonMark §4.5 reads outside of code blocks. */
 function listProse(markdown: string): string[] {

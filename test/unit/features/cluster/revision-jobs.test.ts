@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { LINES_MAX, revisionJobs } from "../../../../src/features/cluster/revision-jobs.ts";
-import { FILES_FOLDER, treeText } from "../../../../src/revision/revision.ts";
+import { FILES_FOLDER, treeText } from "../../../../src/state/revision/revision.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "azimuth-jobs-"));
 mkdirSync(join(folder, FILES_FOLDER), { recursive: true });

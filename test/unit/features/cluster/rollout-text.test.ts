@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rolloutText } from "../../../../src/features/cluster/rollout-text.ts";
-import type { RolloutDocument } from "../../../../src/revision/documents.ts";
+import type { RolloutDocument } from "../../../../src/state/revision/documents.ts";
 
 const rollout: RolloutDocument = {
   revision: 13,

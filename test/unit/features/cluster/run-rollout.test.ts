@@ -2,9 +2,9 @@
 /** Revisions that are rolled out in stages; `run-fleet.test.ts` has the other commands. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RolloutDocument } from "../../../../src/revision/documents.ts";
-import { run } from "../../cli/fake.ts";
-import { clusterOf, NO_REVIEW, revisionOf } from "../../cli/fake-cluster.ts";
+import type { RolloutDocument } from "../../../../src/state/revision/documents.ts";
+import { run } from "../../app/cli/fake.ts";
+import { clusterOf, NO_REVIEW, revisionOf } from "../../app/cli/fake-cluster.ts";
 
 test("a change goes to some clients first, and is promoted or withdrawn", async () => {
   const cluster = clusterOf(["a"], "b");

@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
-import { DEFAULT_RULES } from "../../../../src/api/access.ts";
-import type { Access } from "../../../../src/api/app.ts";
-import { startApi } from "../../../../src/api/server.ts";
+import { DEFAULT_RULES } from "../../../../src/app/api/access.ts";
+import type { Access } from "../../../../src/app/api/app.ts";
+import { startApi } from "../../../../src/app/api/server.ts";
 import type { ClusterAccess } from "../../../../src/features/cluster/service.ts";
-import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
-import type { ClusterQuestion, ClusterReply } from "../../../../src/revision/documents.ts";
-import { NO_REPORT } from "../../../../src/revision/served.ts";
-import { logOf, view } from "../../api/sample.ts";
-import { type AllActions, run, runnerFor } from "../../cli/fake.ts";
-import { clusterOf, NO_REVIEW } from "../../cli/fake-cluster.ts";
+import { makeSelfSigned } from "../../../../src/runtime/net/self-signed.ts";
+import type { ClusterQuestion, ClusterReply } from "../../../../src/state/revision/documents.ts";
+import { NO_REPORT } from "../../../../src/state/revision/served.ts";
+import { logOf, view } from "../../app/api/sample.ts";
+import { type AllActions, run, runnerFor } from "../../app/cli/fake.ts";
+import { clusterOf, NO_REVIEW } from "../../app/cli/fake-cluster.ts";
 
 test("apply shows the change, asks, and prints where it is in force", async () => {
   const cluster = clusterOf(["a\nb\n"], "a\nc\n");

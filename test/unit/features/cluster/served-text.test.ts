@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { differenceLines, warningLines } from "../../../../src/features/cluster/served-text.ts";
-import type { ClusterDocument, ClusterMember } from "../../../../src/revision/documents.ts";
-import { FEW_COPIES, NO_REPORT } from "../../../../src/revision/served.ts";
+import type { ClusterDocument, ClusterMember } from "../../../../src/state/revision/documents.ts";
+import { FEW_COPIES, NO_REPORT } from "../../../../src/state/revision/served.ts";
 
 const digest = { revision: 3, version: "0.3.0", zones: "", steering: "", maps: "", drains: "" };
 const report = { ...NO_REPORT, digest };

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { composeQuery } from "../../../../src/dns/compose.ts";
-import { nameFromText } from "../../../../src/dns/names.ts";
+import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
+import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import { countQueries, readQueryFile } from "../../../../src/features/compare/query-file.ts";
-import { DNSTAP_CONTENT_TYPE, dnstapMessages } from "../../../../src/telemetry/dnstap.ts";
+import { DNSTAP_CONTENT_TYPE, dnstapMessages } from "../../../../src/runtime/telemetry/dnstap.ts";
 import { createFolder } from "../../../support/control.ts";
 
 function read(t: TestContext, content: Uint8Array | string): string | string[] {

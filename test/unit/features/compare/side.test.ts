@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
-import { Type } from "../../../../src/dns/iana.ts";
+import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { createSampler } from "../../../../src/features/compare/sampler.ts";
 import { createSide, Silent } from "../../../../src/features/compare/side.ts";
 import { freePort } from "../../../support/ports.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "maxmind";
 import { condense } from "../../../../src/features/databases/condense.ts";
-import { walkMmdb } from "../../../../src/mmdb/mmdb.ts";
+import { walkMmdb } from "../../../../src/steering/mmdb/mmdb.ts";
 import { writeMmdb } from "../../../support/steering/mmdb-writer.ts";
 
 test("cities become countries and large states, which another reader finds too", () => {

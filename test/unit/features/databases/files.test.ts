@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { defaultCountryFile } from "../../../../src/base/system/default-country.ts";
 import {
   candidateOf,
   keepPrevious,
@@ -10,8 +11,7 @@ import {
   restorePrevious,
   writeNote,
 } from "../../../../src/features/databases/files.ts";
-import { buildTime } from "../../../../src/mmdb/build-time.ts";
-import { defaultCountryFile } from "../../../../src/system/default-country.ts";
+import { buildTime } from "../../../../src/steering/mmdb/build-time.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("the previous version is kept, and two rollbacks are none", (t) => {

@@ -7,13 +7,13 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import type { DatabaseConfig } from "../../../../src/config/node/databases.ts";
 import { candidateOf, readNote } from "../../../../src/features/databases/files.ts";
 import {
   putDatabase,
   rollbackDatabase,
   updateDatabase,
 } from "../../../../src/features/databases/install.ts";
+import type { DatabaseConfig } from "../../../../src/state/config/node/databases.ts";
 import { countryMmdb } from "../../../support/daemon.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 

@@ -2,10 +2,10 @@
 /** Databases over a real listener: the file that is sent, and what the replies say. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { createApp } from "../../../../src/api/app.ts";
-import type { DatabaseOffer, DatabaseReply } from "../../../../src/documents/databases.ts";
-import { readers } from "../../../../src/http/schemas.ts";
-import { ask, logOf, view } from "../../api/sample.ts";
+import { createApp } from "../../../../src/app/api/app.ts";
+import { readers } from "../../../../src/runtime/http/schemas.ts";
+import type { DatabaseOffer, DatabaseReply } from "../../../../src/state/documents/databases.ts";
+import { ask, logOf, view } from "../../app/api/sample.ts";
 
 const sha256 = "0a".repeat(32);
 const got: (Omit<DatabaseOffer, "content"> & { readonly text: string })[] = [];

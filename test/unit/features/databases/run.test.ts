@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
-import { startApi } from "../../../../src/api/server.ts";
-import type { DatabaseReply, DatabaseStatus } from "../../../../src/documents/databases.ts";
+import { startApi } from "../../../../src/app/api/server.ts";
 import type { DatabaseRequest } from "../../../../src/features/databases/install.ts";
-import { logOf, view } from "../../api/sample.ts";
-import { run } from "../../cli/fake.ts";
+import type { DatabaseReply, DatabaseStatus } from "../../../../src/state/documents/databases.ts";
+import { logOf, view } from "../../app/api/sample.ts";
+import { run } from "../../app/cli/fake.ts";
 
 const here = { folder: "/here", exists: () => true };
 const city: DatabaseStatus = {

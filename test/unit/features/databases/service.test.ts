@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NOTHING_NOTED, writeNote } from "../../../../src/features/databases/files.ts";
 import { createDatabases, nextPollAt } from "../../../../src/features/databases/service.ts";
-import type { LastGood } from "../../../../src/threads/messages.ts";
+import type { LastGood } from "../../../../src/runtime/threads/messages.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const HOUR = 3_600_000;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { DatabaseConfig } from "../../../../src/config/node/databases.ts";
 import { readNote } from "../../../../src/features/databases/files.ts";
 import { startDatabaseThread } from "../../../../src/features/databases/thread.ts";
+import type { DatabaseConfig } from "../../../../src/state/config/node/databases.ts";
 import { createSite } from "../../../support/daemon.ts";
 
 async function update(t: TestContext, program: string, deadlineMs?: number) {

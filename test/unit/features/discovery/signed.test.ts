@@ -5,7 +5,7 @@ import {
   createSignedKeeper,
   zonesWithOtherPools,
 } from "../../../../src/features/discovery/signed.ts";
-import { served } from "../../../../src/planning/state.ts";
+import { served } from "../../../../src/steering/planning/state.ts";
 import { createChangeWorld } from "../../../support/change-world.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 

@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OTHER_ZONES_SCOPE, openKeyBook } from "../../../../src/features/dnssec/key-book.ts";
-import type { Host } from "../../../../src/service-host/service.ts";
-import { firstState } from "../../../../src/sign/key-state.ts";
-import { keyRowWrite, keyScope } from "../../../../src/store/key-rows.ts";
-import { servingOf } from "../../../../src/store/progress.ts";
-import { openStoreReader } from "../../../../src/store/reader.ts";
-import type { Row } from "../../../../src/store/transaction.ts";
+import type { Host } from "../../../../src/reconciler/service-host/service.ts";
+import { firstState } from "../../../../src/serving/sign/key-state.ts";
+import { keyRowWrite, keyScope } from "../../../../src/state/store/key-rows.ts";
+import { servingOf } from "../../../../src/state/store/progress.ts";
+import { openStoreReader } from "../../../../src/state/store/reader.ts";
+import type { Row } from "../../../../src/state/store/transaction.ts";
 import { modelKey, POLICY, START } from "../../../support/dnssec/key-world.ts";
 
 test("a report stays short, and never claims a step that is not served", () => {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Fault } from "../../../../src/base/faults.ts";
+import type { Fault } from "../../../../src/base/common/faults.ts";
 import {
   createOrders,
   FIRST_KEYS_MS,
   KEYS_PATIENCE_MS,
 } from "../../../../src/features/dnssec/orders.ts";
-import type { KeyState } from "../../../../src/sign/key-state.ts";
+import type { KeyState } from "../../../../src/serving/sign/key-state.ts";
 import { DAY, faultOf, NOW, PLAIN_ZONE, STATE, ZONE } from "./sample.ts";
 
 function createWorld() {

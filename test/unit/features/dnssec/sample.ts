@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A signed zone for the tests of this folder. */
-import { type Fault, type FaultKey, fault } from "../../../../src/base/faults.ts";
-import { generateKey } from "../../../../src/keys/key-pair.ts";
-import { DEFAULT_SIGNING } from "../../../../src/resource/signing.ts";
-import type { Zone } from "../../../../src/resource/types.ts";
-import { FLAGS_KSK } from "../../../../src/sign/key-records.ts";
-import { firstState } from "../../../../src/sign/key-state.ts";
+import { type Fault, type FaultKey, fault } from "../../../../src/base/common/faults.ts";
+import { generateKey } from "../../../../src/runtime/keys/key-pair.ts";
+import { FLAGS_KSK } from "../../../../src/serving/sign/key-records.ts";
+import { firstState } from "../../../../src/serving/sign/key-state.ts";
+import { DEFAULT_SIGNING } from "../../../../src/steering/resource/signing.ts";
+import type { Zone } from "../../../../src/steering/resource/types.ts";
 
 export const DAY = 86_400;
 /** 2027-01-15T08:00:00Z */

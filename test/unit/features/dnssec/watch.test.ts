@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { dnssecFamilies, zoneWarnings } from "../../../../src/features/dnssec/reports.ts";
 import type { ZoneFacts } from "../../../../src/features/dnssec/standing.ts";
 import { createWatch } from "../../../../src/features/dnssec/watch.ts";
-import { exposition } from "../../../../src/telemetry/metrics.ts";
-import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
+import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
+import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 import { DAY, faultOf, NOW, PLAIN_ZONE, STATE, ZONE } from "./sample.ts";
 
 function createWorld(apexes = [ZONE.apex], validityDays = 14) {

@@ -2,12 +2,12 @@
 /** Verbs about endpoints in and out of service, against the real API behind a real socket. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import type { ForcedReply } from "../../../../src/documents/documents.ts";
 import { commands } from "../../../../src/features/drain/commands.ts";
-import type { ForcedRequest } from "../../../../src/planning/forced-order.ts";
-import { forcedActions } from "../../../../src/planning/forced-order.ts";
-import { drained, view } from "../../api/sample.ts";
-import { run as runLine, runnerFor, serveView } from "../../cli/fake.ts";
+import type { ForcedReply } from "../../../../src/state/documents/documents.ts";
+import type { ForcedRequest } from "../../../../src/steering/planning/forced-order.ts";
+import { forcedActions } from "../../../../src/steering/planning/forced-order.ts";
+import { drained, view } from "../../app/api/sample.ts";
+import { run as runLine, runnerFor, serveView } from "../../app/cli/fake.ts";
 
 let asked: ForcedRequest | null = null;
 let reply: ForcedReply | null = null;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EndpointStatus } from "../../../../src/documents/documents.ts";
 import { loadLines, unknownLoadLines } from "../../../../src/features/drain/load-text.ts";
+import type { EndpointStatus } from "../../../../src/state/documents/documents.ts";
 
 const endpoint = (name: string, load: EndpointStatus["load"]): EndpointStatus => ({
   endpoint: name,

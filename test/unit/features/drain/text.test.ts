@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EndpointStatus } from "../../../../src/documents/documents.ts";
 import {
   endpointsListText,
   endpointsText,
@@ -11,7 +10,8 @@ import {
   summaryText,
   whyText,
 } from "../../../../src/features/drain/text.ts";
-import { drained, view } from "../../api/sample.ts";
+import type { EndpointStatus } from "../../../../src/state/documents/documents.ts";
+import { drained, view } from "../../app/api/sample.ts";
 
 const NOW = Date.UTC(2026, 10, 22, 10, 1);
 const lines = (...list: readonly string[]) => [...list, ""].join("\n");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findNames, type NamesQuery } from "../../../../src/features/explain/names.ts";
-import { packedNames } from "../../../../src/resource/steered-names.ts";
+import { packedNames } from "../../../../src/steering/resource/steered-names.ts";
 
 const row = (owner: string, policy: string) => ({ owner, types: ["A"], policy });
 const many = Array.from({ length: 3000 }, (_, i) => row(`n${i}.b.`, i === 2500 ? "rare" : "www"));

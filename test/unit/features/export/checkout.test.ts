@@ -4,12 +4,12 @@ import { existsSync, readdirSync, readFileSync, symlinkSync, unlinkSync } from "
 import { join } from "node:path";
 import { test } from "node:test";
 import { sharedFiles } from "../../../../src/cluster/client.ts";
-import { withCheckoutLine } from "../../../../src/config/checkout.ts";
 import { saveDownload } from "../../../../src/features/export/download.ts";
 import { exportFiles } from "../../../../src/features/export/export.ts";
 import { writeExport } from "../../../../src/features/export/folder.ts";
-import { loadedText, treeText } from "../../../../src/revision/revision.ts";
-import { chooseServerConfig } from "../../../../src/terminal/config-path.ts";
+import { chooseServerConfig } from "../../../../src/runtime/terminal/config-path.ts";
+import { withCheckoutLine } from "../../../../src/state/config/checkout.ts";
+import { loadedText, treeText } from "../../../../src/state/revision/revision.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const ZONE = "$TTL 60\n@ SOA ns.invalid. a 1 60 60 600 60\n@ NS ns.invalid.\n";

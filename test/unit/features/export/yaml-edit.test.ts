@@ -2,9 +2,9 @@
 /** Edits of a YAML text that keep its comments. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseYaml } from "../../../../src/config/yaml.ts";
 import { editYaml } from "../../../../src/features/export/yaml-edit.ts";
-import { mergePatch, type Written } from "../../../../src/resource/written.ts";
+import { parseYaml } from "../../../../src/state/config/yaml.ts";
+import { mergePatch, type Written } from "../../../../src/steering/resource/written.ts";
 
 const TEXT = `# Head
 b: &usual

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { Impact } from "../../../../src/documents/documents.ts";
 import { jobOf } from "../../../../src/features/impact/job.ts";
 import { predict } from "../../../../src/features/impact/predict.ts";
 import { impactText } from "../../../../src/features/impact/text.ts";
-import { destinationsOf } from "../../../../src/planning/destinations.ts";
-import { decideForced } from "../../../../src/planning/forced-order.ts";
-import { createCore, step } from "../../../../src/reconcile/core.ts";
+import { createCore, step } from "../../../../src/reconciler/core/core.ts";
+import type { Impact } from "../../../../src/state/documents/documents.ts";
+import { destinationsOf } from "../../../../src/steering/planning/destinations.ts";
+import { decideForced } from "../../../../src/steering/planning/forced-order.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 import { countryMmdb } from "../../../support/daemon.ts";
 

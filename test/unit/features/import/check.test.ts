@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import type { Terminal } from "../../../../src/terminal/terminal.ts";
+import type { Terminal } from "../../../../src/runtime/terminal/terminal.ts";
 import { createSite, zoneText } from "../../../support/daemon.ts";
 import { runVerb, runVerbAt } from "../../../support/verbs.ts";
 

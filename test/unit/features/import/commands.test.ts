@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { run } from "../../cli/fake.ts";
+import { run } from "../../app/cli/fake.ts";
 
 test("import prints the configuration apart from what it lacks", async () => {
   const usual = await run("import bind named.conf");

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { loadConfig } from "../../../../src/config/load.ts";
 import { type ImportSource, importConfig } from "../../../../src/features/import/offline.ts";
+import { loadConfig } from "../../../../src/state/config/load.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const SECRET = "MTIzNDU2Nzg5MDEyMzQ1Njc4OTA=";

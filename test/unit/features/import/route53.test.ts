@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { loadConfig } from "../../../../src/config/load.ts";
-import { expandPools } from "../../../../src/discovery/pools.ts";
 import { trySteered } from "../../../../src/features/what-if/trial.ts";
-import { namesIn } from "../../../../src/resource/steered-names.ts";
+import { loadConfig } from "../../../../src/state/config/load.ts";
+import { expandPools } from "../../../../src/steering/discovery/pools.ts";
+import { namesIn } from "../../../../src/steering/resource/steered-names.ts";
 import { createSite } from "../../../support/daemon.ts";
 import { runVerb } from "../../../support/verbs.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { view } from "../../api/sample.ts";
-import { runnerFor } from "../../cli/fake.ts";
+import { view } from "../../app/api/sample.ts";
+import { runnerFor } from "../../app/cli/fake.ts";
 
 test("relearn sends its choice, and prints what was forgotten and who has not confirmed", async (t) => {
   const result = { map: "world", region: "EU/DE", pop: "ams", source: "agents", ms: 12 };

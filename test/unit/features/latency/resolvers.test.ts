@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { createResolverService, listText } from "../../../../src/features/latency/resolvers.ts";
-import { compileAll } from "../../../../src/offline/compiled.ts";
-import { createLog } from "../../../../src/telemetry/log.ts";
+import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
+import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 
 test("what browsers show becomes the list of the map, which is compiled again", (t) => {

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createLatencyService } from "../../../../src/features/latency/service.ts";
-import { compileAll } from "../../../../src/offline/compiled.ts";
-import { createLog } from "../../../../src/telemetry/log.ts";
+import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
+import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { countryMmdb, createSite, zoneText } from "../../../support/daemon.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HIDDEN_ID } from "../../../../src/base/alias-id.ts";
+import { HIDDEN_ID } from "../../../../src/base/common/alias-id.ts";
 import { createUserLocator } from "../../../../src/features/latency/users.ts";
-import { compileAll } from "../../../../src/offline/compiled.ts";
+import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 
 test("a user has a region in each map, and shares a number with neighbours alone", (t) => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { routes } from "../../../../src/features/measuring/routes.ts";
-import { view } from "../../api/sample.ts";
+import { view } from "../../app/api/sample.ts";
 
 async function report(client: string, latencies: unknown, name?: string): Promise<number> {
   const row = routes.find(({ id }) => id === "reportLatencies")!;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createOtlpService } from "../../../../src/features/opentelemetry/service.ts";
-import { exposition } from "../../../../src/telemetry/metrics.ts";
+import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
 import { until } from "../../../support/daemon.ts";
 import { gauge } from "../../../support/families.ts";
 import { startReceiver } from "../../../support/receiver.ts";

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { counterBlock } from "../../../../src/dataplane/memory.ts";
-import { createSampler } from "../../../../src/dataplane/overload.ts";
-import { nameFromText } from "../../../../src/dns/names.ts";
+import { COUNTER_QUERIES_UDP } from "../../../../src/base/layout/gen/counters.ts";
+import * as slot from "../../../../src/base/layout/gen/slab.ts";
+import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import { KEPT_MAX, watchBusiest } from "../../../../src/features/overload/busiest.ts";
-import { COUNTER_QUERIES_UDP } from "../../../../src/layout/gen/counters.ts";
-import * as slot from "../../../../src/layout/gen/slab.ts";
-import { tableViews } from "../../../../src/table/reader.ts";
+import { counterBlock } from "../../../../src/runtime/dataplane/memory.ts";
+import { createSampler } from "../../../../src/runtime/dataplane/overload.ts";
+import { tableViews } from "../../../../src/serving/table/reader.ts";
 import { createWorld } from "../../../support/world.ts";
 
 const ZONE = "@ 300 SOA ns.example.net. hostmaster 1 7200 1800 259200 120\n@ NS ns.example.net.\n";

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nameFromText } from "../../../../src/dns/names.ts";
+import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import {
   causesOf,
   createSampleReader,
   NAMED_MAX,
 } from "../../../../src/features/overload/causes.ts";
 import { networksOf } from "../../../../src/features/overload/networks.ts";
-import { currentRoot } from "../../../../src/table/publish.ts";
+import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { createWorld } from "../../../support/world.ts";
 
 const many = (length: number, zone: (i: number) => string, address: (i: number) => string) =>

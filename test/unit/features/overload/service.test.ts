@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { overloadFields } from "../../../../src/config/node/schema-overload.ts";
-import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { OVERLOAD_HEAD_HAS_PRIORITY } from "../../../../src/base/layout/gen/overload.ts";
 import { createOverloadService } from "../../../../src/features/overload/service.ts";
-import { OVERLOAD_HEAD_HAS_PRIORITY } from "../../../../src/layout/gen/overload.ts";
-import type { Host } from "../../../../src/service-host/service.ts";
-import { exposition } from "../../../../src/telemetry/metrics.ts";
-import type { LastGood } from "../../../../src/threads/messages.ts";
+import type { Host } from "../../../../src/reconciler/service-host/service.ts";
+import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
+import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
+import type { LastGood } from "../../../../src/runtime/threads/messages.ts";
+import { overloadFields } from "../../../../src/state/config/node/schema-overload.ts";
 import { createFolder } from "../../../support/control.ts";
 import { putQueries } from "../../../support/kernel/samples.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { CALM_MS, watchOverload } from "../../../../src/features/overload/watch.ts";
+import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
 import { putQueries } from "../../../support/kernel/samples.ts";
 
 test("an overload lasts from a drop until it is calm, and has the queries of its threads", () => {

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createTally, mergeTally, tallyOf } from "../../../../src/cluster/survey/tally.ts";
-import type { HistoryQuestion } from "../../../../src/documents/survey.ts";
 import {
   createClusterHistory,
   sumsOfHistory,
 } from "../../../../src/features/overview/cluster-history.ts";
-import { createHistory, type History } from "../../../../src/telemetry/history.ts";
+import { createHistory, type History } from "../../../../src/runtime/telemetry/history.ts";
+import type { HistoryQuestion } from "../../../../src/state/documents/survey.ts";
 
 const START = Date.UTC(2027, 0, 1);
 const MINUTE = 60_000;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { columnsOf } from "../../../../src/features/overview/columns.ts";
 import { pointsOf } from "../../../../src/features/overview/saved-history.ts";
-import { createHistory, type History } from "../../../../src/telemetry/history.ts";
+import { createHistory, type History } from "../../../../src/runtime/telemetry/history.ts";
 
 /** Six answers a second: three of fra, two of iad, one of gru. */
 function run(history: History, fromSecs: number, toSecs: number, stepSecs = 10): History {

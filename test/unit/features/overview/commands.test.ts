@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { runProgram } from "../../../../src/cli/program.ts";
-import type { Screen } from "../../../../src/terminal/screen.ts";
-import { view } from "../../api/sample.ts";
-import { fakeActions, fakeTerminal, run, serveView } from "../../cli/fake.ts";
+import { runProgram } from "../../../../src/app/cli/program.ts";
+import type { Screen } from "../../../../src/runtime/terminal/screen.ts";
+import { view } from "../../app/api/sample.ts";
+import { fakeActions, fakeTerminal, run, serveView } from "../../app/cli/fake.ts";
 
 async function served(t: TestContext, given = view()) {
   const server = await serveView(given);

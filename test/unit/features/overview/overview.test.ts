@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createOverview } from "../../../../src/features/overview/overview.ts";
-import { createCore } from "../../../../src/reconcile/core.ts";
+import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("POPs with health, load and traffic", (t) => {

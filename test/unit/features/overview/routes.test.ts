@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createApp } from "../../../../src/api/app.ts";
-import { logOf, view } from "../../api/sample.ts";
+import { createApp } from "../../../../src/app/api/app.ts";
+import { logOf, view } from "../../app/api/sample.ts";
 
 test("POPs, destinations and rates", async (t) => {
   const app = createApp({ view: view(), log: logOf(), address: "127.0.0.1" });

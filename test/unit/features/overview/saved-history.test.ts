@@ -8,7 +8,7 @@ import {
   createSavedHistory,
   readHistory,
 } from "../../../../src/features/overview/saved-history.ts";
-import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
+import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 
 test("the next run goes on with the history of the last one", async (t) => {
   const stateFolder = mkdtempSync(join(tmpdir(), "azimuth-history-"));

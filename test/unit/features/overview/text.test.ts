@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Top, topText } from "../../../../src/features/overview/text.ts";
-import { view } from "../../api/sample.ts";
+import { view } from "../../app/api/sample.ts";
 
 const v = view();
 const [pop] = v.pops();

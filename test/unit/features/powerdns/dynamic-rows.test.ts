@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isLimitedEndpoint } from "../../../../src/base/limited-endpoint.ts";
+import { isLimitedEndpoint } from "../../../../src/base/common/limited-endpoint.ts";
 import { type DynamicRecord, readDynamic } from "../../../../src/features/powerdns/dynamic.ts";
 import {
   dynamicRows,
@@ -9,7 +9,7 @@ import {
   policyIdOf,
   type Surroundings,
 } from "../../../../src/features/powerdns/dynamic-rows.ts";
-import { idField } from "../../../../src/resource/fields.ts";
+import { idField } from "../../../../src/steering/resource/fields.ts";
 import { dynamicContent, poolOf } from "../../../support/migration/powerdns-client.ts";
 
 const PLAIN: Surroundings = { database: { country: "default" }, hasProbe: false };

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { Row } from "../../../../src/features/powerdns/dynamic-rows.ts";
 import { SharedMaps, type WrittenMap } from "../../../../src/features/powerdns/shared-maps.ts";
-import { covers, type Prefix, parsePrefix } from "../../../../src/geo/prefix.ts";
+import { covers, type Prefix, parsePrefix } from "../../../../src/steering/geo/prefix.ts";
 
 /** The stored rows, changed one request at a time. A record is its subnets, and each has a pool of its own name. */
 function createRows() {

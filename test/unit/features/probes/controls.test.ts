@@ -2,9 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createProber } from "../../../../src/features/probes/rounds.ts";
-import type { ControlTarget, ProberReport, ProbeTarget } from "../../../../src/health/types.ts";
-import type { ProbeResult } from "../../../../src/plugins/probe.ts";
-import { target } from "../../plugins/servers.ts";
+import type {
+  ControlTarget,
+  ProberReport,
+  ProbeTarget,
+} from "../../../../src/steering/health/types.ts";
+import type { ProbeResult } from "../../../../src/steering/plugins/probe.ts";
+import { target } from "../../steering/plugins/servers.ts";
 
 const PASS: ProbeResult = {
   ...{ passed: true, rttMs: 3, reason: "ok", abstained: false, noWayOut: false },

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readDelays, writeDelays } from "../../../../src/features/probes/delays-file.ts";
-import type { EndpointDelays } from "../../../../src/health/delay.ts";
+import type { EndpointDelays } from "../../../../src/steering/health/delay.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const NOON = Date.UTC(2026, 10, 22, 12);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createHistory } from "../../../../src/features/probes/history.ts";
-import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
+import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 
 test("the states of an endpoint, over a restart", () => {
   const ring = createTransitionRing();

@@ -4,7 +4,7 @@ import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { readLearned, writeLearned } from "../../../../src/features/probes/learned-file.ts";
-import type { Learned } from "../../../../src/planning/learned.ts";
+import type { Learned } from "../../../../src/steering/planning/learned.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const shares = [{ group: 0, part: 1 }];

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { endpointFamilies } from "../../../../src/features/probes/metrics.ts";
-import { targetList } from "../../../../src/health/agree.ts";
-import type { ForcedState } from "../../../../src/health/verdict.ts";
-import { createCore, step } from "../../../../src/reconcile/core.ts";
-import { exposition } from "../../../../src/telemetry/metrics.ts";
+import { createCore, step } from "../../../../src/reconciler/core/core.ts";
+import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
+import { targetList } from "../../../../src/steering/health/agree.ts";
+import type { ForcedState } from "../../../../src/steering/health/verdict.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("one series for each status, a forced state without its text, the worst probe", (t) => {

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createObserved } from "../../../../src/features/probes/observed.ts";
-import { planTargets } from "../../../../src/health/targets.ts";
-import { target } from "../../plugins/servers.ts";
+import { planTargets } from "../../../../src/steering/health/targets.ts";
+import { target } from "../../steering/plugins/servers.ts";
 
 test("results give transitions and metrics, survive a new plan, and expire", () => {
   const endpoint = {

@@ -8,10 +8,10 @@ import {
   RETRY_GAP_MIN_MS,
   retryGapMs,
 } from "../../../../src/features/probes/rounds.ts";
-import { RETRY_GAP_MAX_MS } from "../../../../src/health/track.ts";
-import type { Outcome, ProberReport, ProbeTarget } from "../../../../src/health/types.ts";
-import type { ProbeResult } from "../../../../src/plugins/probe.ts";
-import { target } from "../../plugins/servers.ts";
+import { RETRY_GAP_MAX_MS } from "../../../../src/steering/health/track.ts";
+import type { Outcome, ProberReport, ProbeTarget } from "../../../../src/steering/health/types.ts";
+import type { ProbeResult } from "../../../../src/steering/plugins/probe.ts";
+import { target } from "../../steering/plugins/servers.ts";
 
 const PASS: ProbeResult = {
   passed: true,

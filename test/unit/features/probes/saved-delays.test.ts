@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { readDelays } from "../../../../src/features/probes/delays-file.ts";
 import { createSavedDelays } from "../../../../src/features/probes/saved-delays.ts";
-import type { EndpointDelays } from "../../../../src/health/delay.ts";
-import { createCore, step } from "../../../../src/reconcile/core.ts";
-import type { ControlEvent } from "../../../../src/reconcile/event.ts";
-import { createLog } from "../../../../src/telemetry/log.ts";
+import { createCore, step } from "../../../../src/reconciler/core/core.ts";
+import type { ControlEvent } from "../../../../src/reconciler/core/event.ts";
+import { createLog } from "../../../../src/runtime/telemetry/log.ts";
+import type { EndpointDelays } from "../../../../src/steering/health/delay.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const OUT = new Map<string, EndpointDelays>([

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { readHealth } from "../../../../src/features/probes/health-file.ts";
 import { createSavedHealth } from "../../../../src/features/probes/saved-health.ts";
-import { createCore, step } from "../../../../src/reconcile/core.ts";
-import { createLog } from "../../../../src/telemetry/log.ts";
+import { createCore, step } from "../../../../src/reconciler/core/core.ts";
+import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("what changes is written once a second, also after the disk has refused", (t) => {

@@ -4,8 +4,8 @@ import { mkdirSync, readdirSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createSavedLearned } from "../../../../src/features/probes/saved-learned.ts";
-import { createCore } from "../../../../src/reconcile/core.ts";
-import type { Log } from "../../../../src/telemetry/log.ts";
+import { createCore } from "../../../../src/reconciler/core/core.ts";
+import type { Log } from "../../../../src/runtime/telemetry/log.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createProbeWatch, stateOf } from "../../../../src/features/probes/watch.ts";
-import type { CertificateDates, ProberStats } from "../../../../src/health/types.ts";
-import { createCore, step } from "../../../../src/reconcile/core.ts";
-import { exposition } from "../../../../src/telemetry/metrics.ts";
-import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
+import { createCore, step } from "../../../../src/reconciler/core/core.ts";
+import { exposition } from "../../../../src/runtime/telemetry/metrics.ts";
+import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
+import type { CertificateDates, ProberStats } from "../../../../src/steering/health/types.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 
 const DAY_SECS = 86_400;

@@ -6,17 +6,17 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { makeBackup } from "../../../../src/features/recovery/backup.ts";
 import { type RestoreOptions, restoreBackup } from "../../../../src/features/recovery/restore.ts";
-import { readKey, retireKey, writeKey } from "../../../../src/keys/key-folder.ts";
-import { generateKey } from "../../../../src/keys/key-pair.ts";
-import { DEFAULT_SIGNING } from "../../../../src/resource/signing.ts";
-import { firstState } from "../../../../src/sign/key-state.ts";
-import { keyRowWrite } from "../../../../src/store/key-rows.ts";
-import { openStoreReader } from "../../../../src/store/reader.ts";
-import { openStoreWriter } from "../../../../src/store/writer.ts";
-import { claimFolder } from "../../../../src/threads/claim.ts";
+import { readKey, retireKey, writeKey } from "../../../../src/runtime/keys/key-folder.ts";
+import { generateKey } from "../../../../src/runtime/keys/key-pair.ts";
+import { claimFolder } from "../../../../src/runtime/threads/claim.ts";
+import { firstState } from "../../../../src/serving/sign/key-state.ts";
+import { keyRowWrite } from "../../../../src/state/store/key-rows.ts";
+import { openStoreReader } from "../../../../src/state/store/reader.ts";
+import { openStoreWriter } from "../../../../src/state/store/writer.ts";
+import { DEFAULT_SIGNING } from "../../../../src/steering/resource/signing.ts";
 import { createFolder } from "../../../support/control.ts";
 import { createSite, zoneText } from "../../../support/daemon.ts";
-import { put } from "../../store/support.ts";
+import { put } from "../../state/store/support.ts";
 
 async function setUp(t: TestContext) {
   const elsewhere = createFolder(t);

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfig } from "../../../../src/config/load.ts";
 import { planSerials } from "../../../../src/features/recovery/serials.ts";
-import { raiseSerials } from "../../../../src/store/raise-serials.ts";
-import { NO_FILE } from "../../../../src/store/zone-rows.ts";
+import { loadConfig } from "../../../../src/state/config/load.ts";
+import { raiseSerials } from "../../../../src/state/store/raise-serials.ts";
+import { NO_FILE } from "../../../../src/state/store/zone-rows.ts";
 import { createSite, zoneText } from "../../../support/daemon.ts";
 import { freePort } from "../../../support/ports.ts";
 

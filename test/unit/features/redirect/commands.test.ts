@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { view } from "../../api/sample.ts";
-import { runnerFor } from "../../cli/fake.ts";
+import { view } from "../../app/api/sample.ts";
+import { runnerFor } from "../../app/cli/fake.ts";
 
 test("select prints the endpoints of a client, and fails for a name that is not steered", async (t) => {
   const run = await runnerFor(t, view());

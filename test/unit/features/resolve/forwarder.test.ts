@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { answer } from "../../../../src/answer/answer.ts";
-import { observeSettings } from "../../../../src/answer/settings.ts";
-import type { TransferWanted, WantedZone } from "../../../../src/dataplane/transfer-link.ts";
-import { composeQuery } from "../../../../src/dns/compose.ts";
-import type { Message } from "../../../../src/dns/message.ts";
+import { PACKET_SLOT_NOW_MS } from "../../../../src/base/layout/gen/slab.ts";
+import { monotonicMs } from "../../../../src/base/system/clock.ts";
+import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
+import type { Message } from "../../../../src/dns/protocol/message.ts";
 import { createForwarder } from "../../../../src/features/resolve/forwarder.ts";
-import { PACKET_SLOT_NOW_MS } from "../../../../src/layout/gen/slab.ts";
-import type { ServerAddress } from "../../../../src/resource/server-address.ts";
-import type { AccessRule } from "../../../../src/resource/types.ts";
-import { monotonicMs } from "../../../../src/system/clock.ts";
-import type { TransferContext } from "../../../../src/threads/transfer/context.ts";
-import { type Asked, refusal } from "../../../../src/threads/transfer/requests.ts";
+import type {
+  TransferWanted,
+  WantedZone,
+} from "../../../../src/runtime/dataplane/transfer-link.ts";
+import type { TransferContext } from "../../../../src/runtime/threads/transfer/context.ts";
+import { type Asked, refusal } from "../../../../src/runtime/threads/transfer/requests.ts";
+import { answer } from "../../../../src/serving/answer/answer.ts";
+import { observeSettings } from "../../../../src/serving/answer/settings.ts";
+import type { ServerAddress } from "../../../../src/steering/resource/server-address.ts";
+import type { AccessRule } from "../../../../src/steering/resource/types.ts";
 import { until } from "../../../support/daemon.ts";
 import { parse } from "../../../support/daemon-client.ts";
 import { forwardingWorld } from "../../../support/kernel/forwarding.ts";

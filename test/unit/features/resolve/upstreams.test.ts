@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TransferReport, TransferWanted } from "../../../../src/dataplane/transfer-link.ts";
-import { Class, Type } from "../../../../src/dns/iana.ts";
-import { nameFromText } from "../../../../src/dns/names.ts";
-import type { UpstreamStatus } from "../../../../src/documents/upstreams.ts";
+import { Class, Type } from "../../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import { createUpstreams } from "../../../../src/features/resolve/upstreams.ts";
-import { firstAnswer } from "../../../../src/net/upstream.ts";
-import type { Log } from "../../../../src/telemetry/log.ts";
+import type {
+  TransferReport,
+  TransferWanted,
+} from "../../../../src/runtime/dataplane/transfer-link.ts";
+import { firstAnswer } from "../../../../src/runtime/net/upstream.ts";
+import type { Log } from "../../../../src/runtime/telemetry/log.ts";
+import type { UpstreamStatus } from "../../../../src/state/documents/upstreams.ts";
 import { addressAnswer, startUpstream } from "../../../support/peers/upstreams.ts";
 import { freePort } from "../../../support/ports.ts";
 import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { refuseRequests } from "../../../../src/features/resources/guards.ts";
-import type { Endpoint, Pool } from "../../../../src/resource/types.ts";
-import { target } from "../../plugins/servers.ts";
+import type { Endpoint, Pool } from "../../../../src/steering/resource/types.ts";
+import { target } from "../../steering/plugins/servers.ts";
 
 const secrets = [{ header: "x-key", file: "/key", written: "key" }];
 const probes = [

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { joinRows } from "../../../../src/features/resources/join.ts";
-import { createCore } from "../../../../src/reconcile/core.ts";
-import { changeOf, createWorld } from "../../resource/overlay/support.ts";
+import { createCore } from "../../../../src/reconciler/core/core.ts";
+import { changeOf, createWorld } from "../../steering/resource/overlay/support.ts";
 
 type World = ReturnType<typeof createWorld>;
 

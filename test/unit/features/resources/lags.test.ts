@@ -2,7 +2,7 @@
 /** A change of steering counts as served only when the table has it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fault } from "../../../../src/base/faults.ts";
+import { fault } from "../../../../src/base/common/faults.ts";
 import {
   narrowed,
   readReport,
@@ -10,15 +10,15 @@ import {
   unservedFollowers,
 } from "../../../../src/cluster/publish/follower-progress.ts";
 import { SteeringLags } from "../../../../src/features/resources/lags.ts";
-import { createCore } from "../../../../src/reconcile/core.ts";
-import { createServingView } from "../../../../src/reconcile/serving.ts";
-import { putZone } from "../../../../src/reconcile/zone-table.ts";
+import { createCore } from "../../../../src/reconciler/core/core.ts";
+import { createServingView } from "../../../../src/reconciler/core/serving.ts";
+import { putZone } from "../../../../src/reconciler/core/zone-table.ts";
 import {
   NO_PROGRESS,
   STEERING_WAIT_MS,
   servedUpTo,
   servingOf,
-} from "../../../../src/store/progress.ts";
+} from "../../../../src/state/store/progress.ts";
 
 const fitting = () => ({ suspended: new Map(), early: [] });
 const lag = (since: number, reason?: string) => [

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { listReply } from "../../../../src/features/resources/list.ts";
-import { zoneAt } from "../../../../src/resource/changes.ts";
-import { withCombined } from "../../../../src/resource/overlay/combine.ts";
-import { namesIn } from "../../../../src/resource/steered-names.ts";
-import { changeOf, createWorld } from "../../resource/overlay/support.ts";
+import { zoneAt } from "../../../../src/steering/resource/changes.ts";
+import { withCombined } from "../../../../src/steering/resource/overlay/combine.ts";
+import { namesIn } from "../../../../src/steering/resource/steered-names.ts";
+import { changeOf, createWorld } from "../../steering/resource/overlay/support.ts";
 
 const labels = (prefix: string, count: number) =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}`);

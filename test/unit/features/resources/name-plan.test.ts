@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openGazetteer } from "../../../../src/features/resources/gazetteer.ts";
 import { changesOf, wishOf } from "../../../../src/features/resources/name-plan.ts";
-import { ID_PATTERN } from "../../../../src/resource/decode/decode.ts";
-import { NO_SECTIONS, withValues } from "../../../../src/resource/overlay/view.ts";
+import { ID_PATTERN } from "../../../../src/steering/resource/decode/decode.ts";
+import { NO_SECTIONS, withValues } from "../../../../src/steering/resource/overlay/view.ts";
 
 const gazetteer = await openGazetteer();
 const titlesOf = (text: string) => gazetteer.named(text).map(({ title }) => title);

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ChangeOptions, ResourceChange } from "../../../../src/features/resources/types.ts";
-import { changeOf, createWorld } from "../../resource/overlay/support.ts";
-import { createStore } from "../../store/support.ts";
+import { createStore } from "../../state/store/support.ts";
+import { changeOf, createWorld } from "../../steering/resource/overlay/support.ts";
 
 function refusalOf(
   world: ReturnType<typeof createWorld>,

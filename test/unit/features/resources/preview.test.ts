@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { previewRevision } from "../../../../src/features/resources/preview.ts";
-import { viewOfFiles } from "../../../../src/resource/overlay/view.ts";
-import { changeOf, createWorld, loadFiles } from "../../resource/overlay/support.ts";
+import { viewOfFiles } from "../../../../src/steering/resource/overlay/view.ts";
+import { changeOf, createWorld, loadFiles } from "../../steering/resource/overlay/support.ts";
 
 test("it names overridden and broken changes, and knows the zones of the API", () => {
   const world = createWorld({ zones: { "api.example": { file: "unused" } } }, 1);

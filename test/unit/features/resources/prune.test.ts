@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { Role } from "../../../../src/documents/roles.ts";
 import { listOrphans } from "../../../../src/features/resources/prune.ts";
+import type { Role } from "../../../../src/state/documents/roles.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 
 const CONFIG = `

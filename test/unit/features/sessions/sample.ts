@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { OidcConfig } from "../../../../src/config/node/api.ts";
+
 import type { NewSession } from "../../../../src/features/sessions/table.ts";
+import type { OidcConfig } from "../../../../src/state/config/node/api.ts";
 
 export const CONFIG: OidcConfig = {
   issuer: "https://id.example.org",

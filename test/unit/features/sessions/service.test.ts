@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addSum, type Sums, sumOf } from "../../../../src/documents/survey.ts";
 import { readPerson } from "../../../../src/features/sessions/claims.ts";
 import { describeSignOut } from "../../../../src/features/sessions/run.ts";
 import { SIGN_OUT_SCOPE, service } from "../../../../src/features/sessions/service.ts";
-import type { Host } from "../../../../src/service-host/service.ts";
-import type { Put } from "../../../../src/store/transaction.ts";
+import type { Host } from "../../../../src/reconciler/service-host/service.ts";
+import { addSum, type Sums, sumOf } from "../../../../src/state/documents/survey.ts";
+import type { Put } from "../../../../src/state/store/transaction.ts";
 import { CONFIG, describeSignIn } from "./sample.ts";
 
 /** Servers that see the same rows. */

@@ -9,7 +9,7 @@ import {
   saveRenumbering,
   warnOfMissingAddresses,
 } from "../../../../src/features/setup/renumber.ts";
-import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
+import { makeSelfSigned } from "../../../../src/runtime/net/self-signed.ts";
 import { createFolder } from "../../../support/control.ts";
 
 async function move(node: object, address: string, from?: string) {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { counterBlock } from "../../../../src/dataplane/memory.ts";
-import { tallyOf } from "../../../../src/dataplane/tallies.ts";
+import { COUNTER_DROPPED_LATE, COUNTER_STEERED } from "../../../../src/base/layout/gen/counters.ts";
 import { createAnswerCounter } from "../../../../src/features/shares/service.ts";
-import { COUNTER_DROPPED_LATE, COUNTER_STEERED } from "../../../../src/layout/gen/counters.ts";
-import { compileAll } from "../../../../src/offline/compiled.ts";
-import { SHARE_STEP_MS } from "../../../../src/planning/shares.ts";
-import { wantedStrategies } from "../../../../src/planning/strategies.ts";
+import { compileAll } from "../../../../src/reconciler/offline/compiled.ts";
+import { counterBlock } from "../../../../src/runtime/dataplane/memory.ts";
+import { tallyOf } from "../../../../src/runtime/dataplane/tallies.ts";
+import { SHARE_STEP_MS } from "../../../../src/steering/planning/shares.ts";
+import { wantedStrategies } from "../../../../src/steering/planning/strategies.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 test("queries that are dropped are an overload for the core; nobody has asked for steered names", (t) => {

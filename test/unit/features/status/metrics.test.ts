@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMemory } from "../../../../src/dataplane/memory.ts";
-import { createTallies } from "../../../../src/dataplane/tallies.ts";
 import { popFamilies } from "../../../../src/features/status/metrics.ts";
+import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
+import { createTallies } from "../../../../src/runtime/dataplane/tallies.ts";
 import { createSite, startTestDaemon, zoneText } from "../../../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../../../support/daemon-client.ts";
 

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { dataWarnings } from "../../../../src/features/status/readiness.ts";
-import { NOTHING_DESIRED } from "../../../../src/planning/state.ts";
-import { createCore } from "../../../../src/reconcile/core.ts";
-import { createZoneTable, putZone } from "../../../../src/reconcile/zone-table.ts";
+import { createCore } from "../../../../src/reconciler/core/core.ts";
+import { createZoneTable, putZone } from "../../../../src/reconciler/core/zone-table.ts";
+import { NOTHING_DESIRED } from "../../../../src/steering/planning/state.ts";
 
 test("after a start, zones of the saved table are warnings until their files are read", () => {
   const zone = (phase: string, inForce: boolean) => ({ phase, inForce, waiting: null, faults: [] });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { faultLine } from "../../../../src/runtime-config/unserved-text.ts";
+import { faultLine } from "../../../../src/reconciler/desired/unserved-text.ts";
 import {
   newCertificate,
   newExpiredCertificate,

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { counterBlock, createMemory } from "../../../../src/dataplane/memory.ts";
-import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../../../src/dataplane/xdp/program.ts";
-import { byInterface, xdpDocument, xdpWarnings } from "../../../../src/features/status/xdp.ts";
 import {
   COUNTER_XDP_ANSWERS,
   COUNTER_XDP_PASSED_NAME,
   COUNTER_XDP_PASSED_OPTION,
-} from "../../../../src/layout/gen/counters.ts";
-import { counterFamilies } from "../../../../src/telemetry/metrics.ts";
+} from "../../../../src/base/layout/gen/counters.ts";
+import { byInterface, xdpDocument, xdpWarnings } from "../../../../src/features/status/xdp.ts";
+import { counterBlock, createMemory } from "../../../../src/runtime/dataplane/memory.ts";
+import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../../../src/runtime/dataplane/xdp/program.ts";
+import { counterFamilies } from "../../../../src/runtime/telemetry/metrics.ts";
 
 test("what was asked for and is not there is a warning", () => {
   const mode = "native" as const;

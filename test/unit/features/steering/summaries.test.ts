@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { policySummaryShape, poolSummaryShape } from "../../../../src/features/steering/schemas.ts";
 import { policySummaries, poolSummaries } from "../../../../src/features/steering/summaries.ts";
-import { createCore } from "../../../../src/reconcile/core.ts";
+import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { drive } from "../../../support/control.ts";
 import { stateOf } from "../../../support/steering/discovery.ts";
 

@@ -4,9 +4,9 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createStrategies } from "../../../../src/features/strategies/service.ts";
-import { createCore, step } from "../../../../src/reconcile/core.ts";
-import type { ControlEvent } from "../../../../src/reconcile/event.ts";
-import { createLog } from "../../../../src/telemetry/log.ts";
+import { createCore, step } from "../../../../src/reconciler/core/core.ts";
+import type { ControlEvent } from "../../../../src/reconciler/core/event.ts";
+import { createLog } from "../../../../src/runtime/telemetry/log.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
+import { APPENDABLE_SIZE_MIN } from "../../../../src/dns/zone/appended.ts";
 import { createSavedZones } from "../../../../src/features/transfers/saved-zones.ts";
-import { APPENDABLE_SIZE_MIN } from "../../../../src/zone/appended.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const times = { refreshSecs: 2, retrySecs: 2, expireSecs: 15 };

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compileZone, type ZoneJob } from "../../../../src/compile/zone.ts";
 import { beginWholeZone } from "../../../../src/features/transfers/whole-zone.ts";
 import { draftInMemory } from "../../../../src/features/transfers/zone-draft.ts";
-import type { TransferContext } from "../../../../src/threads/transfer/context.ts";
+import { compileZone, type ZoneJob } from "../../../../src/reconciler/compile/zone.ts";
+import type { TransferContext } from "../../../../src/runtime/threads/transfer/context.ts";
 import { recordOf, soaLine } from "../../../support/zones/transfers.ts";
 
 const ZONE = { apex: "example.org.", file: "zone" };

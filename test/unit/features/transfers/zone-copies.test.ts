@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createMemory } from "../../../../src/dataplane/memory.ts";
-import { createPublisher, publish } from "../../../../src/dataplane/publisher.ts";
 import { createCopies } from "../../../../src/features/transfers/zone-copies.ts";
-import { currentRoot } from "../../../../src/table/publish.ts";
+import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
+import { createPublisher, publish } from "../../../../src/runtime/dataplane/publisher.ts";
+import { currentRoot } from "../../../../src/serving/table/publish.ts";
 import { until } from "../../../support/daemon.ts";
 import { apexText, builtZone, name } from "../../../support/table/tables.ts";
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Symptom } from "../../../../src/documents/symptom.ts";
-import { troubleKinds } from "../../../../src/documents/trouble-kinds.ts";
 import { troublesText } from "../../../../src/features/troubles/commands.ts";
 import { troublesOf } from "../../../../src/features/troubles/list.ts";
+import type { Symptom } from "../../../../src/state/documents/symptom.ts";
+import { troubleKinds } from "../../../../src/state/documents/trouble-kinds.ts";
 
 const of = (kind: Symptom["kind"], subject = "", more = {}): Symptom => ({
   kind,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Symptom } from "../../../../src/documents/symptom.ts";
 import { createOnsets, type Onset } from "../../../../src/features/troubles/onsets.ts";
+import type { Symptom } from "../../../../src/state/documents/symptom.ts";
 
 const of = (kind: Symptom["kind"], subject = "", more = {}): Symptom => ({
   kind,

@@ -5,9 +5,9 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { noUpgrade, type UpgradeStatus } from "../../../../src/documents/documents.ts";
-import { view } from "../../api/sample.ts";
-import { run as runLine, serveView } from "../../cli/fake.ts";
+import { noUpgrade, type UpgradeStatus } from "../../../../src/state/documents/documents.ts";
+import { view } from "../../app/api/sample.ts";
+import { run as runLine, serveView } from "../../app/cli/fake.ts";
 
 const running: UpgradeStatus = { ...noUpgrade, state: "running", id: "7", from: "0.1.0" };
 const asked: unknown[] = [];

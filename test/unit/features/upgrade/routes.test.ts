@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { noUpgrade, type UpgradeRequest } from "../../../../src/documents/documents.ts";
 import { routes } from "../../../../src/features/upgrade/routes.ts";
-import { view } from "../../api/sample.ts";
+import { noUpgrade, type UpgradeRequest } from "../../../../src/state/documents/documents.ts";
+import { view } from "../../app/api/sample.ts";
 
 const [begin, status] = routes;
 const request = { params: {}, accept: "", caller: "", role: "admin" } as const;

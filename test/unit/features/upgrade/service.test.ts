@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { service } from "../../../../src/features/upgrade/service.ts";
-import type { ControlReport } from "../../../../src/threads/messages.ts";
+import type { ControlReport } from "../../../../src/runtime/threads/messages.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("one upgrade runs at a time, and the main thread gets the order after the reply", (t) => {

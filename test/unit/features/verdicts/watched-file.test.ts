@@ -7,7 +7,7 @@ import {
   EMPTY_SETTLE_MS,
   SETTLE_MS,
 } from "../../../../src/features/verdicts/watched-file.ts";
-import type { ProbeTarget } from "../../../../src/health/types.ts";
+import type { ProbeTarget } from "../../../../src/steering/health/types.ts";
 import { createFolder } from "../../../support/control.ts";
 
 function open(t: TestContext, settings: object = {}) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { createWriter, type StoredVerdict } from "../../../../src/features/verdicts/writer.ts";
-import { createLeases } from "../../../../src/service-host/leases.ts";
+import { createLeases } from "../../../../src/reconciler/service-host/leases.ts";
 import { createLeaseWorld } from "../../../support/cluster/lease-store.ts";
 
 const FOR_MS = 60_000;

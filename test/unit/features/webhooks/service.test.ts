@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createWebhooks } from "../../../../src/features/webhooks/service.ts";
-import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
+import { createTransitionRing } from "../../../../src/runtime/telemetry/transitions.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { startReceiver } from "../../../support/receiver.ts";

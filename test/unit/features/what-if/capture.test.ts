@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { addressFromText, addressText } from "../../../../src/base/address.ts";
-import { composeQuery } from "../../../../src/dns/compose.ts";
+import { addressFromText, addressText } from "../../../../src/base/common/address.ts";
+import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { capturedClients, isCapture } from "../../../../src/features/what-if/capture.ts";
 
 const query = composeQuery({ name: "www.example.org.", type: "A" });

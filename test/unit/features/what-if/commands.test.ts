@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WhatIfReport } from "../../../../src/documents/databases.ts";
 import { commands } from "../../../../src/features/what-if/commands.ts";
-import { run } from "../../cli/fake.ts";
+import type { WhatIfReport } from "../../../../src/state/documents/databases.ts";
+import { run } from "../../app/cli/fake.ts";
 
 const report: WhatIfReport = {
   clients: "networks",

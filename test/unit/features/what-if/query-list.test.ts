@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addressText } from "../../../../src/base/address.ts";
+import { addressText } from "../../../../src/base/common/address.ts";
 import { parseQueryList, readQueryList } from "../../../../src/features/what-if/query-list.ts";
 import { createFolder } from "../../../support/control.ts";
 

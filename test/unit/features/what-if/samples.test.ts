@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sampleClients } from "../../../../src/features/what-if/samples.ts";
-import type { MapNetworks } from "../../../../src/table/map-networks.ts";
+import type { MapNetworks } from "../../../../src/serving/table/map-networks.ts";
 
 const DEFAULT = 0;
 const COUNTRY = 2 << 24;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tryConfig } from "../../../../src/features/what-if/trial.ts";
-import { createExplainer } from "../../../../src/service-host/explainer.ts";
+import { createExplainer } from "../../../../src/reconciler/service-host/explainer.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { whatIfText } from "../../../../src/features/what-if/text.ts";
 import type { WhatIfRequest } from "../../../../src/features/what-if/what-if.ts";
 import { whatIf } from "../../../../src/features/what-if/what-if.ts";
-import { explainConfig } from "../../../../src/offline/offline.ts";
+import { explainConfig } from "../../../../src/reconciler/offline/offline.ts";
 import { zoneText } from "../../../support/daemon.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 

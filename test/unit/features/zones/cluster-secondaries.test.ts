@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { mergeTally, tallyOf } from "../../../../src/cluster/survey/tally.ts";
-import type { SurveyQuestion } from "../../../../src/documents/survey.ts";
 import {
   type ClusterSecondaries,
   createClusterSecondaries,
 } from "../../../../src/features/zones/cluster-secondaries.ts";
+import type { SurveyQuestion } from "../../../../src/state/documents/survey.ts";
 
 test("a lasting difference of serials is a symptom of the zone, until it ends", async () => {
   let nowMs = 0;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { zoneActions } from "../../../../src/documents/documents.ts";
 import { commands } from "../../../../src/features/zones/commands.ts";
-import { run } from "../../cli/fake.ts";
+import { zoneActions } from "../../../../src/state/documents/documents.ts";
+import { run } from "../../app/cli/fake.ts";
 
 const [zones, ...rows] = commands.verbs.filter(({ name }) => !name.startsWith("record "));
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../../src/features/zones/exchange.ts";
 import { transfersDocument } from "../../../../src/features/zones/schemas.ts";
-import { remoteAt } from "../../../../src/resource/address-remote.ts";
+import { remoteAt } from "../../../../src/steering/resource/address-remote.ts";
 
 const lists = { primaries: [], allowTransfer: [], allowNotify: [], allowUpdate: [] };
 const transfer = {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nameFromText } from "../../../../src/dns/names.ts";
+import { nameFromText } from "../../../../src/dns/protocol/names.ts";
+import { linesOf } from "../../../../src/dns/zone/master.ts";
 import { DEFAULT_TEMPLATE, newRecords } from "../../../../src/features/zones/new-records.ts";
-import { linesOf } from "../../../../src/zone/master.ts";
 
 const template = { ...DEFAULT_TEMPLATE, nameservers: ["ns.example.org"] };
 

@@ -2,9 +2,9 @@
 /** The verbs of `azimuth zone`, against the real API behind a real socket. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { fault } from "../../../../src/base/faults.ts";
-import { view, zone } from "../../api/sample.ts";
-import { type AllActions, run as runLine, runnerFor, serveView } from "../../cli/fake.ts";
+import { fault } from "../../../../src/base/common/faults.ts";
+import { view, zone } from "../../app/api/sample.ts";
+import { type AllActions, run as runLine, runnerFor, serveView } from "../../app/cli/fake.ts";
 
 const place = { file: "/etc/here/z", line: 3, column: 5 };
 const error = fault("ZONE_RDATA", place, "A: 1.2.3");

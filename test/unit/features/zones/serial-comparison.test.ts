@@ -11,7 +11,7 @@ import {
   SerialComparison,
   SerialDigests,
 } from "../../../../src/features/zones/serial-comparison.ts";
-import { describeSerials } from "../../../../src/revision/served.ts";
+import { describeSerials } from "../../../../src/state/revision/served.ts";
 
 function createServers(zoneCount: number) {
   const servers = { ns1: new SerialDigests(), ns2: new SerialDigests(), ns3: new SerialDigests() };

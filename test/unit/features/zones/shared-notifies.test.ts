@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import type { NotifiedQuestion } from "../../../../src/documents/survey.ts";
 import { SharedNotifies } from "../../../../src/features/zones/shared-notifies.ts";
+import type { NotifiedQuestion } from "../../../../src/state/documents/survey.ts";
 
 function createServers(apexes: readonly string[] = ["a.", "b."]) {
   const secondaries = new Map(apexes.map((apex) => [apex, null]));

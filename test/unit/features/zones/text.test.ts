@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { steeredText, zonesText, zoneText } from "../../../../src/features/zones/text.ts";
-import { zone } from "../../api/sample.ts";
+import { zone } from "../../app/api/sample.ts";
 
 const NOW = Date.parse("2026-11-22T13:30:00.000Z");
 

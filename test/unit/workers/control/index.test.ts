@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { MessageChannel, Worker } from "node:worker_threads";
-import { loadConfig } from "../../../../src/config/load.ts";
-import { createMemory } from "../../../../src/dataplane/memory.ts";
-import { currentRoot } from "../../../../src/table/publish.ts";
-import type { ControlData, ControlReport } from "../../../../src/threads/messages.ts";
+import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
+import type { ControlData, ControlReport } from "../../../../src/runtime/threads/messages.ts";
+import { currentRoot } from "../../../../src/serving/table/publish.ts";
+import { loadConfig } from "../../../../src/state/config/load.ts";
 import { createSite, until, zoneText } from "../../../support/daemon.ts";
 import { COMPILED, workerEntry } from "../../../support/program.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMemory } from "../../../../src/dataplane/memory.ts";
-import { publishRoot } from "../../../../src/table/publish.ts";
+import { createMemory } from "../../../../src/runtime/dataplane/memory.ts";
+import { publishRoot } from "../../../../src/serving/table/publish.ts";
 import { createLifeSign } from "../../../../workers/control/life-sign.ts";
 
 test("there is a sign every five seconds, and at once with the first table", () => {

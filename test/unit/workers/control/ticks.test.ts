@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Family } from "../../../../src/telemetry/metrics.ts";
+import type { Family } from "../../../../src/runtime/telemetry/metrics.ts";
 import { createTicks } from "../../../../workers/control/ticks.ts";
 
 const sumOf = (family: Family): number =>

@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { MessageChannel, Worker } from "node:worker_threads";
 import type { ProberCommand } from "../../../../src/features/probes/rounds.ts";
-import type { Outcome, ProberReport } from "../../../../src/health/types.ts";
-import { deadPort, serveHttp, serveSilence, target } from "../../plugins/servers.ts";
+import type { Outcome, ProberReport } from "../../../../src/steering/health/types.ts";
+import { deadPort, serveHttp, serveSilence, target } from "../../steering/plugins/servers.ts";
 
 const entry = new URL("../../../../workers/prober/index.ts", import.meta.url);
 

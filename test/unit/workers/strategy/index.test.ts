@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import type { StrategyAnswer } from "../../../../src/plugins/strategy.ts";
+import type { StrategyAnswer } from "../../../../src/steering/plugins/strategy.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 
@@ -41,7 +41,7 @@ test("the example is a strategy, and scores what it is asked", async (t) => {
 
 test("a file that cannot be loaded is reported with its name", async (t) => {
   const worker = new Worker(new URL("../../../../workers/strategy/index.ts", import.meta.url), {
-    workerData: { files: [join(ROOT, "test/unit/steer/world.ts")] },
+    workerData: { files: [join(ROOT, "test/unit/steering/rules/world.ts")] },
   });
   t.after(() => worker.terminate());
   const [report] = await once(worker, "message");

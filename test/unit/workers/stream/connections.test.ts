@@ -3,9 +3,12 @@ import assert from "node:assert/strict";
 import { Socket } from "node:net";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { createAdmission, createAdmitted } from "../../../../src/dataplane/stream/admission.ts";
-import { createSendQueues } from "../../../../src/dataplane/stream/send-queue.ts";
-import { TRANSPORT_TCP } from "../../../../src/layout/gen/enums.ts";
+import { TRANSPORT_TCP } from "../../../../src/base/layout/gen/enums.ts";
+import {
+  createAdmission,
+  createAdmitted,
+} from "../../../../src/runtime/dataplane/stream/admission.ts";
+import { createSendQueues } from "../../../../src/runtime/dataplane/stream/send-queue.ts";
 import { createConnections } from "../../../../workers/stream/connections.ts";
 
 const limits = {

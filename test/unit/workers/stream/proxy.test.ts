@@ -2,15 +2,15 @@
 /** Behind a balancer, over real sockets: who is believed, and what of. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SlowRequest } from "../../../../src/dataplane/slow.ts";
-import { composeQuery } from "../../../../src/dns/compose.ts";
 import {
   COUNTER_PROXY_ACCEPTED,
   COUNTER_PROXY_MALFORMED,
   COUNTER_PROXY_REFUSED,
   COUNTER_QUERIES_UDP,
   COUNTER_TCP_REFUSED,
-} from "../../../../src/layout/gen/counters.ts";
+} from "../../../../src/base/layout/gen/counters.ts";
+import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
+import type { SlowRequest } from "../../../../src/runtime/dataplane/slow.ts";
 import { isAllowed } from "../../../../workers/stream/proxy.ts";
 import { until } from "../../../support/daemon.ts";
 import { exchange, frame, framed, openStream, parse } from "../../../support/daemon-client.ts";

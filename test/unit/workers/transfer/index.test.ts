@@ -3,19 +3,19 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { composeQuery } from "../../../../src/dns/compose.ts";
-import { Rcode, Type } from "../../../../src/dns/iana.ts";
-import { nameFromText } from "../../../../src/dns/names.ts";
+import { TRANSPORT_UDP } from "../../../../src/base/layout/gen/enums.ts";
+import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
+import { Rcode, Type } from "../../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../../src/dns/protocol/names.ts";
 import {
   createVerifier,
   findTsig,
   signRequest,
   TsigError,
   type TsigKey,
-} from "../../../../src/dns/tsig.ts";
-import { TRANSPORT_UDP } from "../../../../src/layout/gen/enums.ts";
-import { tsigCrypto } from "../../../../src/net/tsig.ts";
-import { OFFLINE, observedBy } from "../../../../src/table/publish.ts";
+} from "../../../../src/dns/protocol/tsig.ts";
+import { tsigCrypto } from "../../../../src/runtime/net/tsig.ts";
+import { OFFLINE, observedBy } from "../../../../src/serving/table/publish.ts";
 import { parse } from "../../../support/daemon-client.ts";
 import { addressAnswer, startUpstream } from "../../../support/peers/upstreams.ts";
 import { apexText, builtZone } from "../../../support/table/tables.ts";

@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { createMemory, type SharedMemory } from "../../../../src/dataplane/memory.ts";
-import type { XdpData, XdpReport } from "../../../../src/dataplane/threads.ts";
-import { XDP_OUTCOME_WORDS } from "../../../../src/dataplane/xdp/program.ts";
-import { observedBy } from "../../../../src/table/publish.ts";
-import { threadEntries } from "../../../../src/threads/entries.ts";
+import { createMemory, type SharedMemory } from "../../../../src/runtime/dataplane/memory.ts";
+import type { XdpData, XdpReport } from "../../../../src/runtime/dataplane/threads.ts";
+import { XDP_OUTCOME_WORDS } from "../../../../src/runtime/dataplane/xdp/program.ts";
+import { threadEntries } from "../../../../src/runtime/threads/entries.ts";
+import { observedBy } from "../../../../src/serving/table/publish.ts";
 import { seenMemory, xdpReason } from "../../../support/kernel/xdp.ts";
 import { nativeForTests } from "../../../support/native.ts";
 

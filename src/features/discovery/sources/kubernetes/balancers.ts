@@ -4,9 +4,9 @@
  * address without any Pod, so its phase is that of the best Pod behind it.
  */
 import * as z from "zod";
-import { sameValue } from "../../../../base/same-value.ts";
-import type { Phase } from "../../../../discovery/types.ts";
-import type { KubernetesLookup } from "../../../../resource/listings.ts";
+import { sameValue } from "../../../../base/common/same-value.ts";
+import type { Phase } from "../../../../steering/discovery/types.ts";
+import type { KubernetesLookup } from "../../../../steering/resource/listings.ts";
 import { listOf, mapping } from "../shapes.ts";
 import { joinLocations, locationOf, locationText, pickLabels, prefixedLabels } from "../targets.ts";
 import { type ApiObject, type Collection, metadataFields } from "./follow.ts";

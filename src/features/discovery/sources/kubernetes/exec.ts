@@ -6,8 +6,8 @@
 import { execFile } from "node:child_process";
 import { resolve } from "node:path";
 import * as z from "zod";
-import { reasonOf } from "../../../../base/reason.ts";
-import { dropCapabilities } from "../../../../system/capabilities.ts";
+import { reasonOf } from "../../../../base/common/reason.ts";
+import { dropCapabilities } from "../../../../base/system/capabilities.ts";
 import { listOf, parseJson, shaped } from "../shapes.ts";
 
 const RUN_MS_MAX = 30_000;

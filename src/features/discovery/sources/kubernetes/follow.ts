@@ -12,7 +12,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import * as z from "zod";
-import type { KubernetesLookup } from "../../../../resource/listings.ts";
+import type { KubernetesLookup } from "../../../../steering/resource/listings.ts";
 import { exchange, quoted, readJson, readRefusal } from "../http.ts";
 import { RefusalError, repeat } from "../repeat.ts";
 import { listOf, mapping, parseJson, shaped } from "../shapes.ts";

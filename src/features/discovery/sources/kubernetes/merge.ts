@@ -3,8 +3,8 @@
  * Joins what slices, Services, Pods and Nodes say into targets. The work for a change depends on the
  * changed object, not on the number of targets.
  */
-import { sameValue } from "../../../../base/same-value.ts";
-import { phases, type Target } from "../../../../discovery/types.ts";
+import { sameValue } from "../../../../base/common/same-value.ts";
+import { phases, type Target } from "../../../../steering/discovery/types.ts";
 import type { Mapping } from "../shapes.ts";
 import { joinLocations, pickLabels } from "../targets.ts";
 import { type Mention, type Mentions, OWNERS, type Owner } from "./objects.ts";

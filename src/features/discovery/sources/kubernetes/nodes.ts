@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The role `nodes`: each Node with a Pod of the Service is a target, with its external addresses. */
 import * as z from "zod";
-import { sameValue } from "../../../../base/same-value.ts";
+import { sameValue } from "../../../../base/common/same-value.ts";
 import { listOf } from "../shapes.ts";
 import { joinLocations, type Location, locationOf } from "../targets.ts";
 import { type Collection, metadataFields } from "./follow.ts";

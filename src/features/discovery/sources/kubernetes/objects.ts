@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The kinds of objects that are followed in Kubernetes, and what is kept of each. */
 import * as z from "zod";
-import type { Phase } from "../../../../discovery/types.ts";
-import type { KubernetesLookup } from "../../../../resource/listings.ts";
+import type { Phase } from "../../../../steering/discovery/types.ts";
+import type { KubernetesLookup } from "../../../../steering/resource/listings.ts";
 import { listOf, type Mapping } from "../shapes.ts";
 import { type Location, locationOf, locationText, pickLabels, prefixedLabels } from "../targets.ts";
 import { type ApiObject, type Collection, metadataFields } from "./follow.ts";

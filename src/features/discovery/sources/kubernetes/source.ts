@@ -12,10 +12,10 @@
  *       in two writes, and it is to keep its health and its clients.
  */
 
-import { sameValue } from "../../../../base/same-value.ts";
-import type { Sink, Source, Target } from "../../../../discovery/types.ts";
-import { ENDPOINTS_MAX } from "../../../../layout/limits.ts";
-import type { KubernetesLookup } from "../../../../resource/listings.ts";
+import { sameValue } from "../../../../base/common/same-value.ts";
+import { ENDPOINTS_MAX } from "../../../../base/layout/limits.ts";
+import type { Sink, Source, Target } from "../../../../steering/discovery/types.ts";
+import type { KubernetesLookup } from "../../../../steering/resource/listings.ts";
 import { createAccess } from "./access.ts";
 import { backendsOf, balancersOf, joinBackends } from "./balancers.ts";
 import { type ApiObject, type Collection, type Follower, follow } from "./follow.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The health checks of `ifportup`, `ifurlup` and `ifurlextup` as probes. */
-import { parseAddress } from "../../../../geo/prefix.ts";
+import { parseAddress } from "../../../../steering/geo/prefix.ts";
 import type { Member } from "../../steering/form.ts";
 import { Unconvertible } from "../clients.ts";
 

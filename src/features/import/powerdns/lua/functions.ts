@@ -4,8 +4,8 @@
  * addresses that are down, and the outcome of the draw. The run records what the script used.
  */
 import * as z from "zod";
-import { addressText } from "../../../../base/address.ts";
-import { parseAddress } from "../../../../geo/prefix.ts";
+import { addressText } from "../../../../base/common/address.ts";
+import { parseAddress } from "../../../../steering/geo/prefix.ts";
 import { netmaskOf, type Question, Unconvertible } from "../clients.ts";
 import { type Checked, type Options, portCheck, urlCheck } from "./checks.ts";
 

@@ -2,13 +2,16 @@
 /** A server that follows a cluster, as its control thread sees it; whole clusters are in test/e2e. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { FollowCluster } from "../../../../../src/config/node/follow.ts";
-import { createMemory } from "../../../../../src/dataplane/memory.ts";
-import { createHealthReporter, eventOf } from "../../../../../src/failover/cluster-health.ts";
 import { createClusterService } from "../../../../../src/features/cluster/control/cluster.ts";
-import { targetList } from "../../../../../src/health/agree.ts";
-import { createCore } from "../../../../../src/reconcile/core.ts";
-import type { ClusterReport } from "../../../../../src/threads/messages.ts";
+import { createCore } from "../../../../../src/reconciler/core/core.ts";
+import { createMemory } from "../../../../../src/runtime/dataplane/memory.ts";
+import {
+  createHealthReporter,
+  eventOf,
+} from "../../../../../src/runtime/failover/cluster-health.ts";
+import type { ClusterReport } from "../../../../../src/runtime/threads/messages.ts";
+import type { FollowCluster } from "../../../../../src/state/config/node/follow.ts";
+import { targetList } from "../../../../../src/steering/health/agree.ts";
 import { createFolder, desiredState, drive } from "../../../../support/control.ts";
 
 const FILES = { certificate: "", key: "", ca: "" };

@@ -3,18 +3,18 @@ import assert from "node:assert/strict";
 import { mkdirSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { type Fault, fault } from "../../../../../src/base/faults.ts";
+import { type Fault, fault } from "../../../../../src/base/common/faults.ts";
 import { createRevisions } from "../../../../../src/features/cluster/control/revisions.ts";
 import { createZoneActions } from "../../../../../src/features/zones/actions.ts";
-import { NOTHING_DESIRED } from "../../../../../src/planning/state.ts";
-import { createCore } from "../../../../../src/reconcile/core.ts";
-import { createServingView } from "../../../../../src/reconcile/serving.ts";
-import type { ZoneRecord } from "../../../../../src/reconcile/state.ts";
-import { putZone } from "../../../../../src/reconcile/zone-table.ts";
-import { reloadAll } from "../../../../../src/service-host/settled.ts";
-import { createArena } from "../../../../../src/table/arena.ts";
-import { createImage } from "../../../../../src/table/table-image.ts";
-import type { ClusterReport } from "../../../../../src/threads/messages.ts";
+import { createCore } from "../../../../../src/reconciler/core/core.ts";
+import { createServingView } from "../../../../../src/reconciler/core/serving.ts";
+import type { ZoneRecord } from "../../../../../src/reconciler/core/state.ts";
+import { putZone } from "../../../../../src/reconciler/core/zone-table.ts";
+import { reloadAll } from "../../../../../src/reconciler/service-host/settled.ts";
+import type { ClusterReport } from "../../../../../src/runtime/threads/messages.ts";
+import { createArena } from "../../../../../src/serving/table/arena.ts";
+import { createImage } from "../../../../../src/serving/table/table-image.ts";
+import { NOTHING_DESIRED } from "../../../../../src/steering/planning/state.ts";
 import { createFolder } from "../../../../support/control.ts";
 
 const faultIn = (file: string): Fault =>

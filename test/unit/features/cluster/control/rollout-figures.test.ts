@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createRolloutMeter } from "../../../../../src/features/cluster/control/rollout-figures.ts";
-import type { LoadFact } from "../../../../../src/health/load.ts";
-import { planTargets } from "../../../../../src/health/targets.ts";
-import type { ProbeSettings } from "../../../../../src/health/types.ts";
-import { createCore } from "../../../../../src/reconcile/core.ts";
-import type { Policy, Pool } from "../../../../../src/resource/types.ts";
-import { indexEndpoints } from "../../../../../src/steer/endpoints.ts";
-import { endpoint, policy, pool, pop } from "../../../steer/world.ts";
+import { createCore } from "../../../../../src/reconciler/core/core.ts";
+import type { LoadFact } from "../../../../../src/steering/health/load.ts";
+import { planTargets } from "../../../../../src/steering/health/targets.ts";
+import type { ProbeSettings } from "../../../../../src/steering/health/types.ts";
+import type { Policy, Pool } from "../../../../../src/steering/resource/types.ts";
+import { indexEndpoints } from "../../../../../src/steering/rules/endpoints.ts";
+import { endpoint, policy, pool, pop } from "../../../steering/rules/world.ts";
 
 const probe: ProbeSettings & { readonly id: string } = {
   ...{ id: "p", kind: "tcp", port: 80, method: "GET", path: "/", host: "", statuses: [] },

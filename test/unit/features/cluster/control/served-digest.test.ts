@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createServedDigester } from "../../../../../src/features/cluster/control/served-digest.ts";
-import { createCore } from "../../../../../src/reconcile/core.ts";
-import { packedNames } from "../../../../../src/resource/steered-names.ts";
-import type { DesiredState } from "../../../../../src/resource/types.ts";
-import { createArena } from "../../../../../src/table/arena.ts";
-import { createImage } from "../../../../../src/table/table-image.ts";
+import { createCore } from "../../../../../src/reconciler/core/core.ts";
+import { createArena } from "../../../../../src/serving/table/arena.ts";
+import { createImage } from "../../../../../src/serving/table/table-image.ts";
+import { packedNames } from "../../../../../src/steering/resource/steered-names.ts";
+import type { DesiredState } from "../../../../../src/steering/resource/types.ts";
 import { createFolder, desiredState } from "../../../../support/control.ts";
 
 function digestOf(

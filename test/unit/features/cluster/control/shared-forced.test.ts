@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { ForcedReply, ForcedRequest } from "../../../../../src/documents/documents.ts";
 import { createSharedForced } from "../../../../../src/features/cluster/control/shared-forced.ts";
 import { createForcedService } from "../../../../../src/features/drain/service.ts";
-import { localForcedOf } from "../../../../../src/planning/forced.ts";
-import { createCore, step } from "../../../../../src/reconcile/core.ts";
-import { applyCommand, createClusterState } from "../../../../../src/revision/changes.ts";
-import type { ClusterQuestion, ClusterReply } from "../../../../../src/revision/documents.ts";
-import { readForced } from "../../../../../src/state-files/forced-file.ts";
-import { createLog } from "../../../../../src/telemetry/log.ts";
-import { createTransitionRing } from "../../../../../src/telemetry/transitions.ts";
+import { createCore, step } from "../../../../../src/reconciler/core/core.ts";
+import { createLog } from "../../../../../src/runtime/telemetry/log.ts";
+import { createTransitionRing } from "../../../../../src/runtime/telemetry/transitions.ts";
+import type { ForcedReply, ForcedRequest } from "../../../../../src/state/documents/documents.ts";
+import { readForced } from "../../../../../src/state/files/forced-file.ts";
+import { applyCommand, createClusterState } from "../../../../../src/state/revision/changes.ts";
+import type { ClusterQuestion, ClusterReply } from "../../../../../src/state/revision/documents.ts";
+import { localForcedOf } from "../../../../../src/steering/planning/forced.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../../support/control.ts";
 
 const wish = (action: ForcedRequest["action"], subject: string, fields = {}): ForcedRequest => ({

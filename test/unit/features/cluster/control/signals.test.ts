@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SETTLED_MS, watchSignals } from "../../../../../src/features/cluster/control/signals.ts";
-import { createCore } from "../../../../../src/reconcile/core.ts";
-import { compareServers } from "../../../../../src/revision/served.ts";
+import { createCore } from "../../../../../src/reconciler/core/core.ts";
+import { compareServers } from "../../../../../src/state/revision/served.ts";
 
 test("a server with other signals differs, but not while they change", () => {
   let now = 0;

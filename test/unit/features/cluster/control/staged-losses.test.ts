@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stagedLosses } from "../../../../../src/features/cluster/control/staged-losses.ts";
-import { createCore } from "../../../../../src/reconcile/core.ts";
+import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { CONFIG, createFolder, desiredState } from "../../../../support/control.ts";
 
 test("a rollout is judged by empty answers of names that stay steered", (t) => {

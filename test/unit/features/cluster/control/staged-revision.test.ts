@@ -4,18 +4,18 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { MessageChannel, Worker } from "node:worker_threads";
-import { createSelector } from "../../../../../src/answer/select.ts";
-import { addressFromText } from "../../../../../src/base/address.ts";
-import { loadConfig } from "../../../../../src/config/load.ts";
-import { createMemory } from "../../../../../src/dataplane/memory.ts";
-import { STAGE_FILE } from "../../../../../src/revision/revision.ts";
-import { kernelOver } from "../../../../../src/service-host/explainer.ts";
-import { currentRoot } from "../../../../../src/table/publish.ts";
+import { addressFromText } from "../../../../../src/base/common/address.ts";
+import { kernelOver } from "../../../../../src/reconciler/service-host/explainer.ts";
+import { createMemory } from "../../../../../src/runtime/dataplane/memory.ts";
 import type {
   ControlData,
   ControlReport,
   StagedRevision,
-} from "../../../../../src/threads/messages.ts";
+} from "../../../../../src/runtime/threads/messages.ts";
+import { createSelector } from "../../../../../src/serving/answer/select.ts";
+import { currentRoot } from "../../../../../src/serving/table/publish.ts";
+import { loadConfig } from "../../../../../src/state/config/load.ts";
+import { STAGE_FILE } from "../../../../../src/state/revision/revision.ts";
 import { createSite, until, zoneText } from "../../../../support/daemon.ts";
 import { workerEntry } from "../../../../support/program.ts";
 

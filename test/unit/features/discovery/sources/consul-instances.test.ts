@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { membersOf } from "../../../../../src/discovery/members.ts";
 import { readInstances } from "../../../../../src/features/discovery/sources/consul-instances.ts";
+import { membersOf } from "../../../../../src/steering/discovery/members.ts";
 import { listOf, stateOf } from "../../../../support/steering/discovery.ts";
 import { consulLookup } from "../../../../support/steering/sources.ts";
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Type } from "../../../../../src/dns/iana.ts";
+import { Type } from "../../../../../src/dns/protocol/iana.ts";
 import { createHostSource } from "../../../../../src/features/discovery/sources/host.ts";
-import type { Answered } from "../../../../../src/net/resolver.ts";
+import type { Answered } from "../../../../../src/runtime/net/resolver.ts";
 import { answered, simulate } from "../../../../support/steering/hosts.ts";
 
 const V4 = ["192.0.2.1"];

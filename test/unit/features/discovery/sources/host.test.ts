@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Found, HostLookup } from "../../../../../src/discovery/types.ts";
-import { Type } from "../../../../../src/dns/iana.ts";
+import { Type } from "../../../../../src/dns/protocol/iana.ts";
 import {
   ADDRESSES_MAX,
   createHostSource,
 } from "../../../../../src/features/discovery/sources/host.ts";
-import type { Answered } from "../../../../../src/net/resolver.ts";
+import type { Answered } from "../../../../../src/runtime/net/resolver.ts";
+import type { Found, HostLookup } from "../../../../../src/steering/discovery/types.ts";
 import {
   answered,
   foundOf,

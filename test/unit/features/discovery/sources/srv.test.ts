@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { concat } from "../../../../../src/dns/message.ts";
-import { nameFromText } from "../../../../../src/dns/names.ts";
+import { concat } from "../../../../../src/dns/protocol/message.ts";
+import { nameFromText } from "../../../../../src/dns/protocol/names.ts";
 import { createSrvSource } from "../../../../../src/features/discovery/sources/srv.ts";
 import { CONFIG, createFolder, desiredState } from "../../../../support/control.ts";
 import { answered, NXDOMAIN, simulate } from "../../../../support/steering/hosts.ts";

@@ -4,8 +4,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { privateText } from "../../../../../src/features/dnssec/export-keys.ts";
 import { pemOf, privateKeysIn } from "../../../../../src/features/dnssec/import/private-text.ts";
-import { generateKey, privateKeyObject, publicKeyOf } from "../../../../../src/keys/key-pair.ts";
-import { activeKey } from "../../../../../src/sign/key-state.ts";
+import {
+  generateKey,
+  privateKeyObject,
+  publicKeyOf,
+} from "../../../../../src/runtime/keys/key-pair.ts";
+import { activeKey } from "../../../../../src/serving/sign/key-state.ts";
 
 const idsIn = (text: string, algorithm: number) =>
   privateKeysIn(text).map((one) =>

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { Type } from "../../../../../src/dns/iana.ts";
-import { nameFromText } from "../../../../../src/dns/names.ts";
+import { Type } from "../../../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../../../src/dns/protocol/names.ts";
 import { wasAddedByAzimuth } from "../../../../../src/features/dnssec/stepping/ds-origin.ts";
-import { encodeRRset } from "../../../../../src/store/zone-rows.ts";
+import { encodeRRset } from "../../../../../src/state/store/zone-rows.ts";
 import { createFolder } from "../../../../support/control.ts";
 
 const DS_VERSION = 7;

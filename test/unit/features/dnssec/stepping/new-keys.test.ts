@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startingState } from "../../../../../src/features/dnssec/stepping/new-keys.ts";
 import type { Tools } from "../../../../../src/features/dnssec/stepping/tools.ts";
-import { KeyError, keyFault } from "../../../../../src/keys/key-folder.ts";
-import type { KeyPair } from "../../../../../src/keys/key-pair.ts";
-import { isKeyState } from "../../../../../src/sign/key-state.ts";
+import { KeyError, keyFault } from "../../../../../src/runtime/keys/key-folder.ts";
+import type { KeyPair } from "../../../../../src/runtime/keys/key-pair.ts";
+import { isKeyState } from "../../../../../src/serving/sign/key-state.ts";
 import { APEX, POLICY, START } from "../../../../support/dnssec/key-world.ts";
 
 const PAIR = { ...POLICY, zskSecs: 1000 };

@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
-import { composeMessage } from "../../../../../src/dns/compose.ts";
-import { Rcode, Type, typeText } from "../../../../../src/dns/iana.ts";
-import { type Message, readMessage } from "../../../../../src/dns/message.ts";
-import { nameFromText, nameToText } from "../../../../../src/dns/names.ts";
+import { composeMessage } from "../../../../../src/dns/protocol/compose.ts";
+import { Rcode, Type, typeText } from "../../../../../src/dns/protocol/iana.ts";
+import { type Message, readMessage } from "../../../../../src/dns/protocol/message.ts";
+import { nameFromText, nameToText } from "../../../../../src/dns/protocol/names.ts";
 import { createAsker } from "../../../../../src/features/dnssec/stepping/ask.ts";
 import { foreignDs } from "../../../../../src/features/dnssec/stepping/new-keys.ts";
 import {
@@ -18,9 +18,9 @@ import {
 } from "../../../../../src/features/dnssec/stepping/parent.ts";
 import { createParentServers } from "../../../../../src/features/dnssec/stepping/parent-servers.ts";
 import type { Tools } from "../../../../../src/features/dnssec/stepping/tools.ts";
-import { digest, generateKey } from "../../../../../src/keys/key-pair.ts";
-import { DEFAULT_SIGNING } from "../../../../../src/resource/signing.ts";
-import { dnskeyOf, dsRdata } from "../../../../../src/sign/key-records.ts";
+import { digest, generateKey } from "../../../../../src/runtime/keys/key-pair.ts";
+import { dnskeyOf, dsRdata } from "../../../../../src/serving/sign/key-records.ts";
+import { DEFAULT_SIGNING } from "../../../../../src/steering/resource/signing.ts";
 
 const APEX = "shop.a.zone.";
 const NAME = nameFromText(APEX)!;

@@ -9,7 +9,7 @@ import {
   rosterWrite,
   stepperOf,
 } from "../../../../../src/features/dnssec/stepping/roster.ts";
-import type { ClusterDocument } from "../../../../../src/revision/documents.ts";
+import type { ClusterDocument } from "../../../../../src/state/revision/documents.ts";
 
 const member = (name: string, report?: object) => {
   return { name, role: report === undefined ? "unreachable" : "follower", report };

@@ -5,8 +5,8 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { loadConfigText } from "../../../../../src/config/load.ts";
 import { importGdnsd } from "../../../../../src/features/import/gdnsd/convert.ts";
+import { loadConfigText } from "../../../../../src/state/config/load.ts";
 import { createFolder } from "../../../../support/control.ts";
 import {
   convertGdnsd,

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { stringify } from "yaml";
-import { createSelector } from "../../../../../src/answer/select.ts";
-import { compileAll } from "../../../../../src/offline/compiled.ts";
-import { kernelOver } from "../../../../../src/service-host/explainer.ts";
-import { currentRoot } from "../../../../../src/table/publish.ts";
+import { compileAll } from "../../../../../src/reconciler/offline/compiled.ts";
+import { kernelOver } from "../../../../../src/reconciler/service-host/explainer.ts";
+import { createSelector } from "../../../../../src/serving/answer/select.ts";
+import { currentRoot } from "../../../../../src/serving/table/publish.ts";
 import { createFolder } from "../../../../support/control.ts";
 import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 

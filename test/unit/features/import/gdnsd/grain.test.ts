@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createDraft } from "../../../../../src/features/import/draft.ts";
 import { CITIES_MAX, granularityOf } from "../../../../../src/features/import/gdnsd/grain.ts";
-import type { WalkedDatabase } from "../../../../../src/geo/types.ts";
+import type { WalkedDatabase } from "../../../../../src/steering/geo/types.ts";
 import { database } from "../../../../support/steering/geo.ts";
 
 function grain(known: WalkedDatabase | null, rows: readonly string[], byDistance = false) {

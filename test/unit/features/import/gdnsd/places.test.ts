@@ -2,11 +2,11 @@
 /** Places of a gdnsd map as locations, with the database and without. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { continentOf } from "../../../../../src/base/countries.ts";
+import { continentOf } from "../../../../../src/base/common/countries.ts";
 import { createDraft } from "../../../../../src/features/import/draft.ts";
 import { rowsOf } from "../../../../../src/features/import/gdnsd/places.ts";
 import { textsOf, vscfText } from "../../../../../src/features/import/gdnsd/text.ts";
-import type { WalkedDatabase } from "../../../../../src/geo/types.ts";
+import type { WalkedDatabase } from "../../../../../src/steering/geo/types.ts";
 import { database } from "../../../../support/steering/geo.ts";
 
 function places(text: string, known: WalkedDatabase | null = null) {

@@ -2,7 +2,7 @@
 /** metafo and geoip name other resources: chains unfold, circles and mistakes are told. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { loadConfigText } from "../../../../../src/config/load.ts";
+import { loadConfigText } from "../../../../../src/state/config/load.ts";
 import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 /** Plugins beside a metafo whose resource r is asked for. */

@@ -2,11 +2,11 @@
 /** Zone files of gdnsd: what plugins answer is taken out, and the rest keeps its meaning. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { typeText } from "../../../../../src/dns/iana.ts";
-import { nameFromText, nameToText } from "../../../../../src/dns/names.ts";
+import { typeText } from "../../../../../src/dns/protocol/iana.ts";
+import { nameFromText, nameToText } from "../../../../../src/dns/protocol/names.ts";
+import { recordOwner, recordTtl, recordType } from "../../../../../src/dns/zone/records.ts";
+import { scanZone } from "../../../../../src/dns/zone/scan.ts";
 import { gdnsdZone } from "../../../../../src/features/import/gdnsd/zone.ts";
-import { recordOwner, recordTtl, recordType } from "../../../../../src/zone/records.ts";
-import { scanZone } from "../../../../../src/zone/scan.ts";
 
 const HEAD = "@ SOA ns1 mail 1 2 3 4 5\n@ NS ns1\n";
 

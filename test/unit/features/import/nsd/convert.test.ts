@@ -6,8 +6,8 @@ import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { loadConfig } from "../../../../../src/config/load.ts";
 import { importConfig } from "../../../../../src/features/import/offline.ts";
+import { loadConfig } from "../../../../../src/state/config/load.ts";
 import { createFolder } from "../../../../support/control.ts";
 import { findDaemon } from "../../../../support/peers/peers.ts";
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { loadSqlite } from "../../../../../src/system/sqlite.ts";
+import { loadSqlite } from "../../../../../src/base/system/sqlite.ts";
 import { createSite } from "../../../../support/daemon.ts";
 import { citiesMmdb } from "../../../../support/migration/powerdns-files.ts";
 import { writeMmdb } from "../../../../support/steering/mmdb-writer.ts";

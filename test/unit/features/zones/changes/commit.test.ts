@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { Rcode } from "../../../../../src/dns/iana.ts";
-import { writesOfNewZone } from "../../../../../src/store/zone-rows.ts";
-import { linesOf } from "../../../../../src/zone/master.ts";
+import { Rcode } from "../../../../../src/dns/protocol/iana.ts";
+import { linesOf } from "../../../../../src/dns/zone/master.ts";
+import { writesOfNewZone } from "../../../../../src/state/store/zone-rows.ts";
 import { until } from "../../../../support/daemon.ts";
 import {
   APEX,
@@ -12,7 +12,7 @@ import {
   setsOf,
   startServer,
 } from "../../../../support/zones/record-servers.ts";
-import { put } from "../../../store/support.ts";
+import { put } from "../../../state/store/support.ts";
 
 async function pair(t: TestContext, lines: readonly string[] = []) {
   const shared = createSharedStore(t);

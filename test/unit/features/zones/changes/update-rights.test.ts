@@ -2,8 +2,8 @@
 /** The rights of a key and the update section. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Type } from "../../../../../src/dns/iana.ts";
-import { nameFromText } from "../../../../../src/dns/names.ts";
+import { Type } from "../../../../../src/dns/protocol/iana.ts";
+import { nameFromText } from "../../../../../src/dns/protocol/names.ts";
 import { whyDenied } from "../../../../../src/features/zones/changes/update-rights.ts";
 
 const key = { id: "k", rights: [{ zones: ["example.org"], types: ["TXT"] }] };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nameFromText, nameToText } from "../../../../../src/dns/names.ts";
+import { nameFromText, nameToText } from "../../../../../src/dns/protocol/names.ts";
 import { createFirstNames } from "../../../../../src/features/zones/records/first-names.ts";
 
 const apex = nameFromText("z.")!;

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Identifies the sender of a request, and determines its role.
+ *
+ * Invariants
+ *   A1  On an address that other machines can reach, a role requires a token, a certificate or a session.
+ *       Health and metrics are an exception if the operator has opened them, and so is what leads to a sign-in.
+ *   A2  A token or certificate never has more than its role and its rights. On a loopback address a client
+ *       without one has the role that the operator has chosen. So has a client with a password that is no
+ *       token, since a proxy may forward its own; a wrong token in `Bearer` is refused if there are
+ *       tokens. So is one in `X-API-Key`, on the routes whose clients send it there.
+ *   A3  No refusal, log line or metric contains a token or a part of one.
+ *
+ * RFC 6750 §2.1, §3; RFC 9110 §11.
+ */
+
+import type { TLSSocket } from "node:tls";
+import { ANONYMOUS } from "../../runtime/http/route.ts";
+import type { Role } from "../../state/documents/roles.ts";
+import type { Rights } from "../../steering/resource/types.ts";
+import type { GuardedRequest } from "./guard.ts";
+
+export interface Caller {
+  /** `token deploy`, `certificate ops.example.org`, `user alice@example.org`; "" for everybody on this machine. */
+  readonly name: string;
+  readonly role: Role;
+  /** Not given: all that the role allows. */
+  readonly rights?: Rights;
+  /** Of a session or a token in the store, which may end while a stream is open. */
+  readonly stored?: { isValid(): boolean };
+  /** Id of the session of a signed-in user. */
+  readonly session?: string;
+}
+
+/** Whose token, certificate or session something is; null if nobody's. */
+export interface Credentials {
+  ofToken(token: string): Caller | null;
+  /** `names`: common name and DNS names of a certificate that the authority in force has signed. */
+  ofCertificate(names: readonly string[]): Caller | null;
+  ofSession?(request: GuardedRequest): Caller | null;
+}
+
+/** Why a client has no role. `isGuess`: its token was wrong, as in an attempt to guess one. */
+export interface Stranger {
+  readonly detail: string;
+  readonly isGuess: boolean;
+}
+
+export interface Proof {
+  /** The header Authorization. */
+  readonly authorization: string | undefined;
+  /** The header X-API-Key, which clients of PowerDNS send. */
+  readonly apiKey?: string | undefined;
+  /** The route is for such clients. On others the header may be that of a proxy. */
+  readonly expectsApiKey?: boolean;
+  /** The connection, if it is encrypted. */
+  readonly tls: TLSSocket | null;
+  /** The user of a valid session. */
+  readonly signedIn?: Caller | null | undefined;
+}
+
+/** Somebody without credentials, where a route is open to all. */
+export const ANONYMOUS_CALLER: Caller = { name: ANONYMOUS, role: "read" };
+/** A user who may open the control socket may also send signals to the server. */
+export const SOCKET_OWNER: Caller = { name: "", role: "admin" };
+
+/** The options of access, apart from the roles. */
+export interface AccessRules {
+  /** Of requests without credentials to a loopback address; null if they are refused. */
+  readonly loopbackRole: Role | null;
+  /** Revoked and expired ones count, so that their clients are refused. */
+  readonly hasTokens: boolean;
+  /** Until somebody has the role `report`, the role `read` is enough for reports, except for stored tokens. */
+  readonly hasReporter: boolean;
+  /** Scheme, host and port under which a proxy offers the API; "" for none. */
+  readonly publicOrigin: string;
+  /** Where a browser begins to sign in by OpenID Connect; not given if that is off. */
+  readonly signInUrl?: string | undefined;
+}
+
+export const DEFAULT_RULES: AccessRules = {
+  loopbackRole: "operate",
+  hasTokens: false,
+  hasReporter: false,
+  publicOrigin: "",
+};
+
+/** `local`: the rules of a loopback address; null for any other one. */
+export function identify(
+  proof: Proof,
+  credentials: Credentials,
+  local: Pick<AccessRules, "loopbackRole" | "hasTokens"> | null,
+): Caller | Stranger {
+  const known = callerOf(proof, credentials);
+  const hasApiKey = proof.expectsApiKey === true && proof.apiKey !== undefined;
+
+  // A token takes precedence over a session, but the password of a local proxy does not.
+  const hasToken = (proof.authorization ?? proof.apiKey) !== undefined;
+  const isTokenMeant = "role" in known || local === null || isBearer(proof) || hasApiKey;
+  if (proof.signedIn && !(hasToken && isTokenMeant)) return proof.signedIn;
+
+  if ("role" in known || local === null || local.loopbackRole === null) return known;
+  if (local.hasTokens && (isBearer(proof) || hasApiKey)) return known;
+  return { name: "", role: local.loopbackRole };
+}
+
+const isBearer = ({ authorization = "" }: Proof): boolean => /^Bearer\b/i.test(authorization);
+
+/**
+ * The token of a request; undefined if it has none. A proxy may add either header for its own use, so
+ * X-API-Key counts unless Authorization has a `Bearer` token or a password that is a token.
+ */
+export function tokenIn(proof: Proof, credentials: Credentials): string | undefined {
+  const token = tokenOf(proof.authorization ?? "");
+  if (proof.apiKey === undefined || isBearer(proof)) return token;
+  return token !== undefined && credentials.ofToken(token) !== null ? token : proof.apiKey;
+}
+
+function callerOf(proof: Proof, credentials: Credentials): Caller | Stranger {
+  const { authorization, apiKey, tls } = proof;
+  if (authorization !== undefined || apiKey !== undefined) {
+    const token = tokenIn(proof, credentials);
+    if (token === undefined) {
+      return { detail: "The header Authorization must be `Bearer` and a token.", isGuess: false };
+    }
+    const found = credentials.ofToken(token);
+    return found ?? { detail: "The token is not valid.", isGuess: true };
+  }
+  const certificate = tls?.getPeerX509Certificate();
+  if (tls === null || certificate === undefined) {
+    return { detail: "This request needs a token or a client certificate.", isGuess: false };
+  }
+  if (!tls.authorized) {
+    return { detail: `The client certificate is refused: ${whyRefused(tls)}.`, isGuess: false };
+  }
+  const names = namesOf(certificate.subject, certificate.subjectAltName ?? "");
+  const detail = `The client certificate of ${names.join(", ")} has no role on this server. Give it one in node.apiAccess.clients, or use a token.`;
+  return credentials.ofCertificate(names) ?? { detail, isGuess: false };
+}
+
+/** A browser can only ask for a name and a password: then the token is the password (RFC 7617). */
+export function tokenOf(authorization: string): string | undefined {
+  const basic = /^Basic +([\w+/]+=*)$/i.exec(authorization)?.[1];
+  if (basic === undefined) return /^Bearer +([\w.~+/-]+=*)$/i.exec(authorization)?.[1];
+  return /^[^:]*:(.+)$/.exec(Buffer.from(basic, "base64").toString("latin1"))?.[1];
+}
+
+/** Node returns an error code, although its types declare an Error. */
+function whyRefused({ authorizationError }: TLSSocket): string {
+  const code = String(
+    (authorizationError as Error & { code?: string })?.code ?? authorizationError,
+  );
+  return REASONS[code] ?? code.toLowerCase().replaceAll("_", " ");
+}
+
+const REASONS: Readonly<Record<string, string>> = {
+  CERT_HAS_EXPIRED: "it has expired",
+  CERT_NOT_YET_VALID: "it is not valid yet",
+  DEPTH_ZERO_SELF_SIGNED_CERT: "its authority is unknown",
+  SELF_SIGNED_CERT_IN_CHAIN: "its authority is unknown",
+  UNABLE_TO_GET_ISSUER_CERT: "its authority is unknown",
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "its authority is unknown",
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "its authority is unknown",
+};
+
+/** Node separates both lists itself; a name with its separators in it is quoted, and never matches. */
+function namesOf(subject: string, alternatives: string): readonly string[] {
+  const common = subject.split("\n").filter((part) => part.startsWith("CN="));
+  const others = alternatives.split(", ").filter((part) => part.startsWith("DNS:"));
+  const names = [...common.map((part) => part.slice(3)), ...others.map((part) => part.slice(4))];
+  return [...new Set(names)];
+}

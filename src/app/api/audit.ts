@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The audit log entry of a request that may have changed something.
+ *
+ * The client is identified by the name that it claims, and by its token or certificate. The name
+ * can be trusted only as far as the token or certificate.
+ */
+
+import type { Reply } from "../../runtime/http/problem.ts";
+import { REPORTS, type RouteRow } from "../../runtime/http/route.ts";
+import { describeWho, fitClaim, VALUE_SIZE_MAX } from "../../runtime/telemetry/audit-entry.ts";
+import type { AuditDocument } from "../../state/documents/documents.ts";
+import { includesRole } from "../../state/documents/roles.ts";
+import type { Caller } from "./access.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export interface AuditedRequest {
+  readonly operation: string;
+  /** Only the keys that the route knows are recorded of the query and the body. */
+  readonly row?: Pick<RouteRow, "query" | "body" | "hasSecrets">;
+  readonly params: Readonly<Record<string, string>>;
+  readonly query: Fields;
+  readonly body?: unknown;
+  /** The header of that name; undefined without. */
+  readonly user: string | undefined;
+  readonly caller: Caller;
+  /** Address of the client; null over the control socket. */
+  readonly peer: string | null;
+  /** The follower that has passed the request on. */
+  readonly follower?: string | undefined;
+}
+
+/** Null for what changed nothing, since nothing was to be changed. The log cuts an entry that is too long. */
+export function auditEntry(request: AuditedRequest, reply: Reply, at: Date): AuditDocument | null {
+  const { operation, row, params, caller, peer, follower } = request;
+  const { author: _author, dryRun, ...query } = pickKnown(request.query, row?.query);
+  if (dryRun === "true" || REPORTS.has(operation)) return null;
+
+  // The first source that has a name wins, so no query or body can replace a part of the path.
+  const body = row?.hasSecrets ? {} : { ...pickKnown(request.body, row?.body), ...reply.audited };
+  const parameters: Record<string, string> = {};
+  for (const source of [params, body, query]) {
+    for (const [name, value] of Object.entries(source)) parameters[name] ??= describeValue(value);
+  }
+
+  const isLimited = caller.rights !== undefined || !includesRole(caller.role, "operate");
+  return {
+    at: at.toISOString(),
+    who: describeWho(readClaimedUser(request), caller.name),
+    from: peer ?? "control socket",
+    ...(follower !== undefined && { follower }),
+    ...(isLimited && { limited: true }),
+    operation,
+    parameters,
+    status: reply.status,
+    detail: reply.status < 400 ? warningsOf(reply) : detailOf(reply),
+  };
+}
+
+/** The name that the client gives for its user; "" if it gives none. */
+export function readClaimedUser({ query, user }: Pick<AuditedRequest, "query" | "user">): string {
+  const { author } = query;
+  return fitClaim(typeof author === "string" && author !== "" ? author : decoded(user ?? ""));
+}
+
+/** Other keys are refused or ignored. In an entry they would look like a part of the change. */
+function pickKnown(sent: unknown, schema: RouteRow["body"] = null): Fields {
+  if (schema === null || typeof sent !== "object" || sent === null) return {};
+
+  const names = Object.keys(schema.shape).filter((name) => Object.hasOwn(sent, name));
+  return Object.fromEntries(names.map((name) => [name, (sent as Fields)[name]]));
+}
+
+/** A long list begins with an outline, so that the data of its first item cannot hide the others. */
+function describeValue(value: unknown): string {
+  if (typeof value !== "object") return String(value);
+
+  const text = JSON.stringify(value);
+  if (!Array.isArray(value) || Buffer.byteLength(JSON.stringify(text)) <= VALUE_SIZE_MAX)
+    return text;
+
+  // No more items can fit.
+  const outline = value.slice(0, VALUE_SIZE_MAX).map(outlineItem).join("; ");
+  return `${value.length} items: ${outline}. In full: ${text}`;
+}
+
+/** The keys by which the routes name the items of their lists. */
+const NAMING_KEYS = ["name", "type", "kind", "parent", "id", "subject", "state", "path"];
+
+function outlineItem(item: unknown): string {
+  const isText = (value: unknown) => typeof value === "string" && value !== "";
+  const names = NAMING_KEYS.map((key) => (item as Fields | null)?.[key]).filter(isText);
+  return names.length > 0 ? names.join(" ") : JSON.stringify(item);
+}
+
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+function warningsOf({ document }: Reply): string {
+  const { warnings = [] } = (document ?? {}) as { readonly warnings?: readonly string[] };
+  return warnings.join("; ");
+}
+
+function detailOf({ body }: Reply): string {
+  return (JSON.parse(body) as { readonly detail: string }).detail;
+}

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Certificate, authorities and tokens of the API, as the configuration and its files have them now.
+ *
+ * Invariants
+ *   R1  A file that cannot be read changes nothing: the certificate, the authorities and the tokens
+ *       in force stay. If there were none before, the server uses its own certificate, and the
+ *       token is not valid.
+ *   R2  Tokens are kept as hashes. Those of the configuration, which a person may have chosen, are all
+ *       compared in constant time. Stored ones are random, so the time of a lookup reveals nothing.
+ *   R3  The key of the server's own certificate is readable only by the user of the server.
+ */
+
+import { createHash, timingSafeEqual } from "node:crypto";
+import { existsSync } from "node:fs";
+import { hostname, networkInterfaces } from "node:os";
+import { join } from "node:path";
+import type { TlsOptions } from "node:tls";
+import { reasonOf } from "../../base/common/reason.ts";
+import { readRegular } from "../../base/system/file.ts";
+import type { SessionService } from "../../features/sessions/service.ts";
+import type { StoredTokens } from "../../features/tokens/service.ts";
+import { API_CERTIFICATE_NAME, coversName, makeSelfSigned } from "../../runtime/net/self-signed.ts";
+import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
+import { createTokens } from "../../runtime/net/token-file.ts";
+import { type ApiAccess, hasReporter, NO_ACCESS } from "../../state/config/node/api.ts";
+import { type ClusterConfig, findOwnAddress } from "../../state/config/node/cluster.ts";
+import type { ApiCertificate } from "../../state/documents/documents.ts";
+import { writePieces } from "../../state/files/write-file.ts";
+import { type AccessRules, type Caller, DEFAULT_RULES } from "./access.ts";
+import type { Access } from "./app.ts";
+import { findSessionCaller } from "./session-cookie.ts";
+import { findSignInUrl } from "./sign-in.ts";
+
+/** In the state folder. */
+const API_KEY_NAME = "api.key";
+
+export interface ApiCredentials extends Access {
+  /** Reads what a configuration names; to be called when it or one of the files has changed. */
+  read(access: ApiAccess | undefined): void;
+  certificate(): ApiCertificate;
+}
+
+export interface ApiCredentialsOptions {
+  readonly stateFolder: string;
+  /** Of this node: the first of the names in its own certificate. */
+  readonly name: string;
+  readonly cluster?: ClusterConfig | null | undefined;
+  readonly stored?: StoredTokens | undefined;
+  readonly sessions?: SessionService | undefined;
+  readonly log: {
+    info(fields: object, message: string): void;
+    error(fields: object, message: string): void;
+  };
+}
+
+interface Own {
+  readonly loaded: LoadedTls;
+  readonly selfSigned: boolean;
+}
+
+export function createApiCredentials(options: ApiCredentialsOptions): ApiCredentials {
+  const { log, stored, sessions } = options;
+  const tokenOf = createTokens();
+  let access = NO_ACCESS;
+  let rules = DEFAULT_RULES;
+  let own: Own | null = null;
+  let authorities: Uint8Array | null = null;
+  let tls: TlsOptions | null = null;
+  let tokens: readonly { readonly hash: Uint8Array; readonly caller: Caller }[] = [];
+
+  const readCertificate = (): void => {
+    const loaded = access.files === null ? null : loadTls(access.files);
+    const { names = [] } = access;
+    let next: Own | null = null;
+    // Why it cannot be used stands among the faults of the configuration.
+    if (loaded !== null && typeof loaded !== "string") next = { loaded, selfSigned: false };
+    else if (
+      own === null ||
+      (loaded === null && !(own.selfSigned && coversAll(own.loaded, names)))
+    ) {
+      next = { loaded: ownCertificate(options, names), selfSigned: true };
+    }
+    if (next === null || next.loaded.fingerprint === own?.loaded.fingerprint) return;
+    own = next;
+    const { fingerprint } = next.loaded;
+    log.info({ fingerprint, selfSigned: next.selfSigned }, "certificate of the API");
+  };
+  const readAuthorities = (): void => {
+    const read = access.clientCa === "" ? null : readRegular(access.clientCa, PEM_SIZE_MAX);
+    if (typeof read !== "string") authorities = read;
+  };
+  return {
+    read(next = NO_ACCESS) {
+      const before = own;
+      const trusted = authorities;
+      access = next;
+      rules = rulesOf(next);
+      readCertificate();
+      readAuthorities();
+      if (tls === null || own !== before || !isSame(trusted, authorities)) {
+        tls = tlsOf(own!.loaded, authorities);
+      }
+      tokens = access.tokens.flatMap(({ id, role, rights, sha256, file }) => {
+        const token = file === "" ? null : tokenOf(file);
+        if (token instanceof Error) return [];
+        const hash = token === null ? Buffer.from(sha256, "hex") : hashOf(token);
+        return [{ hash, caller: callerOf(`token ${id}`, role, rights) }];
+      });
+    },
+    tls: () => tls!,
+    rules: () => (stored?.rows().size ? { ...rules, hasTokens: true } : rules),
+    requestsPerSecond: () => access.requestsPerSecond,
+    isOpen(what) {
+      if (what === "sign-in") return access.oidc !== undefined;
+      return access.withoutToken === "metrics" || access.withoutToken === what;
+    },
+    ofSession: (request) => (sessions ? findSessionCaller(sessions, request) : null),
+    ofToken(token) {
+      const hash = hashOf(token);
+      let found: Caller | null = null;
+      // To the end, whichever it is (R2).
+      for (const one of tokens) if (timingSafeEqual(one.hash, hash)) found = one.caller;
+      return found ?? (stored ? storedCaller(stored, hash.toString("hex")) : null);
+    },
+    ofCertificate(names) {
+      const found = access.clients.find(({ name }) => names.includes(name));
+      return found ? callerOf(`certificate ${found.name}`, found.role, found.rights) : null;
+    },
+    certificate() {
+      const { fingerprint, expiresAt } = own!.loaded;
+      return { fingerprint, selfSigned: own!.selfSigned, expiresAt: expiresAt.toISOString() };
+    },
+  };
+}
+
+function callerOf(name: string, role: Caller["role"], rights: Caller["rights"]): Caller {
+  return rights === undefined ? { name, role } : { name, role, rights };
+}
+
+function storedCaller({ valid }: StoredTokens, hash: string): Caller | null {
+  const row = valid(hash);
+  if (row === null) return null;
+  const stored = { isValid: () => valid(hash) !== null };
+  return { ...callerOf(`token ${row.name}`, row.role, row.rights), stored };
+}
+
+function rulesOf(access: ApiAccess): AccessRules {
+  const { loopbackRole = "operate", publicOrigin = "" } = access;
+  return {
+    loopbackRole: loopbackRole === "none" ? null : loopbackRole,
+    hasTokens: access.tokens.length > 0,
+    hasReporter: hasReporter(access),
+    publicOrigin,
+    signInUrl: findSignInUrl(access.oidc),
+  };
+}
+
+const hashOf = (token: string): Buffer => createHash("sha256").update(token).digest();
+
+function isSame(one: Uint8Array | null, other: Uint8Array | null): boolean {
+  return one === other || (one !== null && other !== null && Buffer.compare(one, other) === 0);
+}
+
+/** A client without a certificate may have a token, so both are checked for each request. */
+function tlsOf({ options }: LoadedTls, authorities: Uint8Array | null): TlsOptions {
+  const common = { ...options, ALPNProtocols: ["http/1.1"] };
+  if (authorities === null) return common;
+  return { ...common, ca: Buffer.from(authorities), requestCert: true, rejectUnauthorized: false };
+}
+
+function coversAll({ options }: LoadedTls, names: readonly string[]): boolean {
+  return names.every((name) => coversName(options.cert as Buffer, name));
+}
+
+/**
+ * The one in the state folder, or a new one: at the first start, and when the old one has expired or lacks
+ * one of `names`. Clients trust that very file, so no other change of the machine replaces it.
+ */
+function ownCertificate(
+  { stateFolder, name, cluster, log }: ApiCredentialsOptions,
+  names: readonly string[],
+): LoadedTls {
+  const files = {
+    certificate: join(stateFolder, API_CERTIFICATE_NAME),
+    key: join(stateFolder, API_KEY_NAME),
+  };
+  if (existsSync(files.certificate)) {
+    const saved = loadTls(files);
+    if (
+      typeof saved !== "string" &&
+      saved.expiresAt.getTime() > Date.now() &&
+      coversAll(saved, names)
+    )
+      return saved;
+  }
+
+  const pem = makeSelfSigned(ownNames(name, names, findOwnAddress({ name, cluster })?.address));
+  try {
+    writePieces(files.key, [Buffer.from(pem.key)]);
+    writePieces(files.certificate, [Buffer.from(pem.certificate)], 0o644);
+  } catch (error) {
+    const text = "the certificate of the API could not be saved, and lasts until the next start";
+    log.error({ reason: reasonOf(error) }, text);
+  }
+  const loaded = loadPem(Buffer.from(pem.certificate), Buffer.from(pem.key));
+  if (typeof loaded === "string") throw new Error(loaded);
+  return loaded;
+}
+
+/** What clients may call this machine. */
+function ownNames(
+  name: string,
+  configured: readonly string[],
+  advertised = "localhost",
+): readonly string[] {
+  const hosts = [name, hostname(), "localhost"].filter((one) => /^[\w.-]{1,253}$/.test(one));
+  const addresses = Object.values(networkInterfaces()).flatMap((list) =>
+    (list ?? []).map(({ address }) => address.replace(/%.*/, "")),
+  );
+  return [
+    ...new Set([
+      ...hosts,
+      ...configured,
+      advertised.replace(/\.$/, ""),
+      "127.0.0.1",
+      "::1",
+      ...addresses,
+    ]),
+  ].slice(0, NAMES_MAX);
+}
+
+/** A machine may have thousands of addresses. */
+const NAMES_MAX = 100;

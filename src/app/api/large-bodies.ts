@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Holds a large body of REST back until its request has its turn in the budget of memory. It stays unread meanwhile,
+ * so a hundred waiting imports take no more memory than their sockets.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+import { type Reply, rawReply } from "../../runtime/http/problem.ts";
+import type { RouteRow } from "../../runtime/http/route.ts";
+import type { Caller } from "./access.ts";
+import { refuseCaller } from "./carry-out.ts";
+import { awaitRequestTurn, LARGE_BODY_SIZE, replyToRefusal } from "./request-budget.ts";
+
+export interface LargeBody {
+  readonly row: RouteRow;
+  readonly caller: Caller;
+  readonly params: Readonly<Record<string, string>>;
+  readonly response: ServerResponse;
+  /** How long the body may take once it has its turn. Milliseconds. */
+  readonly arrivalMs: number;
+}
+
+/** The functions that end the turns of requests whose handlers have not begun. */
+const turns = new WeakMap<IncomingMessage, () => void>();
+
+/** Connections with a file or a large body. The usual limit of time does not apply to them. */
+const unhurried = new WeakSet<Socket>();
+
+export const isUnhurried = (socket: Socket): boolean => unhurried.has(socket);
+
+export function liftTimeLimit(response: ServerResponse): void {
+  const { socket } = response.req;
+  unhurried.add(socket);
+  response.once("close", () => unhurried.delete(socket));
+}
+
+/** False also for a body over `bodyMax`, which is refused for that. */
+export function hasLargeBody(request: IncomingMessage, bodyMax: number): boolean {
+  const size = readBodySize(request);
+  return size === null ? bodyMax > LARGE_BODY_SIZE : size > LARGE_BODY_SIZE && size <= bodyMax;
+}
+
+/**
+ * Resolves with the refusal, or with null when the body may be read. A caller without the right waits for nothing.
+ * Rejects if the client goes away.
+ */
+export async function admitLargeBody(body: LargeBody): Promise<Reply | null> {
+  const { row, caller, params, response } = body;
+  const forbidden = refuseCaller(row, caller, params);
+  if (forbidden !== null) return forbidden;
+
+  liftTimeLimit(response);
+  const refusal = await awaitTurn(body).then(() => null, replyToRefusal);
+  // A route that takes a file has its own limits.
+  if (refusal === null && row.upload === undefined) limitArrival(body);
+  return refusal;
+}
+
+/** For the handler, which ends the turn itself: a change goes on after its client has left. */
+export function takeTurn(request: IncomingMessage): () => void {
+  const end = turns.get(request) ?? (() => {});
+  turns.delete(request);
+  return end;
+}
+
+/** The size that a request announces; null for a body in chunks. */
+function readBodySize({ headers }: IncomingMessage): number | null {
+  return headers["transfer-encoding"] === undefined ? Number(headers["content-length"] ?? 0) : null;
+}
+
+async function awaitTurn({ row, params, response }: LargeBody): Promise<void> {
+  const request = response.req;
+  const gone = new AbortController();
+  response.once("close", () => {
+    gone.abort();
+    takeTurn(request)();
+  });
+
+  const size = readBodySize(request);
+  const end = await awaitRequestTurn({ row, params, size, signal: gone.signal });
+  if (gone.signal.aborted) end();
+  else turns.set(request, end);
+}
+
+function limitArrival({ response, arrivalMs }: LargeBody): void {
+  const { req: request } = response;
+  const refuse = (): void => {
+    if (request.complete) return;
+    const reply = rawReply(408, "The body did not arrive in time.");
+    request.socket.end(reply, () => request.socket.destroy());
+  };
+
+  const timer = setTimeout(refuse, arrivalMs).unref();
+  response.once("close", () => clearTimeout(timer));
+}

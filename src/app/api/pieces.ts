@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Sends a reply that is made while it is sent, such as a zone of a million records. It is never in
+ * memory as a whole, and other work goes on between its pieces.
+ */
+import type { OutgoingHttpHeaders, ServerResponse } from "node:http";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
+
+/** Characters that are written at once. A shorter reply has a Content-Length. */
+const WRITE_SIZE = 256 * 1024;
+/** A client that reads nothing for so long loses its connection: its reply keeps a copy of a zone. */
+const STALL_MS = 30_000;
+
+/** If a piece cannot be made, it ends the connection and rejects. */
+export async function sendPieces(
+  response: ServerResponse,
+  status: number,
+  headers: OutgoingHttpHeaders,
+  pieces: Iterable<string>,
+): Promise<void> {
+  const iterator = pieces[Symbol.iterator]();
+  try {
+    while (!response.destroyed) {
+      const { text, isLast } = await finishInSlices(gather(iterator));
+      if (!response.headersSent) {
+        const length = isLast ? { "content-length": Buffer.byteLength(text) } : {};
+        response.writeHead(status, { ...headers, ...length });
+      }
+      if (isLast || response.req.method === "HEAD") return void response.end(text);
+      if (!response.write(text)) await drained(response);
+    }
+  } catch (error) {
+    response.destroy();
+    throw error;
+  }
+}
+
+function* gather(pieces: Iterator<string>): Generator<void, { text: string; isLast: boolean }> {
+  let text = "";
+  while (text.length < WRITE_SIZE) {
+    const step = pieces.next();
+    if (step.done) return { text, isLast: true };
+    text += step.value;
+    yield;
+  }
+  return { text, isLast: false };
+}
+
+function drained(response: ServerResponse): Promise<void> {
+  return new Promise((resolve) => {
+    if (response.destroyed) return resolve();
+    const timer = setTimeout(() => response.destroy(), STALL_MS);
+    const end = (): void => {
+      clearTimeout(timer);
+      response.off("drain", end).off("close", end);
+      resolve();
+    };
+    response.on("drain", end).on("close", end);
+  });
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Scripts for shell completion, generated from the table of commands.
+ *
+ * All three shells use one table, which lists the words that may follow others. If it has none, the
+ * shell completes file names.
+ */
+
+import type { GroupRow, OptionRow, VerbRow } from "../../runtime/terminal/verb-rows.ts";
+
+export const shells = ["bash", "zsh", "fish"] as const;
+
+export type Shell = (typeof shells)[number];
+
+interface Table {
+  readonly verbs: readonly VerbRow[];
+  readonly groups: readonly GroupRow[];
+}
+
+interface Word {
+  readonly word: string;
+  readonly doc: string;
+}
+
+/** What may follow `after`: a verb, a group of verbs, or nothing for the first word. */
+interface Place {
+  readonly after: string;
+  readonly words: readonly Word[];
+  readonly options: readonly OptionRow[];
+}
+
+function places({ verbs, groups }: Table): readonly Place[] {
+  const rows = verbs.map(({ name, summary, arguments: args, options }) => ({
+    name,
+    summary,
+    options,
+    values: args.flatMap((arg) => arg.values ?? []),
+  }));
+  const firsts = [...rows.filter(({ name }) => !name.includes(" ")), ...groups];
+  const below = (group: string): Word[] =>
+    rows.flatMap(({ name, summary }) => {
+      const [first, second] = name.split(" ");
+      return first === group && second !== undefined ? [{ word: second, doc: summary }] : [];
+    });
+  return [
+    {
+      after: "",
+      words: firsts.map(({ name, summary }) => ({ word: name, doc: summary })),
+      options: [
+        { flags: "-h, --help", doc: "Print the help." },
+        { flags: "-v, --version", doc: "Print the version." },
+      ],
+    },
+    ...groups.map(({ name }) => ({ after: name, words: below(name), options: [] })),
+    ...rows.map(({ name, values, options }) => ({
+      after: name,
+      words: [...values.map((word) => ({ word, doc: "" })), ...below(name)],
+      options,
+    })),
+  ];
+}
+
+/** `-c, --config <file>` → its parts. */
+function partsOf({ flags }: OptionRow) {
+  const [names = "", value = null] = flags.split(/ (?=[<[])/);
+  const all = names.split(", ");
+  return {
+    all,
+    short: all.find((one) => /^-\w$/.test(one))?.slice(1) ?? null,
+    long: all.find((one) => one.startsWith("--"))?.slice(2) ?? null,
+    takesValue: value?.startsWith("<") === true,
+  };
+}
+
+/** The script for a shell. */
+export function completionScript(shell: Shell, table: Table): string {
+  if (shell === "bash") return bashScript(table);
+  return shell === "zsh" ? zshScript(table) : fishScript(table);
+}
+
+const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+
+/** First words of verbs that have two. */
+function firstWords({ verbs }: Table): readonly string[] {
+  return [
+    ...new Set(verbs.flatMap(({ name }) => (name.includes(" ") ? [name.split(" ")[0]!] : []))),
+  ];
+}
+
+function bashScript(table: Table): string {
+  const cases = places(table).map(({ after, words, options }) => {
+    const flags = options.flatMap((one) => partsOf(one).all).join(" ");
+    const values = words.map(({ word }) => word).join(" ");
+    return `    ${quoted(after)}) words=${quoted(values)} options=${quoted(flags)} ;;`;
+  });
+  return `# bash completion for azimuth
+_azimuth() {
+  local current="\${COMP_WORDS[COMP_CWORD]}" after="" words="" options=""
+  [ "$COMP_CWORD" -gt 1 ] && after="\${COMP_WORDS[1]}"
+  [ "$COMP_CWORD" -gt 2 ] && case "$after" in ${firstWords(table).join("|")}) after="$after \${COMP_WORDS[2]}" ;; esac
+  case "$after" in
+${cases.join("\n")}
+  esac
+  case "$current" in -*) words="$options" ;; esac
+  COMPREPLY=($(compgen -W "$words" -- "$current"))
+}
+complete -o default -F _azimuth azimuth
+`;
+}
+
+function zshScript(table: Table): string {
+  const described = ({ word, doc }: Word): string =>
+    quoted(doc === "" ? word : `${word}:${doc.replaceAll(":", "\\:")}`);
+  const cases = places(table).map(({ after, words, options }) => {
+    const flags = options.flatMap((one) =>
+      partsOf(one).all.map((word) => described({ word, doc: one.doc })),
+    );
+    const values = words.map(described).join(" ");
+    return `    ${quoted(after)}) words_=(${values}) options_=(${flags.join(" ")}) ;;`;
+  });
+  return `#compdef azimuth
+_azimuth() {
+  local after=""
+  local -a words_ options_
+  (( CURRENT > 2 )) && after="$words[2]"
+  (( CURRENT > 3 )) && case "$after" in ${firstWords(table).join("|")}) after="$after $words[3]" ;; esac
+  case "$after" in
+${cases.join("\n")}
+  esac
+  if [[ "$PREFIX" == -* ]]; then _describe option options_
+  elif (( $#words_ )); then _describe word words_
+  else _files
+  fi
+}
+if [[ "$funcstack[1]" == _azimuth ]]; then _azimuth "$@"; else compdef _azimuth azimuth; fi
+`;
+}
+
+function fishScript(table: Table): string {
+  const lines = places(table).flatMap(({ after, words, options }) => {
+    const here = `complete -c azimuth -n ${quoted(`__azimuth_after ${quoted(after)}`)}`;
+    return [
+      ...words.map(
+        ({ word, doc }) => `${here} -f -a ${word}${doc === "" ? "" : ` -d ${quoted(doc)}`}`,
+      ),
+      ...options.map((one) => {
+        const { short, long, takesValue } = partsOf(one);
+        const names = [short && `-s ${short}`, long && `-l ${long}`, takesValue && "-r"];
+        return `${here} ${names.filter(Boolean).join(" ")} -d ${quoted(one.doc)}`;
+      }),
+    ];
+  });
+  return `# fish completion for azimuth
+function __azimuth_after
+    set -l said (commandline -opc)
+    set -e said[1]
+    set -l after "$said[1]"
+    if test (count $said) -gt 1; and contains -- "$after" ${firstWords(table).join(" ")}
+        set after "$said[1] $said[2]"
+    end
+    test "$after" = "$argv"
+end
+${lines.join("\n")}
+`;
+}

@@ -1,0 +1,292 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Explains one answer to people: first the endpoint that was picked, then the steps that led to it:
+ * the client, its location in the map, the resulting plan, the result for each candidate, and the
+ * reply.
+ */
+import { describeScope } from "../../base/common/scope-text.ts";
+import {
+  type Cell,
+  cell,
+  listText,
+  paint,
+  printable,
+  type Style,
+  tableText,
+} from "../../runtime/terminal/table.ts";
+import type { ExplainDocument } from "../../state/documents/documents.ts";
+
+type Steering = NonNullable<ExplainDocument["steering"]>;
+type Candidate = Steering["candidates"][number];
+
+const REFLECTED_ROWS = [
+  ["policy", cell("none: a REFLECT record shows the addresses of the query")],
+] as const;
+const PROHIBITED_ROWS = [
+  ["refused", cell("the zone's allowQuery does not admit this client")],
+] as const;
+
+export function explainText(story: ExplainDocument, colour: boolean): string {
+  const { steering, hints } = story;
+  const isOwn = story.zone !== null && story.replyBase64 !== "";
+  const source = story.reflected && steering === null ? REFLECTED_ROWS : steeringRows(steering);
+  const rows = hints.length > 0 || !isOwn ? [] : story.prohibited ? PROHIBITED_ROWS : source;
+  const [question, ...request] = requestRows(story);
+  const pick = steering === null ? [] : pickRows(steering);
+  const parts = [listText([question!, ...pick, ...request, ...rows], colour)];
+  if (steering !== null) parts.push(...pickParts(steering, colour));
+  for (const hint of hints) {
+    const heading = ["hint", cell(hint.key, "bold")] as const;
+    const rows = [heading, ...pickRows(hint.steering), ...steeringRows(hint.steering)];
+    parts.push(listText(rows, colour));
+    parts.push(...pickParts(hint.steering, colour));
+  }
+  parts.push(replyText(story, colour));
+  parts.push(...(story.warnings ?? []).map((line) => `warning: ${printable(line)}\n`));
+  return parts.join("\n");
+}
+
+/** What became of the candidates of one plan. */
+function pickParts(steering: Steering, colour: boolean): string[] {
+  // The fixed addresses of an ALIAS are all in the reply.
+  if (steering.map === "" || steering.candidates.some(({ pop }) => pop === "")) return [];
+  const parts = [candidatesText(steering, colour)];
+  // A table of the past has the answer, but not its reasons.
+  if (steering.sites.length > 0) parts.unshift(sitesText(steering, colour));
+  if (steering.shares?.length) parts.unshift(sharesText(steering.shares, colour));
+  if (steering.dropped.length > 0) parts.push(droppedText(steering, colour));
+  return parts;
+}
+
+function requestRows(story: ExplainDocument): (readonly [string, Cell])[] {
+  const { question, client, subnet, zone } = story;
+  const from = subnet === "" ? client : `${client}, for the network ${subnet}`;
+  const source = story.synthesized ? ", synthesized from a wildcard" : "";
+  const where = zone === null ? "none on this server" : `${zone} serial ${story.serial}${source}`;
+  return [
+    ["question", cell(`${question.name} ${question.type}`, "bold")],
+    ["client", cell(from)],
+    ["zone", cell(where)],
+    ["epoch", cell(story.epoch)],
+  ];
+}
+
+function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
+  if (steering === null) return [["policy", cell("none: the answer comes from the zone file")]];
+  if (steering.map === "") return [["policy", cell(steering.policy)]];
+  const list = steering.list === undefined ? "" : `, listed in ${steering.list}`;
+  const layer =
+    steering.layer === "site"
+      ? "site: the query has no client subnet, so the location of this server is used"
+      : `${steering.layer}, a network of ${steering.networkBits} bits${list}`;
+  const plan = `row ${steering.planRow}, ${steering.planState}`;
+  const planStyle = steering.allDownRule ? "bad" : "plain";
+  return [
+    ["policy", cell(steering.policy)],
+    ...(steering.branch === undefined ? [] : [["branch", cell(steering.branch, "bold")] as const]),
+    ["map", cell(steering.map)],
+    ["layer", cell(layer)],
+    ["region", cell(steering.region, "bold")],
+    ...whyRows(steering),
+    ["scope", cell(describeScope(steering.scope, steering.scopeCause))],
+    ["picker", cell(pickerText(steering))],
+    ...(steering.shared === undefined
+      ? []
+      : [["shared", cell(sharedText(steering.shared))] as const]),
+    [
+      "plan",
+      cell(
+        steering.allDownRule ? `${plan}; no endpoint is available, so allDown applies` : plan,
+        planStyle,
+      ),
+    ],
+  ];
+}
+
+/** Only if the clients of the region are not where the policy wants them. */
+function whyRows({ destination }: Steering): (readonly [string, Cell])[] {
+  const { why = "", detail = "" } = destination ?? {};
+  if (!["failover", "load", "recovering", "all-down"].includes(why)) return [];
+  return [["why", cell(detail || "a recovered POP gets its clients back gradually", "warn")]];
+}
+
+function pickerText({ picker, machines, bundled }: Steering): string {
+  const used =
+    machines === undefined ? "" : `, each name uses ${machines} of the endpoints of a POP`;
+  return `${picker}${used}${bundled ? ", from one fixed group of endpoints (a DNSSEC bundle)" : ""}`;
+}
+
+/** The share of each branch in the configuration and now. Families have a column each if they differ. */
+function sharesText(shares: NonNullable<Steering["shares"]>, colour: boolean): string {
+  const percent = (part: number): Cell => cell(`${Number((100 * part).toFixed(2))} %`);
+  const families = [
+    ["A", "partV4"],
+    ["AAAA", "partV6"],
+    ["OTHER", "partOther"],
+  ] as const;
+  const used = families.filter(([, key]) => shares.some((one) => one[key] > 0));
+  const isAlike = used.every(([, key]) => shares.every((one) => one[key] === one[used[0]![1]]));
+  const shown = isAlike ? used.slice(0, 1) : used;
+  return tableText(
+    [
+      { heading: " " },
+      { heading: "BRANCH" },
+      { heading: "SHARE", right: true },
+      ...shown.map(([type]) => ({
+        heading: isAlike ? "NOW" : `NOW, ${type}`,
+        right: true as const,
+      })),
+      { heading: "WHY" },
+    ],
+    shares.map((one) => [
+      cell(one.picked ? "*" : " ", "good"),
+      cell(one.branch, one.picked ? "bold" : "plain"),
+      percent(one.share),
+      ...shown.map(([, key]) => percent(one[key])),
+      cell(one.why, one.state === "up" ? "plain" : "warn"),
+    ]),
+    colour,
+  );
+}
+
+function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
+  const parts = pops.map(({ pop, part }) => `${pop} ${Math.round(100 * part)} %`);
+  const notes = pops.flatMap(({ pop, fullRatio = 0, resource, doubted }) => [
+    ...(resource ? [`; ${pop} uses ${Math.round(100 * fullRatio)} % of its ${resource}`] : []),
+    ...(doubted ? [`; the load reports of ${pop} are implausible`] : []),
+  ]);
+  return `${parts.join(", ")}, by ${by}${notes.join("")}`;
+}
+
+/** Endpoints of the groups that serve, those in the answer first. */
+const CANDIDATES_SHOWN = 16;
+
+function candidatesText(steering: Steering, colour: boolean): string {
+  if (steering.candidates.length === 0)
+    return "The policy has no endpoint to choose from for this query.\n";
+  const placeOf = (each: Candidate): number => (each.picked ? 0 : each.kept ? 1 : 2);
+  const sorted = steering.candidates.toSorted((a, b) => placeOf(a) - placeOf(b));
+  const more = sorted.length - CANDIDATES_SHOWN;
+  const hasNotes = sorted.some(({ notes }) => notes.length > 0);
+  const rows = sorted
+    .slice(0, CANDIDATES_SHOWN)
+    .map((each) => [
+      cell(markOf(each), styleOf(each)),
+      cell(each.endpoint, each.picked ? "bold" : "plain"),
+      cell(each.pop),
+      cell(each.rank),
+      cell(each.weight),
+      cell(each.why, styleOf(each)),
+      cell(each.notes.join("; "), "dim"),
+    ]);
+  const text = tableText(
+    [
+      { heading: " " },
+      { heading: "CANDIDATE" },
+      { heading: "POP" },
+      { heading: "RANK", right: true },
+      { heading: "WEIGHT", right: true },
+      { heading: "WHY" },
+      { heading: hasNotes ? "HEALTH" : "" },
+    ],
+    rows,
+    colour,
+  );
+  return more > 0 ? `${text}  and ${more} more\n` : text;
+}
+
+/** `*` is in the answer, `+` could have been, `-` could not. */
+function markOf(candidate: Candidate): string {
+  return candidate.picked ? "*" : candidate.kept ? "+" : "-";
+}
+
+function styleOf(candidate: Candidate): Style {
+  return candidate.picked ? "good" : candidate.kept ? "plain" : "warn";
+}
+
+/** Endpoints that are no candidates: those that would be preferred come first. */
+const DROPPED_SHOWN = 8;
+
+function droppedText({ dropped }: Steering, colour: boolean): string {
+  const text = tableText(
+    [{ heading: "NO CANDIDATE" }, { heading: "WHY" }],
+    dropped.slice(0, DROPPED_SHOWN).map((each) => [cell(each.endpoint), cell(each.why, "dim")]),
+    colour,
+  );
+  const more = dropped.length - DROPPED_SHOWN;
+  return more > 0 ? `${text}  and ${more} more\n` : text;
+}
+
+/** POPs that are shown behind the one that serves. */
+const SITES_BEHIND = 4;
+
+/** Where the client may be sent, in the order of trial: what was passed over, what serves, what is next. */
+function sitesText({ sites }: Steering, colour: boolean): string {
+  const last = sites.findLastIndex((site) => site.serves);
+  const shown = sites.slice(0, last + 1 + SITES_BEHIND);
+  const hasLatency = shown.some(({ latencyMs }) => latencyMs !== undefined);
+  const rows = shown.map((site) => {
+    const { living, endpoints, distanceKm, serves } = site;
+    const number = living === endpoints ? `all ${endpoints}` : `${living} of ${endpoints}`;
+    const health = `${number} ${site.status ?? "up"}`;
+    const by = site.policy === undefined ? "" : `policy ${site.policy}`;
+    const leftOut = site.leftOut === true ? "left out by the policy's option skip" : "";
+    const seenBy = site.unreached === true ? " (seen by browsers)" : "";
+    const downHere = site.downHere === true ? `down for this region${seenBy}` : "";
+    const rest = [site.standby ? "standby" : "", site.otherRow ? "last resort" : ""];
+    const passed = site.belowMinUpRatio === true ? "its pool is below minUpRatio" : "";
+    const marks = [by, leftOut, passed, downHere, ...rest];
+    return [
+      cell(serves ? "*" : living === 0 ? "-" : " ", serves ? "good" : "warn"),
+      cell(site.pop ?? "all POPs", serves ? "bold" : "plain"),
+      cell(site.pool),
+      cell(distanceKm === null ? "by weight" : `${distanceKm} km`),
+      ...(hasLatency ? [cell(latencyText(site))] : []),
+      cell(health, living === 0 ? "bad" : living < endpoints ? "warn" : "plain"),
+      cell([serves ? "serves" : "", ...marks].filter((mark) => mark !== "").join(", ")),
+    ];
+  });
+  const text = tableText(
+    [
+      { heading: " " },
+      { heading: "POP" },
+      { heading: "POOL" },
+      { heading: "DISTANCE", right: true },
+      ...(hasLatency ? [{ heading: "LATENCY" }] : []),
+      { heading: "ENDPOINTS" },
+      { heading: "NOTE" },
+    ],
+    rows,
+    colour,
+  );
+  const more = sites.length - shown.length;
+  return more > 0 ? `${text}  and ${more} more after them\n` : text;
+}
+
+function latencyText({ latencyMs, latencyBy }: Steering["sites"][number]): string {
+  if (latencyMs === undefined) return "-";
+  return `${latencyMs} ms, by ${latencyBy}`;
+}
+
+function pickRows(steering: Steering): readonly (readonly [string, Cell])[] {
+  const picked = steering.candidates.filter((each) => each.picked);
+  const names = picked
+    .map(({ endpoint, pop }) => (pop === "" ? endpoint : `${endpoint} (${pop})`))
+    .join(", ");
+  return [
+    ["pick", picked.length === 0 ? cell("nothing", "warn") : cell(names, "good")],
+    ["TTL", cell(`${steering.ttlSecs} s`)],
+  ];
+}
+
+function replyText(story: ExplainDocument, colour: boolean): string {
+  const heading = paint("reply", "dim", colour);
+  if (story.replyText.trim() === "") return `${heading}  no answer is sent\n`;
+  const lines = story.replyText.trimEnd().split("\n");
+  return `${heading}\n${lines.map((line) => `  ${replyLine(line)}`.trimEnd()).join("\n")}\n`;
+}
+
+/** The only external text whose tabs are preserved, so that it is formatted as by dig. */
+function replyLine(line: string): string {
+  return line.split("\t").map(printable).join("\t");
+}

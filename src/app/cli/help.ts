@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The help of the program as a whole, from the table of commands.
+ *
+ * `azimuth --help` fits a screen of 24 lines by 80 columns: it describes the everyday commands, and only
+ * names the others. `azimuth help all` describes them all.
+ */
+import type { ExampleRow, GroupRow, VerbRow } from "../../runtime/terminal/verb-rows.ts";
+
+interface Table {
+  readonly verbs: readonly (VerbRow & { readonly heading: string })[];
+  readonly groups: readonly GroupRow[];
+}
+
+const COLUMNS = 80;
+
+/** By first word, in the order in which a new operator needs them. */
+const EVERYDAY =
+  "init invite join serve check reload status troubles zone record steer drain explain".split(" ");
+
+const HEAD = `Usage: azimuth <command> [arguments] [options]
+An authoritative DNS server that sends each client to the nearest healthy edge.
+`;
+
+export function shortHelp(table: Table): string {
+  const all = firstWords(table);
+  const everyday = EVERYDAY.flatMap((word) => all.filter(({ name }) => name === word));
+  const others = all.map(({ name }) => name).filter((name) => !EVERYDAY.includes(name));
+  return `${HEAD}
+Everyday commands ("azimuth help <command>" has the details):
+${listOf(everyday, everyday).trimEnd()}
+Other commands ("azimuth help all" describes them):
+${wrapped("  ", others.toSorted().join(" "))}`;
+}
+
+export function fullHelp(table: Table): string {
+  const all = firstWords(table);
+  const sections = [...Map.groupBy(all, ({ heading }) => heading)].map(
+    ([heading, rows]) => `\n${heading}:\n${listOf(rows, all)}`,
+  );
+  return `${HEAD}${sections.join("")}
+Options:
+  -v, --version  print the version
+  -h, --help     print the short help
+`;
+}
+
+/** What follows the options in the help of a command, and the commands in the full help. */
+export function helpFooter(
+  examples: readonly ExampleRow[],
+  exits: readonly (readonly [number, string])[],
+): string {
+  const lines = examples.map(({ line, doc }) => `  ${line}\n      ${doc}\n`);
+  const codes = exits.map(([code, doc]) => `  ${String(code).padEnd(4)}${doc}\n`);
+  return `\nExamples:\n${lines.join("")}\nExit codes:\n${codes.join("")}`;
+}
+
+interface Entry {
+  readonly name: string;
+  readonly summary: string;
+  readonly heading: string;
+}
+
+/** One entry stands for all commands with the same first word. */
+function firstWords({ verbs, groups }: Table): readonly Entry[] {
+  return [...Map.groupBy(verbs, ({ name }) => name.split(" ")[0]!)].map(([name, rows]) => {
+    const { summary } = [...rows, ...groups].find((row) => row.name === name)!;
+    return { name, summary, heading: rows[0]!.heading };
+  });
+}
+
+/** The summaries start behind the longest name in `aligned`. */
+function listOf(rows: readonly Entry[], aligned: readonly Entry[]): string {
+  const width = Math.max(...aligned.map(({ name }) => name.length));
+  return rows.map(({ name, summary }) => wrapped(`  ${name.padEnd(width)}  `, summary)).join("");
+}
+
+/** Further lines are indented as far as `start` reaches. */
+function wrapped(start: string, text: string): string {
+  const lines = text.match(new RegExp(`\\S.{0,${COLUMNS - start.length - 1}}(?= |$)`, "g")) ?? [];
+  return `${start}${lines.join(`\n${" ".repeat(start.length)}`)}\n`;
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The commands that start, reload and stop a process: serve, install-service, agent, reload, stop. */
+
+import { dirname } from "node:path";
+import { guardThread } from "../../runtime/telemetry/guard.ts";
+import { writeStderr } from "../../runtime/telemetry/stderr.ts";
+import {
+  type Call,
+  type Commands,
+  lazy,
+  type Verb,
+  withActions,
+  withConfig,
+  withServer,
+} from "../../runtime/terminal/command.ts";
+import { jsonText } from "../../runtime/terminal/context.ts";
+import { ask, fetchDocument, type ServerContext } from "../../runtime/terminal/request.ts";
+import { printable } from "../../runtime/terminal/table.ts";
+import { config, configArgument, exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
+import { serverIn, untilReleased } from "../../runtime/threads/claim.ts";
+
+/** The longest that `azimuth stop` waits: a large table is saved before the end. Milliseconds. */
+const END_WAIT_MS = 60_000;
+
+const loadSystemd = () => import("../../features/setup/systemd.ts");
+
+/** Tests replace them. */
+const own = {
+  agent: async (file: string | undefined) => {
+    guardThread("main");
+    return (await import("../../steering/agent/main.ts")).runAgent(file, writeStderr);
+  },
+  checkAgent: lazy(async () => (await import("../../steering/agent/main.ts")).checkAgent),
+  installService: lazy(async () => (await loadSystemd()).installService),
+  hasEnded: (socketPath: string) => untilReleased(dirname(socketPath), END_WAIT_MS),
+};
+
+export type ProcessActions = typeof own;
+
+const verbs: readonly Verb<ProcessActions>[] = [
+  {
+    name: "serve",
+    summary: "run the server",
+    doc: "Runs in the foreground until it receives SIGTERM or SIGINT. SIGHUP makes it read the configuration again.",
+    arguments: [configArgument],
+    options: [config],
+    negative: "the server could not start",
+    examples: [
+      {
+        line: "azimuth serve /etc/azimuth/azimuth.yaml",
+        doc: "serve the zones of this configuration",
+      },
+    ],
+    run: (call) => withConfig(call, call.args[0], (config) => call.actions.serve(config)),
+  },
+  {
+    name: "install-service",
+    summary: "install the systemd units for this program",
+    doc: "Writes the units of the server, the announcer and the agent to /etc/systemd, and creates the user `azimuth` and its folders. It starts and stops nothing. `init`, `join` and the Debian package need no such step.",
+    arguments: [],
+    options: [],
+    negative: "the units could not be installed",
+    examples: [
+      {
+        line: "azimuth install-service",
+        doc: "after an upgrade, before a restore, or for an agent",
+      },
+    ],
+    run: async ({ actions, terminal }) => {
+      const lines = await actions.installService(actions.program);
+      terminal.out([...lines, "The units are up to date.", ""].join("\n"));
+      return exitCodes.GOOD;
+    },
+  },
+  {
+    name: "agent",
+    summary: "report the load of this machine to name servers",
+    doc: "Runs on a machine that serves clients, without a name server. It answers with load and capacity on port 8080. SIGHUP makes it read its configuration again.",
+    arguments: [
+      {
+        name: "file",
+        required: false,
+        doc: "Configuration of the agent. Default: /etc/azimuth/agent.yaml if that exists.",
+      },
+    ],
+    options: [{ flags: "--check", doc: "Only check the configuration for errors." }],
+    negative: "the agent could not start",
+    examples: [
+      { line: "azimuth agent", doc: "report the load of this machine" },
+      { line: "azimuth agent /etc/azimuth/agent.yaml", doc: "with a configuration" },
+    ],
+    run: ({ actions, args, options }: Call<{ readonly check?: true }, ProcessActions>) =>
+      options.check ? actions.checkAgent(args[0]) : actions.agent(args[0]),
+  },
+  {
+    name: "reload",
+    summary: "reload the configuration and the zone files",
+    doc: "Waits until the new version is in force or has been refused, and prints errors.",
+    arguments: [],
+    options: ofServer,
+    negative: "the configuration or a zone was refused, and its previous version stays in service",
+    examples: [{ line: "azimuth reload", doc: "load changed files" }],
+    run: (call) => withServer(call, runReload),
+  },
+  {
+    name: "stop",
+    summary: "stop the running server",
+    doc: "Works like SIGTERM: the server sends the answers in progress and saves its table. The command returns when the server has stopped. The systemd service stays stopped; other supervisors may start the server again.",
+    arguments: [],
+    options: ofServer,
+    negative: "the server has not stopped after a minute, or systemd starts it again",
+    examples: [{ line: "azimuth stop", doc: "stop the server on this machine" }],
+    run: (call) => withServer(call, runStop),
+  },
+];
+
+export const processCommands: Commands = { heading: "Run", verbs: withActions(own, verbs) };
+
+function runReload(context: ServerContext): Promise<number> {
+  return ask(context, {
+    method: "POST",
+    path: "/api/v1/reload",
+    read: ({ condition }) => condition,
+    print: ({ warnings = [] }) =>
+      ["The configuration is in force.", ...warnings, ""].map(printable).join("\n"),
+    code: ({ ok }) => (ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
+  });
+}
+
+/** Stops the server and waits for its end, so that the next one finds ports and folder free. */
+async function runStop(context: ServerContext<ProcessActions>): Promise<number> {
+  const { terminal, socketPath, actions, remote = null } = context;
+  const { isServiceProcess, keepServiceStopped } = await loadSystemd();
+  const pid = remote === null ? serverIn(dirname(socketPath)) : null;
+  const isService = pid !== null && isServiceProcess(pid);
+
+  const reply = await fetchDocument(context, "/api/v1/stop", "POST");
+  if ("code" in reply) return reply.code;
+  if (remote !== null) {
+    // Its end cannot be seen from here: another server may answer at the same address.
+    terminal.out(context.json ? jsonText(reply.document) : "The server is stopping.\n");
+    return exitCodes.GOOD;
+  }
+
+  const ended = await actions.hasEnded(socketPath);
+  if (ended && isService && !keepServiceStopped()) {
+    if (context.json) terminal.out(jsonText({ ended: false }));
+    terminal.err(
+      "azimuth: systemd will restart the server: run `systemctl stop azimuth` as root\n",
+    );
+    return exitCodes.NEGATIVE;
+  }
+
+  if (context.json) terminal.out(jsonText({ ended }));
+  else terminal.out(ended ? "The server has stopped.\n" : "The server has not stopped yet.\n");
+  return ended ? exitCodes.GOOD : exitCodes.NEGATIVE;
+}

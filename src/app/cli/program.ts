@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The program `azimuth`: a parser made from the table of commands.
+ *
+ * The commands get the server as `Actions` and the process as `Terminal`, so tests can run the whole
+ * command line.
+ *
+ * Invariants
+ *   C1  The exit code is always one of `exitCodes`. A usage error is 2, wherever it is found.
+ *   C2  A broken invariant is printed with its stack and ends with 70; an error of the system, such
+ *       as a folder without write permission, is printed as one line and ends with 1.
+ */
+import { Argument, Command, InvalidArgumentError, Option } from "commander";
+import type { Actions } from "../../runtime/terminal/actions.ts";
+import type { Call, Outcome, Verb } from "../../runtime/terminal/command.ts";
+import { reportFailure } from "../../runtime/terminal/failure.ts";
+import { processTerminal, type Terminal } from "../../runtime/terminal/terminal.ts";
+import {
+  type ArgumentRow,
+  argumentText,
+  type Check,
+  exitCodes,
+  type OptionRow,
+  type VerbRow,
+} from "../../runtime/terminal/verb-rows.ts";
+import { helpFooter, shortHelp } from "./help.ts";
+import { commandSets, exitRows, verbGroups, verbs } from "./verbs.ts";
+
+/**
+ * The program; `await createProgram(actions).parseAsync()` runs it on this process, sets the exit
+ * code, and ends the process only for help, versions and usage errors.
+ */
+export function createProgram(actions: Actions, terminal: Terminal = processTerminal()): Command {
+  const program = new Command("azimuth")
+    .version(actions.version, "-v, --version", "print the version")
+    .helpOption("-h, --help", "print this help")
+    .helpCommand(false)
+    .configureOutput({
+      writeOut: terminal.out,
+      writeErr: terminal.err,
+      outputError: (text, write) => write(text.replace(/^error: /, "azimuth: ")),
+    })
+    .showHelpAfterError("(--help lists commands and options)")
+    .exitOverride((error) =>
+      terminal.exit(error.exitCode === 0 ? exitCodes.GOOD : exitCodes.USAGE),
+    );
+  // As some programs spell it.
+  program.addOption(new Option("-V").hideHelp()).on("option:V", () => {
+    terminal.out(`${actions.version}\n`);
+    terminal.exit(exitCodes.GOOD);
+  });
+  const groups = new Map<string, Command>();
+  for (const row of verbs) {
+    const [first, second] = row.name.split(" ") as [string, string?];
+    if (second === undefined) {
+      const command = program.command(first);
+      groups.set(first, command);
+      addVerb(command, row, actions, terminal);
+    } else {
+      const group = groups.get(first) ?? addGroup(program, first);
+      groups.set(first, group);
+      addVerb(group.command(second), row, actions, terminal);
+    }
+  }
+  // Last, because commands inherit the settings that the program has when they are added.
+  return program.configureHelp({ formatHelp: () => shortHelp({ verbs, groups: verbGroups }) });
+}
+
+/**
+ * Runs the program on `args`, without the names of interpreter and script. Resolves with the exit
+ * code, which is also set on the terminal.
+ */
+export async function runProgram(
+  actions: Actions,
+  args: readonly string[],
+  terminal: Terminal = processTerminal(),
+): Promise<number> {
+  let code: number = exitCodes.GOOD;
+  const recording: Terminal = {
+    ...terminal,
+    finish: (given) => {
+      code = given;
+      terminal.finish(given);
+    },
+  };
+  let words = helpWords(args);
+  for (const { prepare } of commandSets) words = prepare?.(words) ?? words;
+  await createProgram(actions, recording).parseAsync(words, { from: "user" });
+  return code;
+}
+
+/** `help zone check` as `zone check --help`. The parser reports an unknown command. */
+function helpWords(args: readonly string[]): readonly string[] {
+  const [first, ...rest] = args;
+  const name = rest.join(" ");
+  if (first !== "help" || name === "" || name === "all" || name.startsWith("-")) return args;
+  const isKnown = verbs.some((verb) => verb.name === name || verb.name.startsWith(`${name} `));
+  return isKnown ? [...rest, "--help"] : rest;
+}
+
+/** The first word of the verbs that have two. */
+function addGroup(program: Command, name: string): Command {
+  const { summary, doc } = verbGroups.find((one) => one.name === name)!;
+  return program
+    .command(name)
+    .summary(summary)
+    .description(doc)
+    .usage("<command> [arguments] [options]")
+    .helpCommand("help [command]", "print the help of a command");
+}
+
+function addVerb(command: Command, row: Verb, actions: Actions, terminal: Terminal): void {
+  command.summary(row.summary).description(row.doc);
+  for (const each of row.arguments) command.addArgument(argumentOf(each));
+  for (const each of row.options) command.addOption(optionOf(each));
+  const codes = exitRows.map(([code, doc]) => [code, meaning(row, code, doc)] as const);
+  command.addHelpText("after", helpFooter(row.examples, codes));
+  command.action(async () => {
+    // `fleet` takes the options of `fleet add`, too, wherever they stand.
+    const options = command.optsWithGlobals<Call["options"]>();
+    const { json = false, color = "auto" } = options;
+    const args = command.processedArgs.flat() as (string | undefined)[];
+    const outcome = await runVerb(row, { actions, terminal, json, color, args, options });
+    if (typeof outcome === "number") terminal.finish(outcome);
+    else command.error(`azimuth: ${outcome.misuse}`, { exitCode: exitCodes.USAGE });
+  });
+}
+
+/** Runs a verb and turns an exception into an exit code (C2). */
+async function runVerb(verb: Verb, call: Call): Promise<Outcome> {
+  try {
+    return await verb.run(call);
+  } catch (error) {
+    return reportFailure(error, call.terminal);
+  }
+}
+
+function argumentOf(row: ArgumentRow): Argument {
+  const { doc, check, values } = row;
+  const argument = new Argument(argumentText(row), doc);
+  if (values !== undefined) {
+    const message = `It must be one of ${values.join(", ")}.`;
+    argument.argParser(parserOf({ holds: (text) => values.includes(text), message }));
+  } else if (check !== undefined) argument.argParser(parserOf(check));
+  return argument;
+}
+
+function parserOf({ holds, message }: Check): (text: string) => string {
+  return (text) => {
+    if (!holds(text)) throw new InvalidArgumentError(message);
+    return text;
+  };
+}
+
+function optionOf(row: OptionRow): Option {
+  const option = new Option(row.flags, row.doc);
+  if (row.default !== undefined) option.default(row.default);
+  if (row.required === true) option.makeOptionMandatory();
+  // In this order: commander takes choices for a parser of their own.
+  if (row.check !== undefined) option.argParser(parserOf(row.check));
+  if (row.choices !== undefined) option.choices(row.choices);
+  return option;
+}
+
+/** What an exit code means at a verb. */
+function meaning({ negative, trouble }: VerbRow, code: number, doc: string): string {
+  if (code === exitCodes.NEGATIVE && negative !== null) return capital(negative);
+  if (code !== exitCodes.USAGE || trouble === undefined) return doc;
+  return `${capital(trouble).slice(0, -1)}; or the command line is not valid.`;
+}
+
+function capital(text: string): string {
+  return `${text[0]!.toUpperCase()}${text.slice(1)}.`;
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The audit log: who has changed what. The server searches it, since it keeps far more than a page can. */
+
+import { useMemo, useRef } from "preact/hooks";
+import { nameWithFollower } from "../../../base/common/follower-text.ts";
+import type { AuditDocument as Entry } from "../../../state/documents/documents.ts";
+import { useQuery } from "../data/address.ts";
+import { Search, Select, Switch } from "../parts/form.tsx";
+import { Await } from "../parts/problem.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { countText } from "../parts/words.ts";
+import { clockText, Days, type Line } from "./days.tsx";
+import { deedText, hasFailed, repeatsOf, resultText, valueLines } from "./deeds.ts";
+import { useLog } from "./log.ts";
+
+const PART = 200;
+const LOCAL_ORIGINS = ["control socket", "command line"];
+
+const RESULTS = [
+  { value: "", title: "All" },
+  { value: "failed", title: "Failed only" },
+];
+
+export function Audit() {
+  const [find, setFind] = useQuery("find");
+  const [who, setWho] = useQuery("who");
+  const [result, setResult] = useQuery("result");
+  const filter = find + who + result;
+  const log = useLog<Entry>({
+    route: "audit",
+    filter: { find, who, result },
+    limit: PART,
+    keyOf: ({ id }) => id!,
+    after: ({ id }) => ({ after: id }),
+    before: ({ id }) => ({ before: id, limit: PART }),
+  });
+  const rows = useMemo(() => repeatsOf(log.data ?? []), [log.data]);
+  // A filter must not take the others out of the choice.
+  const people = useRef(new Set<string>()).current.add(who);
+  for (const one of log.data ?? []) people.add(one.who);
+  const choices = [...people.add("")]
+    .sort()
+    .map((value) => ({ value, title: value || "Everybody" }));
+  return (
+    <>
+      <div class="row activity-filters">
+        <Search label="Search the audit log" value={find} onSearch={setFind} />
+        <Select label="Who" choices={choices} value={who} onChoose={setWho} />
+        <Switch label="Result" choices={RESULTS} value={result} onChoose={setResult} />
+      </div>
+      <Await of={log}>
+        {() => (
+          <Days
+            key={filter}
+            rows={rows}
+            lineOf={lineOf}
+            log={log}
+            empty={
+              filter === "" ? "Nobody has made a change on this server yet." : "No entry matches."
+            }
+            end="This server keeps no older entries. Each server of a cluster has its own."
+          />
+        )}
+      </Await>
+    </>
+  );
+}
+
+/** `entries` are newest first. */
+function lineOf(entries: readonly Entry[]): Line {
+  const [entry] = entries as readonly [Entry];
+  const { at, who, from, follower, detail, parameters } = entry;
+  const title = deedText(entry);
+  const origin = LOCAL_ORIGINS.includes(from) ? `on the ${from}` : `from ${from}`;
+  return {
+    key: entries.at(-1)!.id!,
+    at,
+    tone: hasFailed(entry) ? "bad" : "",
+    state: resultText(entry),
+    title,
+    text: [entries.length > 1 && countText(entries.length, "time"), detail || parameters["reason"]]
+      .filter(Boolean)
+      .join(" · "),
+    aside: nameWithFollower(`${who} ${origin}`.trim(), follower),
+    content: () => (
+      <Table
+        label={title}
+        columns={COLUMNS}
+        rows={entries}
+        keyOf={({ id }) => id!}
+        empty=""
+        pageSize={20}
+      />
+    ),
+  };
+}
+
+const COLUMNS: readonly Column<Entry>[] = [
+  { title: "Time", cell: ({ at }) => clockText(at) },
+  { title: "Who", kind: "name", cell: ({ who, from }) => (who === "" ? from : `${who}, ${from}`) },
+  { title: "Parameters", kind: "long", cell: (entry) => <Parameters of={entry} /> },
+  {
+    title: "Result",
+    kind: "long",
+    cell: (one) => `${resultText(one)} (${one.status})${one.detail && `: ${one.detail}`}`,
+  },
+];
+
+function Parameters({ of: { parameters } }: { of: Entry }) {
+  const given = Object.entries(parameters).filter(([, value]) => value !== "");
+  if (given.length === 0) return <span class="soft">none</span>;
+  return (
+    <dl class="activity-parameters">
+      {given.map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{valueLines(value).join("\n")}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The changes of state: one row for each cause. */
+import { useMemo } from "preact/hooks";
+import type { TransitionDocument as Change } from "../../../state/documents/documents.ts";
+import { href, useQuery } from "../data/address.ts";
+import { Search, Select, Switch } from "../parts/form.tsx";
+import { Await } from "../parts/problem.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { Badge } from "../parts/values.tsx";
+import { countText } from "../parts/words.ts";
+import { placeOf, withLocalTimes } from "../troubles/words.ts";
+import { clockText, Days, type Line } from "./days.tsx";
+import {
+  type Group,
+  groupsOf,
+  hasWords,
+  headlineOf,
+  isProblem,
+  NOUNS,
+  stateText,
+  subjectOf,
+  subjectText,
+  toneOfChange,
+} from "./groups.ts";
+import { LIMIT_MAX, useLog } from "./log.ts";
+
+/** Enough for a screen, unless a start or a large failure has filled them. */
+const FIRST = 500;
+
+const KINDS = [
+  { value: "", title: "All kinds" },
+  ...Object.entries(NOUNS).map(([value, [, title]]) => ({ value, title })),
+];
+const SHOWS = [
+  { value: "", title: "All" },
+  { value: "problems", title: "Problems only" },
+];
+
+export function Changes() {
+  const [find, setFind] = useQuery("find");
+  const [kind, setKind] = useQuery("kind");
+  const [show, setShow] = useQuery("show");
+  const filter = find + kind + show;
+  const log = useLog<Change>({
+    route: "transitions",
+    filter: {},
+    // A filter looks at all that the server keeps.
+    limit: filter === "" ? FIRST : LIMIT_MAX,
+    keyOf: ({ sequence }) => String(sequence),
+    // A server that was killed has lost its last entries, and uses their numbers again. So the
+    // last known one is asked for once more.
+    after: ({ sequence }) => ({ after: sequence - 1 }),
+    fits: ({ sequence, atMs }, [first]) => first?.sequence === sequence && first.atMs === atMs,
+    before: () => ({ limit: LIMIT_MAX }),
+  });
+  const groups = useMemo(() => groupsOf(log.data ?? []), [log.data]);
+  const rows = groups
+    .filter((group) => (show === "" || isProblem(group)) && (find === "" || hasWords(group, find)))
+    .map((group) => (kind === "" ? group : group.filter((one) => one.kind === kind)))
+    .filter(({ length }) => length > 0);
+  return (
+    <>
+      <div class="row activity-filters">
+        <Search label="Search the changes" value={find} onSearch={setFind} />
+        <Select label="Kind" choices={KINDS} value={kind} onChoose={setKind} />
+        <Switch label="Show" choices={SHOWS} value={show} onChoose={setShow} />
+      </div>
+      <Await of={log}>
+        {() => (
+          <Days
+            key={filter}
+            rows={rows}
+            lineOf={lineOf}
+            log={log}
+            empty={filter === "" ? "There are no changes of state yet." : "No change matches."}
+            end="This server keeps no older changes."
+          />
+        )}
+      </Await>
+    </>
+  );
+}
+
+function lineOf(group: Group): Line {
+  const { sequence, at } = group[0]!;
+  const { reason, ...headline } = headlineOf(group);
+  return {
+    ...headline,
+    key: String(sequence),
+    at,
+    text: withLocalTimes(reason),
+    aside: group.length > 1 ? countText(group.length, "change") : "",
+    content: () => (
+      <Table
+        label={`Changes of ${headline.title}`}
+        columns={COLUMNS}
+        rows={group}
+        keyOf={(one) => String(one.sequence)}
+        empty=""
+        pageSize={20}
+      />
+    ),
+  };
+}
+
+const COLUMNS: readonly Column<Change>[] = [
+  { title: "Time", cell: ({ at }) => clockText(at) },
+  { title: "What", kind: "name", cell: (change) => <Subject change={change} /> },
+  {
+    title: "Change",
+    cell: (one) => (
+      <span class="nowrap">
+        {one.from !== "" && `${stateText(one.kind, one.from)} → `}
+        <Badge tone={toneOfChange(one)}>{stateText(one.kind, one.to)}</Badge>
+      </span>
+    ),
+  },
+  { title: "Why", kind: "long", cell: ({ reason }) => withLocalTimes(reason) },
+];
+
+function Subject({ change }: { change: Change }) {
+  const { kind, id } = subjectOf(change);
+  const isSigned = kind === "dnssec" && id.endsWith(".");
+  const place = isSigned ? placeOf("signing", { kind: "zone", id }) : placeOf("", { kind, id });
+  const text = subjectText(change);
+  return place === null ? text : <a href={href(place.parts, place.query)}>{text}</a>;
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Entries of the audit log in words. */
+import type { AuditDocument as Entry } from "../../../state/documents/documents.ts";
+
+/** By operation. `{name}` is that parameter. */
+const DEEDS: Readonly<Record<string, string>> = {
+  drain: "Drain {subject}",
+  undrain: "End the drain of {subject}",
+  resume: "Resume {subject}",
+  forceDown: "Force {subject} down",
+  forceUp: "Force {subject} up",
+  forceAuto: "End the forced state {subject}",
+  presentChallenge: "Add an ACME challenge for {fqdn}",
+  cleanupChallenge: "Remove the ACME challenge for {fqdn}",
+  sendVerdicts: "Report health to the probe {probe}",
+  putDatabase: "Upload the database {database}",
+  updateDatabase: "Update the database {database}",
+  rollbackDatabase: "Roll back the database {database}",
+  changeResources: "Change steering",
+  addMachine: "Add a machine",
+  replaceMachine: "Replace the machine {address}",
+  removeMachine: "Remove the machine {address}",
+  putResource: "Set {kind} {id}",
+  patchResource: "Change {kind} {id}",
+  deleteResource: "Delete {kind} {id}",
+  putEndpointResource: "Set the endpoint {pool}/{endpoint}",
+  patchEndpointResource: "Change the endpoint {pool}/{endpoint}",
+  deleteEndpointResource: "Delete the endpoint {pool}/{endpoint}",
+  addServer: "Add the server {server}",
+  removeServer: "Remove the server {server}",
+  moveServer: "Move the server {server} to {address}",
+  createInvitation: "Invite a {role}",
+  revokeInvitation: "Revoke the invitation {invitation}",
+  revokeInvitations: "Revoke all invitations",
+  joinCluster: "Join as the {role} {server}",
+  recoverCluster: "Recover the cluster",
+  restoreBackup: "Restore the backup {file}",
+  createRevision: "Apply a revision",
+  previewRevision: "Preview a revision",
+  previewPromotion: "Preview the promotion of the rollout",
+  reportLoad: "Report draining={draining} for {endpoint}",
+  promoteRollout: "Promote the rollout",
+  abortRollout: "Abort the rollout",
+  acceptSource: "Accept the list of the source {source}",
+  relearn: "Forget learned latencies",
+  createZone: "Create the zone {zone}",
+  deleteZone: "Delete the zone {zone}",
+  reloadZone: "Reload the zone {zone}",
+  refreshZone: "Refresh the zone {zone}",
+  retransferZone: "Transfer the zone {zone} again",
+  notifyZone: "Notify the secondaries of {zone}",
+  flushZone: "Write the zone {zone} to its file",
+  changeRecords: "Change records in {zone}",
+  putRecords: "Set {name} {type} in {zone}",
+  deleteRecords: "Delete {name} {type} in {zone}",
+  addRecords: "Add to {name} {type} in {zone}",
+  removeRecords: "Remove from {name} {type} in {zone}",
+  update: "Update {zone} by DNS",
+  putZoneSettings: "Set the settings of {zone}",
+  editZoneSettings: "Change the settings of {zone}",
+  undoChange: "Undo change {change}",
+  rollKey: "Roll a key of {zone}",
+  abortRollover: "Abort the key rollover of {zone}",
+  forgetKeys: "Forget the keys of {zone}",
+  confirmDs: "Confirm the DS record of {zone}",
+  importKeys: "Import keys for {zone}",
+  confirmClock: "Confirm the clock",
+  confirmAbsent: "Confirm that a server is gone",
+  signIn: "Sign in with the role {role}",
+  endSession: "End a session of {user}",
+  endUserSessions: "End all sessions of {user}",
+  upgrade: "Upgrade the server",
+  stop: "Stop the server",
+  reload: "Reload the configuration",
+};
+
+const SINGULAR: Readonly<Record<string, string>> = {
+  pops: "the POP",
+  pools: "the pool",
+  policies: "the policy",
+  probes: "the probe",
+  maps: "the map",
+  names: "the steered name",
+};
+
+export function deedText({ operation, parameters }: Entry): string {
+  const [, dialect, name = operation] = /^(powerdns)\.(.*)$/.exec(operation) ?? [];
+  const values: Record<string, string | undefined> = {
+    ...(dialect && { zone: parameters["id"] ?? parameters["name"] }),
+    ...parameters,
+    kind: SINGULAR[parameters["kind"] ?? ""] ?? parameters["kind"],
+  };
+  // Operations of a later version: `changeZone` as "Change zone".
+  const plain = name
+    .replace(/[A-Z]/g, (one) => ` ${one.toLowerCase()}`)
+    .replace(/^./, (one) => one.toUpperCase());
+  const text = (DEEDS[name] ?? `${plain} {zone}`).replace(
+    /\{(\w+)\}/g,
+    (_, key) => values[key] ?? "",
+  );
+  return text.trim() + (dialect ? " (PowerDNS API)" : "");
+}
+
+export const hasFailed = ({ status }: Entry): boolean => status >= 400;
+
+const RESULTS: Readonly<Record<number, string>> = {
+  401: "not allowed",
+  403: "not allowed",
+  404: "not found",
+  409: "conflict",
+  412: "conflict",
+};
+
+export function resultText(entry: Entry): string {
+  if (!hasFailed(entry)) return "done";
+  return RESULTS[entry.status] ?? (entry.status >= 500 ? "failed" : "refused");
+}
+
+/** Between repeated entries. Milliseconds. */
+const REPEAT_MS = 600_000;
+
+/** `entries` are oldest first. Repetitions of one caller are together, and all is newest first. */
+export function repeatsOf(entries: readonly Entry[]): readonly (readonly Entry[])[] {
+  const keyOf = (one: Entry): string =>
+    JSON.stringify([
+      one.who,
+      one.from,
+      one.follower,
+      deedText(one),
+      one.status,
+      new Date(one.at).toDateString(),
+    ]);
+  const groups: Entry[][] = [];
+  const open = new Map<string, Entry[]>();
+  for (const one of entries.toReversed()) {
+    const key = keyOf(one);
+    const group = open.get(key);
+    const isNear =
+      group !== undefined && Date.parse(group.at(-1)!.at) - Date.parse(one.at) <= REPEAT_MS;
+    // Only neighbours, or the order of a drain and its end would be lost. Reports come between all.
+    const isNext = group === groups.at(-1) || one.operation === "sendVerdicts";
+    if (isNear && isNext) group.push(one);
+    else groups.push(open.set(key, [one]).get(key)!);
+  }
+  return groups;
+}
+
+/** A parameter that is JSON as lines: one for each element of a list. */
+export function valueLines(value: string): readonly string[] {
+  if (!/^[[{]/.test(value)) return [value];
+  try {
+    const parsed: unknown = JSON.parse(value);
+    return (Array.isArray(parsed) ? parsed : [parsed]).map((one) => flat(one, false));
+  } catch {
+    // The log keeps only the beginning of a long one.
+    return [`${value}…`];
+  }
+}
+
+function flat(value: unknown, isInner: boolean): string {
+  if (typeof value !== "object" || value === null) return String(value);
+  const parts = Array.isArray(value)
+    ? value.map((one) => flat(one, true))
+    : Object.entries(value).map(([key, one]) => `${key}: ${flat(one, true)}`);
+  return isInner && !Array.isArray(value) ? `(${parts.join(", ")})` : parts.join(", ");
+}

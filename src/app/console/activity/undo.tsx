@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The last changes of records, zones and steering, each with its undo. */
+import { useEffect, useState } from "preact/hooks";
+import type { PastChangeDocument as Change } from "../../../features/undo/schemas.ts";
+import { useMay } from "../data/caller.ts";
+import { apiPath, request } from "../data/client.ts";
+import { change, useDocument } from "../data/documents.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Form, useAction } from "../parts/form.tsx";
+import { Notice } from "../parts/layout.tsx";
+import { Await, Problem } from "../parts/problem.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { capitalised, timeText } from "../parts/words.ts";
+
+const COLUMNS: readonly Column<Change>[] = [
+  { title: "Id", kind: "name", cell: ({ id }) => id },
+  { title: "Time", cell: ({ at }) => timeText(at) },
+  { title: "Who", cell: ({ by }) => by },
+  {
+    title: "Change",
+    kind: "long",
+    cell: ({ summary, undoes }) => capitalised(summary) + (undoes ? ` (undoes ${undoes})` : ""),
+  },
+];
+
+const ACTIONS: Column<Change> = {
+  title: "Actions",
+  kind: "actions",
+  cell: (one) =>
+    one.undoneBy ? (
+      `undone by ${one.undoneBy}`
+    ) : (
+      <button type="button" aria-label={`Undo change ${one.id}`} onClick={() => openUndo(one)}>
+        Undo
+      </button>
+    ),
+};
+
+export function Edits() {
+  const changes = useDocument<Change[]>(apiPath(["changes"], { limit: 200 }));
+  const mayUndo = useMay()("undoChange");
+  return (
+    <Await of={changes}>
+      {(rows) => (
+        <Table
+          label="Edits"
+          columns={[...COLUMNS, mayUndo && ACTIONS]}
+          rows={rows}
+          keyOf={({ id }) => id}
+          empty="Nothing was changed by API, UPDATE or command yet."
+        />
+      )}
+    </Await>
+  );
+}
+
+function openUndo(past: Change): void {
+  openDialog({
+    title: `Undo change ${past.id}`,
+    content: (close) => <Undo past={past} close={close} />,
+  });
+}
+
+function Undo({ past: { id, restores }, close }: { past: Change; close: () => void }) {
+  const [tried, setTried] = useState<Change | null>(null);
+  const { run, error } = useAction();
+  const pathOf = (dryRun: boolean): string => apiPath(["changes", id, "undo"], { dryRun });
+  useEffect(
+    () => run(async () => setTried((await request<Change>("POST", pathOf(true))).data)),
+    [],
+  );
+  const undo = async (): Promise<void> => {
+    await change("POST", pathOf(false));
+    tell(`Change ${id} is undone.`);
+    close();
+  };
+  return (
+    <Form submit="Undo" isBlocked={tried === null} onCancel={close} onSubmit={undo}>
+      <Problem error={error} />
+      <ul>
+        {restores.map((line) => (
+          <li key={line}>{capitalised(line)}</li>
+        ))}
+      </ul>
+      {tried?.warnings?.map((line) => (
+        <Notice key={line} tone="warn">
+          <p>{line}</p>
+        </Notice>
+      ))}
+    </Form>
+  );
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The traffic over time, and what is asked most. */
+
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { countedText } from "../../../base/common/coverage-text.ts";
+import type { TrafficDocument, TransitionDocument } from "../../../state/documents/documents.ts";
+import { useQuery } from "../data/address.ts";
+import { useMay } from "../data/caller.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { Missing } from "../parts/coverage.tsx";
+import { Switch } from "../parts/form.tsx";
+import { Card } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { durationText, microsText, timeText } from "../parts/words.ts";
+import { Busiest } from "./busiest.tsx";
+import { Chart, type Timeline } from "./chart.tsx";
+import { EVENT_KINDS, type Event, eventOf, marksOf } from "./marks.ts";
+import {
+  codeSeries,
+  perSecondText,
+  popSeries,
+  type Range,
+  rangeOf,
+  seriesOf,
+  typeSeries,
+} from "./series.ts";
+
+const SPANS = [
+  { value: "hour", title: "Hour", everyMs: 5000 },
+  { value: "day", title: "Day", everyMs: 15_000 },
+  { value: "week", title: "Week", everyMs: 60_000 },
+] as const;
+/** As many as the server keeps. */
+const EVENTS_MAX = 4096;
+
+export function Traffic() {
+  const may = useMay();
+  return (
+    <>
+      {may("getTraffic") && <History />}
+      {may("getBusiest") && <Busiest />}
+    </>
+  );
+}
+
+function History() {
+  const [wanted, setSpan] = useQuery("span", "hour");
+  const [pop] = useQuery("pop");
+  const { value: span, everyMs } = SPANS.find(({ value }) => value === wanted) ?? SPANS[0];
+  const traffic = useDocument<TrafficDocument>(
+    apiPath(["traffic"], { span, pop, ...CLUSTER }),
+    everyMs,
+  );
+  const events = useEvents();
+  const [zoomed, zoom] = useState<Range | null>(null);
+  useEffect(() => zoom(null), [span]);
+  const actions = (
+    <>
+      {zoomed && (
+        <button type="button" class="small" onClick={() => zoom(null)}>
+          Zoom out
+        </button>
+      )}
+      <Switch label="Span" choices={SPANS} value={span} onChoose={setSpan} />
+    </>
+  );
+  return (
+    <Card title="Traffic" actions={actions}>
+      <Await of={traffic}>
+        {(data) => <Charts data={data} events={events} zoomed={zoomed} zoom={zoom} />}
+      </Await>
+    </Card>
+  );
+}
+
+/** Reads all changes of state once, and then only new ones. */
+function useEvents(): readonly Event[] {
+  const [known, setKnown] = useState({ after: 0, events: [] as readonly Event[] });
+  const path = apiPath(["transitions"], {
+    limit: EVENTS_MAX,
+    after: known.after,
+    kinds: EVENT_KINDS,
+  });
+  const { data } = useDocument<readonly TransitionDocument[]>(
+    useMay()("listTransitions") ? path : null,
+  );
+  useEffect(() => {
+    const news = data?.filter(({ sequence }) => sequence > known.after) ?? [];
+    if (news.length === 0) return;
+    const events = [...known.events, ...news.flatMap((one) => eventOf(one) ?? [])];
+    setKnown({ after: news.at(-1)!.sequence, events: events.slice(-EVENTS_MAX) });
+  }, [data]);
+  return known.events;
+}
+
+interface ChartsProps extends Pick<Timeline, "zoom"> {
+  readonly data: TrafficDocument;
+  readonly events: readonly Event[];
+  readonly zoomed: Range | null;
+}
+
+const popColours = new Map<string, number>();
+const typeColours = new Map<string, number>();
+
+function Charts({ data, events, zoomed, zoom }: ChartsProps) {
+  const [cursor, point] = useState<Timeline["cursor"]>(null);
+  const range = zoomed ?? rangeOf(data);
+  const marks = useMemo(() => marksOf(events, range), [events, range.from, range.to]);
+  const { timesSecs: times, stepSecs, coverage } = data;
+  const timeline = { times, stepSecs, range, marks, cursor, point, zoom };
+  const { queries, pops, codes, types, micros } = useMemo(
+    () => ({
+      queries: [seriesOf("all queries", "--series-0", data.queriesPerSecond)],
+      pops: popSeries(data, popColours),
+      codes: codeSeries(data),
+      types: typeSeries(data, typeColours),
+      micros: [
+        seriesOf("median", "--series-2", data.p50Micros),
+        seriesOf("99 % within", "--series-3", data.p99Micros),
+      ],
+    }),
+    [data],
+  );
+  const empty =
+    times.length === 0 ? "The first values come in a few seconds." : "No queries in this period.";
+  const rates = { timeline, text: perSecondText, empty };
+  return (
+    <>
+      <div class="chart-row">
+        <Chart title="Queries per second" series={queries} {...rates} />
+        {pops.length > 0 && <Chart title="Steered answers by POP" series={pops} {...rates} />}
+      </div>
+      <div class="chart-row chart-row-small">
+        <Chart title="Answers by response code" series={codes} {...rates} />
+        <Chart title="Queries by type" series={types} {...rates} />
+        <Chart title="Time to answer" series={micros} {...rates} text={microsText} isLogarithmic />
+      </div>
+      <p class="chart-note">
+        {coverage ? `The sum of ${countedText(coverage)}` : "This server alone"}, averaged over{" "}
+        {durationText(stepSecs)}.{coverage && " Answer times are weighted by queries."}
+        {times[0]! - stepSecs > data.fromSecs + (data.toSecs - data.fromSecs) / 50 &&
+          ` The history begins on ${timeText(new Date(times[0]! * 1000).toISOString())}.`}
+        {marks.length > 0 && " Triangles mark events."}
+        <span class="chart-mouse"> Drag to zoom.</span>
+      </p>
+      <Missing coverage={coverage} />
+    </>
+  );
+}

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The tab Rollout: its stages and guards, or how the last one ended. */
+import { Fragment } from "preact";
+import type { ClusterDocument, RolloutDocument } from "../../../state/revision/documents.ts";
+import { href } from "../data/address.ts";
+import { useMay } from "../data/caller.ts";
+import { apiPath } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { Card, Empty, Facts } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { Ago, Badge } from "../parts/values.tsx";
+import { durationText } from "../parts/words.ts";
+import { Findings, NeedsAdmin, RevisionLink, WhereToChange } from "./common.tsx";
+import { Diff } from "./diff.tsx";
+import { useRevisions } from "./history.tsx";
+import { MoveButtons } from "./move.tsx";
+import { RollbackButton } from "./rollback.tsx";
+import { type GuardRow, guardsOf, inForceOf, isRunning, stagesOf } from "./standing.ts";
+
+const EVERY_MS = 2000;
+const POLICIES_SHOWN = 10;
+
+interface Props {
+  readonly rollout: RolloutDocument;
+}
+
+export function Rollout({ cluster }: { cluster: ClusterDocument }) {
+  const path = cluster.following ? null : apiPath(["rollout"]);
+  const loaded = useDocument<RolloutDocument>(path, EVERY_MS);
+  if (path === null) {
+    const { rollout } = cluster;
+    return (
+      <Card
+        title={
+          rollout
+            ? `${rollout.percent} % of the clients get revision ${rollout.revision}`
+            : "This server knows of no rollout"
+        }
+      >
+        <WhereToChange cluster={cluster} />
+      </Card>
+    );
+  }
+  return (
+    <Await of={loaded}>
+      {(rollout) =>
+        rollout.revision === 0 ? (
+          <Card title="No rollout yet">
+            <Empty>
+              <code>azimuth apply --staged</code> gives a revision to a few clients first, and
+              withdraws it if it does harm.
+            </Empty>
+          </Card>
+        ) : (
+          <>
+            {isRunning(rollout) ? <Running rollout={rollout} /> : <Ended rollout={rollout} />}
+            <Card title="Changes">
+              <Diff key={rollout.revision} to={rollout.revision} />
+            </Card>
+          </>
+        )
+      }
+    </Await>
+  );
+}
+
+function Running({ rollout }: Props) {
+  const { revision, percent, obstacles } = rollout;
+  const mayMove = useMay()("promoteRollout");
+  const guards = guardsOf(rollout);
+  const fails = guards.some(({ guard }) => guard?.holds === false);
+  return (
+    <>
+      <Card
+        title={`${percent} % of the clients get revision ${revision}`}
+        tone={fails ? "bad" : ""}
+        actions={mayMove && <MoveButtons rollout={rollout} fails={fails} />}
+      >
+        <Findings
+          tone={fails ? "bad" : "warn"}
+          title={
+            fails
+              ? "A guard fails. If that lasts, the servers withdraw the revision."
+              : "The next stage waits"
+          }
+          lines={obstacles}
+        />
+        <Stages rollout={rollout} />
+        <About rollout={rollout} />
+        {!mayMove && <NeedsAdmin what="Promote and abort" />}
+      </Card>
+      <Card title="Guards">
+        <Table
+          label="Guards"
+          columns={GUARD_COLUMNS}
+          rows={guards}
+          keyOf={({ server, guard }) => `${server} ${guard?.guard}`}
+          toneOf={({ guard }) => (guard?.holds === false ? "bad" : "")}
+          empty="No server has reported yet."
+        />
+      </Card>
+    </>
+  );
+}
+
+const GUARDS = {
+  success: "Passed probes",
+  latency: "Probe time",
+  servfail: "SERVFAIL answers",
+  load: "Load",
+} as const;
+
+const GUARD_COLUMNS: readonly Column<GuardRow>[] = [
+  { title: "Server", kind: "name", cell: ({ server }) => server },
+  {
+    title: "State",
+    cell: ({ guard }) =>
+      guard === null ? (
+        <Badge>no data</Badge>
+      ) : (
+        <Badge tone={guard.holds ? "good" : "bad"}>{guard.holds ? "holds" : "fails"}</Badge>
+      ),
+  },
+  { title: "Guard", cell: ({ guard }) => guard && GUARDS[guard.guard] },
+  { title: "Measured", kind: "long", cell: ({ guard }) => guard?.text ?? "Nothing to compare yet" },
+  { title: "Clients", kind: "number", cell: ({ percent }) => `${percent} %` },
+];
+
+function Stages({ rollout }: Props) {
+  const { next, obstacles } = rollout;
+  const now =
+    next === null
+      ? "until it is promoted"
+      : next.inSecs > 0
+        ? `${durationText(next.inSecs)} left`
+        : obstacles.length > 0
+          ? "waits"
+          : "ends now";
+  return (
+    <ol class="cl-stages" aria-label="Stages">
+      {stagesOf(rollout).map(({ percent, state, passed }) => (
+        <li key={percent} class={`cl-${state}`} aria-current={state === "now" ? "step" : undefined}>
+          <span class="cl-track">
+            <span style={{ width: `${100 * passed}%` }} />
+          </span>
+          <strong>{percent} %</strong>
+          <span class="soft">
+            {state === "now"
+              ? `now, ${now}`
+              : percent === 100
+                ? "all clients"
+                : state === "done"
+                  ? "passed"
+                  : "to come"}
+          </span>
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+function About({ rollout }: Props) {
+  const { revision, reason, author, at, since, movedBy, why, percent, policies } = rollout;
+  const moved = percent === 0 ? "Withdrawn" : "Promoted";
+  return (
+    <div class="cl-about">
+      <Facts
+        facts={{
+          Revision: (
+            <>
+              <RevisionLink number={revision} />
+              {reason && `: ${reason}`}
+            </>
+          ),
+          Begun: at && (
+            <>
+              <Ago at={at} /> {author && `by ${author}`}
+            </>
+          ),
+          [moved]: since !== null && since !== at && (
+            <>
+              <Ago at={since} /> by {movedBy || "the servers"}
+              {why && `: ${why}`}
+            </>
+          ),
+          "Policies that it changes": policies && <Policies ids={policies} />,
+        }}
+      />
+    </div>
+  );
+}
+
+function Policies({ ids }: { ids: readonly string[] }) {
+  if (ids.length === 0) return <>None, so no answer changes until the rollout is complete.</>;
+  return (
+    <>
+      {ids.slice(0, POLICIES_SHOWN).map((id, i) => (
+        <Fragment key={id}>
+          {i > 0 && ", "}
+          <a href={href(["steering", "policies", id])}>{id}</a>
+        </Fragment>
+      ))}
+      {ids.length > POLICIES_SHOWN && ` and ${ids.length - POLICIES_SHOWN} more`}
+    </>
+  );
+}
+
+function Ended({ rollout }: Props) {
+  const { revision, percent, obstacles } = rollout;
+  const { data: all = [] } = useRevisions();
+  const mayRollBack = useMay()("rollBack");
+  const inForce = inForceOf(all);
+  const before = inForceOf(all.filter(({ number }) => number < revision));
+  const hasWayBack = percent === 100 && inForce === revision && before > 0;
+  const isReplaced = inForce > revision || (percent === 0 && inForce > 0);
+  return (
+    <Card
+      title={`Revision ${revision} ${percent === 0 ? "was withdrawn" : "has reached all clients"}`}
+      tone={percent === 0 && inForce < revision ? "warn" : ""}
+      actions={hasWayBack && mayRollBack && <RollbackButton revision={before} />}
+    >
+      <Findings tone="warn" title="Not withdrawn everywhere yet" lines={obstacles} />
+      {percent === 100 && <Stages rollout={rollout} />}
+      <About rollout={rollout} />
+      {isReplaced && (
+        <p>
+          Revision <RevisionLink number={inForce} /> is in force.
+        </p>
+      )}
+      {hasWayBack && !mayRollBack && <NeedsAdmin what="Rollbacks" />}
+    </Card>
+  );
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The view Cluster: its tabs, and what a server without a cluster shows. */
+import type { ClusterDocument } from "../../../state/revision/documents.ts";
+import { href, useQuery } from "../data/address.ts";
+import { apiPath } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { Tabs, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { useCursor } from "../parts/table.tsx";
+import { History, RevisionPage } from "./history.tsx";
+import { Rollout } from "./rollout.tsx";
+import { FOLLOWERS_AT_ONCE, Servers } from "./servers.tsx";
+import { ThisServer } from "./this-server.tsx";
+
+const EVERY_MS = 3000;
+
+const TABS = [
+  { title: "Servers", href: href(["cluster"]) },
+  { title: "History", href: href(["cluster", "history"]) },
+  { title: "Rollout", href: href(["cluster", "rollout"]) },
+];
+
+export function Cluster({ parts: [tab, number] }: { parts: readonly string[] }) {
+  const current = tab === "history" ? "History" : tab === "rollout" ? "Rollout" : "Servers";
+  const [typed] = useQuery("find");
+  const find = current === "Servers" ? typed : "";
+  const { cursor, pager } = useCursor(find);
+  const path = apiPath(["fleet"], { find, cursor, limit: FOLLOWERS_AT_ONCE });
+  const fleet = useDocument<ClusterDocument>(path, EVERY_MS);
+  // The status is also 404 if the thread of the cluster has failed.
+  if (fleet.error?.code === "no-cluster") {
+    return (
+      <View title="Cluster">
+        <p class="soft">
+          This server works alone. With <code>node.cluster</code> several servers share one
+          configuration, with a history of revisions, rollbacks and rollouts in stages.
+        </p>
+        <ThisServer />
+      </View>
+    );
+  }
+  if (tab === "history" && number !== undefined) {
+    return <RevisionPage key={number} number={number} cluster={fleet.data} />;
+  }
+  return (
+    <View title="Cluster">
+      {fleet.data && <Tabs label="Cluster" tabs={TABS} current={current} />}
+      <Await of={fleet}>
+        {(cluster) => {
+          if (current === "History") return <History cluster={cluster} />;
+          if (current === "Rollout") return <Rollout cluster={cluster} />;
+          return <Servers cluster={cluster} pager={pager(cluster.followers?.next ?? "")} />;
+        }}
+      </Await>
+      {(fleet.data ? current === "Servers" : fleet.error !== null) && <ThisServer />}
+    </View>
+  );
+}

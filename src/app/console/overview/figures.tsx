@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The row of key figures. */
+import { countedText } from "../../../base/common/coverage-text.ts";
+import type { HistoryPoint, StatusDocument } from "../../../state/documents/documents.ts";
+import type { Coverage } from "../../../state/documents/survey.ts";
+import type { ClusterDocument } from "../../../state/revision/documents.ts";
+import { href } from "../data/address.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
+import { type Loaded, useDocument } from "../data/documents.ts";
+import { countText, microsText, numberText, rateText, type Tone } from "../parts/words.ts";
+import { type Trouble, useTroubles } from "../troubles/data.ts";
+import { isTrouble, type Pop, type PopState, STATES, servingOf } from "./pop-state.ts";
+
+interface Figure {
+  readonly title: string;
+  readonly value: string;
+  /** Smaller, behind the value. */
+  readonly rest?: string;
+  readonly note: string;
+  readonly tone?: Tone;
+  readonly link?: string;
+  readonly trend?: readonly number[];
+}
+
+const SLOW_MS = 10_000;
+
+interface FiguresProps {
+  readonly status: StatusDocument;
+  readonly pops: readonly Pop[];
+  readonly troubles: readonly Trouble[];
+}
+
+export function Figures({ status, pops, troubles }: FiguresProps) {
+  const points =
+    useDocument<readonly HistoryPoint[]>(apiPath(["history"], CLUSTER), SLOW_MS).data ?? [];
+  const fleet = useDocument<ClusterDocument>(apiPath(["fleet"]), SLOW_MS);
+  const figures = [
+    queriesFigure(points, useTroubles().data?.coverage),
+    ...(pops.length === 0 ? [] : [popsFigure(pops), endpointsFigure(status)]),
+    zonesFigure(status, troubles),
+    serversFigure(fleet),
+    timeFigure(points),
+  ];
+  return (
+    <ul class="overview-figures" aria-label="Key figures">
+      {figures.map(({ title, value, rest, note, tone = "", link, trend }) => (
+        <li key={title} class={`card ${tone && `card-${tone}`}`}>
+          {link ? <a href={link}>{title}</a> : <span>{title}</span>}
+          <p>
+            <strong class={tone}>{value}</strong> {rest}
+            {trend && <Trend values={trend} />}
+          </p>
+          <p class={tone}>{note}</p>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function Trend({ values }: { values: readonly number[] }) {
+  const most = Math.max(...values);
+  if (values.length < 3 || most === 0) return null;
+  const points = values.map((one, i) => `${i / (values.length - 1)},${1 - one / most}`);
+  return (
+    <svg viewBox="0 0 1 1" preserveAspectRatio="none" aria-hidden="true">
+      <polygon points={`0,1 ${points.join(" ")} 1,1`} />
+      <polyline points={points.join(" ")} />
+    </svg>
+  );
+}
+
+function queriesFigure(points: readonly HistoryPoint[], coverage: Coverage | undefined): Figure {
+  const trend = points.map(({ queriesPerSecond }) => queriesPerSecond);
+  const now = trend.at(-1);
+  return {
+    title: "Queries per second",
+    value: rateText(now === undefined ? null : now < 100 ? now : Math.round(now)).replace("/s", ""),
+    note:
+      now === undefined
+        ? "counting"
+        : `peak of the hour ${rateText(Math.round(Math.max(...trend)))}`,
+    ...(coverage?.missingCount && { note: `only ${countedText(coverage)}`, tone: "warn" }),
+    trend,
+  };
+}
+
+function timeFigure(points: readonly HistoryPoint[]): Figure {
+  const { p50Micros = null, p99Micros = null } = points.at(-1) ?? {};
+  return {
+    title: "Time to answer",
+    value: p50Micros === null ? "–" : microsText(p50Micros),
+    rest: p50Micros === null ? "" : "median",
+    note: p99Micros === null ? "no answers to measure" : `99 % within ${microsText(p99Micros)}`,
+  };
+}
+
+/** Such as `1 down, 2 drained`. */
+function countsText(counts: Readonly<Record<string, number>>): string {
+  return Object.entries(counts)
+    .filter(([, count]) => count > 0)
+    .map(([word, count]) => `${numberText(count)} ${word}`)
+    .join(", ");
+}
+
+function popsFigure(pops: readonly Pop[]): Figure {
+  const used = pops.filter(({ state }) => state !== "empty");
+  const count = (state: PopState): number => used.filter((one) => one.state === state).length;
+  const troubles = (Object.keys(STATES) as PopState[]).filter(isTrouble);
+  const note = countsText(
+    Object.fromEntries(troubles.map((one) => [STATES[one].title, count(one)])),
+  );
+  return {
+    title: "POPs up",
+    value: numberText(used.filter(({ endpoints }) => servingOf(endpoints) > 0).length),
+    rest: `of ${numberText(used.length)}`,
+    note: note || (used.length === 0 ? "none has endpoints" : "all healthy"),
+    tone: count("down") > 0 ? "bad" : note === "" ? "" : "warn",
+    link: href(["steering", "pops"]),
+  };
+}
+
+function endpointsFigure({ endpoints }: StatusDocument): Figure {
+  const { total, up, down, degraded, draining, unknown } = endpoints;
+  const note = countsText({ down, degraded, draining, "not confirmed": unknown });
+  return {
+    title: "Endpoints up",
+    value: numberText(up),
+    rest: `of ${numberText(total)}`,
+    note: note || (total === 0 ? "there are none" : "all healthy"),
+    tone: 2 * down > total ? "bad" : note === "" ? "" : "warn",
+    link: href(["steering", "endpoints"]),
+  };
+}
+
+function zonesFigure({ zones }: StatusDocument, troubles: readonly Trouble[]): Figure {
+  const own = troubles.filter((one) => one.subject.kind === "zone" && one.severity !== "notice");
+  const count = own.reduce((sum, one) => sum + one.count, 0);
+  // The status counts only zones that have data.
+  const failed = own.reduce((sum, one) => sum + (one.kind === "zone-failed" ? one.count : 0), 0);
+  return {
+    title: "Zones",
+    value: numberText(zones),
+    rest: failed === 0 ? "" : `of ${numberText(zones + failed)}`,
+    note: count > 0 ? countText(count, "problem") : zones === 0 ? "none yet" : "no problems",
+    tone: own.some(({ severity }) => severity === "critical") ? "bad" : count > 0 ? "warn" : "",
+    link: href(["zones"]),
+  };
+}
+
+function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
+  const figure = { title: "Servers", link: href(["cluster"]) };
+  if (error?.status === 404) return { ...figure, value: "1", note: "no cluster" };
+  if (data === undefined) {
+    return { ...figure, value: "–", note: error ? "not known" : "", tone: error ? "warn" : "" };
+  }
+  if (data.following) {
+    const { server } = data.following;
+    const isCutOff = server === null || data.trouble !== "";
+    const note = isCutOff ? "receives no updates" : `follows ${server}`;
+    return { ...figure, title: "Cluster", value: "Follower", note, tone: isCutOff ? "bad" : "" };
+  }
+  const { members, leader, subscribers = [], absentSubscribers = [] } = data;
+  const unreachable = members.filter(({ role }) => role === "unreachable").length;
+  const missing = unreachable + absentSubscribers.length;
+  const total = members.length + subscribers.length + absentSubscribers.length;
+  const followers =
+    subscribers.length === 0 ? "" : `, ${countText(subscribers.length, "follower")}`;
+  const calm = leader === "" ? "no leader" : `leader ${leader}${followers}`;
+  return {
+    ...figure,
+    value: numberText(total - missing),
+    rest: `of ${numberText(total)}`,
+    note: countsText({ "not reachable": missing }) || calm,
+    tone: leader === "" ? "bad" : missing > 0 ? "warn" : "",
+  };
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What measured latencies gain for the policy on the map, region by region. */
+import { describeRegion, formatMs } from "../../../base/common/learning-text.ts";
+import type { LearnedRegion, Learning } from "../../../state/documents/schema-learning.ts";
+import { apiPath } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { Card } from "../parts/layout.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { regionText } from "../parts/words.ts";
+
+const EVERY_MS = 15_000;
+
+/** Undefined if nothing was measured for the policy. Of a policy with shares, its first measured branch. */
+export function useLearning(policy: string): Learning | undefined {
+  const path = policy === "" ? null : apiPath(["learning"], { policy });
+  const { data, isOutdated } = useDocument<{ policies: readonly Learning[] }>(path, EVERY_MS);
+  return isOutdated ? undefined : data?.policies.find(({ regions }) => regions.length > 0);
+}
+
+export function LearningCard({ learning }: { learning: Learning }) {
+  const { policy, isInForce, regions, popsWithoutAgent } = learning;
+  const columns: readonly Column<LearnedRegion>[] = [
+    { title: "Region", kind: "name", cell: ({ region }) => regionText(region) },
+    { title: "By the map", cell: ({ mapPop }) => mapPop },
+    { title: "Fastest", cell: ({ bestPop }) => bestPop },
+    {
+      title: "Latency",
+      kind: "number",
+      cell: ({ bestMs }) => formatMs(bestMs),
+      sortBy: ({ bestMs }) => bestMs,
+    },
+    {
+      title: "Gain",
+      kind: "number",
+      cell: ({ gainMs }) => (gainMs === null ? "–" : formatMs(gainMs)),
+      sortBy: ({ gainMs }) => gainMs ?? -1,
+    },
+    { title: "Note", cell: (region) => describeRegion(region, isInForce) },
+  ];
+  return (
+    <Card title={`Measured latencies of ${policy}`}>
+      {popsWithoutAgent.length > 0 && (
+        <p class="hint">
+          POPs that are not tried, because no agent reports latencies: {popsWithoutAgent.join(", ")}
+        </p>
+      )}
+      <Table
+        label="Measured regions"
+        columns={columns}
+        rows={regions}
+        keyOf={({ region }) => region}
+        toneOf={({ isSlow }) => (isSlow ? "warn" : "")}
+        empty="No region has enough measurements yet."
+        pageSize={10}
+      />
+    </Card>
+  );
+}

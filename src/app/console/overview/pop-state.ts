@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The one word for the state of a POP, which the map, the table and the key figures share. */
+import type { PopStatus } from "../../../state/documents/documents.ts";
+import { percentText, type Tone } from "../parts/words.ts";
+
+/** The worst first. */
+export const STATES = {
+  down: { tone: "bad", title: "down" },
+  full: { tone: "warn", title: "full" },
+  degraded: { tone: "warn", title: "degraded" },
+  unknown: { tone: "warn", title: "not confirmed" },
+  drained: { tone: "warn", title: "drained" },
+  up: { tone: "good", title: "up" },
+  empty: { tone: "", title: "no endpoints" },
+} as const satisfies Record<string, { tone: Tone; title: string }>;
+
+export type PopState = keyof typeof STATES;
+
+export interface Pop extends PopStatus {
+  readonly state: PopState;
+}
+
+const ORDER = Object.keys(STATES);
+
+export const rankOf = (state: PopState): number => ORDER.indexOf(state);
+
+export const isTrouble = (state: PopState): boolean => state !== "up" && state !== "empty";
+
+/** Degraded endpoints still answer. */
+export const servingOf = ({ up, degraded }: PopStatus["endpoints"]): number => up + degraded;
+
+/** `shedsClients`: it sends clients to other POPs, which keeps its load below its capacity. */
+export function stateOf(
+  { endpoints, fullRatio }: Pick<PopStatus, "endpoints" | "fullRatio">,
+  shedsClients = false,
+): PopState {
+  const { total, degraded, down, draining, unknown } = endpoints;
+  if (total === 0) return "empty";
+  if (servingOf(endpoints) === 0) {
+    if (draining > 0) return "drained";
+    return unknown > 0 ? "unknown" : "down";
+  }
+  if (shedsClients || (fullRatio ?? 0) >= 1) return "full";
+  return down + degraded > 0 ? "degraded" : "up";
+}
+
+/** What follows the name on the map; "" if all is well. */
+export function stateText({ state, endpoints, fullRatio }: Pop): string {
+  const lost = `${endpoints.down} of ${endpoints.total} down`;
+  if (state === "full" && endpoints.down > 0) return `full, ${lost}`;
+  if (state === "full" && (fullRatio ?? 0) >= 1) return `full, ${percentText(fullRatio!)}`;
+  if (state === "degraded" && endpoints.down > 0) return lost;
+  return isTrouble(state) ? STATES[state].title : "";
+}
+
+/** Such as `4 of 6 up, 2 down`. */
+export function endpointsText({ total, up, ...others }: PopStatus["endpoints"]): string {
+  const kinds = ["down", "degraded", "draining", "unknown"] as const;
+  const rest = kinds
+    .filter((kind) => others[kind] > 0)
+    .map((kind) => `${others[kind]} ${kind === "unknown" ? "not confirmed" : kind}`);
+  return total === 0 ? "none" : [`${up} of ${total} up`, ...rest].join(", ");
+}
+
+/** An import from another server writes 0, 0 for a POP without a place. */
+export const isPlaced = ({ latitude, longitude }: PopStatus): boolean =>
+  latitude !== 0 || longitude !== 0;

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The view Overview: key figures, the map, POPs, where clients go, and traffic. */
+
+import { useEffect, useMemo, useRef } from "preact/hooks";
+import { describeGain } from "../../../base/common/learning-text.ts";
+import type {
+  PolicyStatus,
+  PopStatus,
+  StatusDocument,
+} from "../../../state/documents/documents.ts";
+import type { Learning } from "../../../state/documents/schema-learning.ts";
+import type { Destination } from "../../../steering/planning/report-shapes.ts";
+import { Traffic } from "../charts/traffic.tsx";
+import { setQuery, useQuery } from "../data/address.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
+import { refresh, useDocument } from "../data/documents.ts";
+import { Select, Switch } from "../parts/form.tsx";
+import { Card, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { Ago } from "../parts/values.tsx";
+import { idText } from "../parts/words.ts";
+import { Welcome } from "../steering/welcome.tsx";
+import { useTroubles } from "../troubles/data.ts";
+import { clientsOf, fullPops } from "./clients.ts";
+import { Figures } from "./figures.tsx";
+import { LearningCard, useLearning } from "./learning.tsx";
+import { WorldMap } from "./map.tsx";
+import { Icon } from "./marks.tsx";
+import { Panel, type Steered } from "./panel.tsx";
+import { isPlaced, STATES, stateOf } from "./pop-state.ts";
+import { ClientTable, PopTable } from "./tables.tsx";
+import { namesText } from "./tip.tsx";
+
+/** The destinations of a policy with more regions are large, and are read less often. */
+const REGIONS_FEW = 500;
+const OFTEN_MS = 5000;
+const SELDOM_MS = 30_000;
+
+const collator = new Intl.Collator("en", { numeric: true });
+
+export function Overview(_: { parts: readonly string[] }) {
+  const status = useDocument<StatusDocument>(apiPath(["status"]));
+  const pops = useDocument<readonly PopStatus[]>(apiPath(["pops"], CLUSTER));
+  const policies = useDocument<readonly PolicyStatus[]>(
+    apiPath(["policies"], CLUSTER),
+    2 * OFTEN_MS,
+  );
+  const note = status.data && (
+    <span class="soft">
+      Server started <Ago at={status.data.startedAt} /> · table revision {status.data.revision}
+    </span>
+  );
+  return (
+    <View title="Overview" actions={note}>
+      <Await of={status}>
+        {(state) => (
+          <Await of={pops}>
+            {(all) => (
+              <Await of={policies}>
+                {(list) => <Content status={state} pops={all} policies={list} />}
+              </Await>
+            )}
+          </Await>
+        )}
+      </Await>
+    </View>
+  );
+}
+
+interface ContentProps {
+  readonly status: StatusDocument;
+  readonly pops: readonly PopStatus[];
+  readonly policies: readonly PolicyStatus[];
+}
+
+/** The one in the address, or else the one that was busiest when the view was opened. */
+function usePolicy(policies: readonly PolicyStatus[]): PolicyStatus | undefined {
+  const [wanted] = useQuery("policy");
+  const busiest = useRef("");
+  const find = (id: string) => policies.find(({ policy }) => policy === id);
+  const rateOf = (one: PolicyStatus): number => one.queriesPerSecond ?? 0;
+  const usual = find(busiest.current) ?? policies.toSorted((a, b) => rateOf(b) - rateOf(a))[0];
+  busiest.current = usual?.policy ?? "";
+  return find(wanted) ?? usual;
+}
+
+function useDestinations(policy: PolicyStatus | undefined, pops: readonly PopStatus[]) {
+  const path = policy ? apiPath(["policies", policy.policy, "destinations"], CLUSTER) : null;
+  const isLarge = (policy?.regions ?? 0) > REGIONS_FEW;
+  // Clients must not be shown at a POP that has failed since.
+  const health = pops.map(({ endpoints }) => endpoints.up).join();
+  const known = useRef(health);
+  useEffect(() => {
+    if (known.current !== health) void refresh();
+    known.current = health;
+  }, [health]);
+  return useDocument<readonly Destination[]>(path, isLarge ? SELDOM_MS : OFTEN_MS);
+}
+
+function Content({ status, pops: given, policies }: ContentProps) {
+  const policy = usePolicy(policies);
+  const destinations = useDestinations(given.length === 0 ? undefined : policy, given);
+  const learning = useLearning(policy?.policy ?? "");
+  const clients = useMemo(
+    () => clientsOf(destinations.data ?? [], learning?.regions),
+    [destinations.data, learning],
+  );
+  const troubles = useTroubles().data?.troubles ?? [];
+  const full = fullPops(troubles, destinations.data ?? []);
+  const pops = useMemo(
+    () =>
+      given
+        .map((one) => ({ ...one, state: stateOf(one, full.has(one.pop)) }))
+        .sort((a, b) => collator.compare(a.pop, b.pop)),
+    [given, [...full].join()],
+  );
+  const forced = new Map(status.forced.map((one) => [one.subject, one]));
+  const welcome = pops.length === 0 && <Welcome hasZones={status.zones > 0} />;
+  // A server with many zones and no steering is meant to be like that.
+  const isNew = status.zones <= 1 && troubles.length === 0;
+  const steered = { policy: policy?.policy ?? "", pops, clients, forced };
+  return (
+    <>
+      {isNew && welcome}
+      <Figures status={status} pops={pops} troubles={troubles} />
+      {pops.length > 0 && <MapCard steered={steered} policies={policies} learning={learning} />}
+      {pops.length > 0 && (
+        <div class="columns overview-tables">
+          <PopTable steered={steered} />
+          {policy && (
+            <Await of={destinations}>
+              {(all) => (
+                <ClientTable steered={steered} regions={all.reduce((n, one) => n + one.count, 0)} />
+              )}
+            </Await>
+          )}
+        </div>
+      )}
+      {learning && <LearningCard learning={learning} />}
+      <Traffic />
+      {!isNew && welcome}
+    </>
+  );
+}
+
+interface MapCardProps {
+  readonly steered: Steered;
+  readonly policies: readonly PolicyStatus[];
+  readonly learning: Learning | undefined;
+}
+
+function MapCard({ steered, policies, learning }: MapCardProps) {
+  const { pops, clients } = steered;
+  const [wanted, choose] = useQuery("pop");
+  const chosen = pops.find(({ pop }) => pop === wanted);
+  const placed = useMemo(() => pops.filter(isPlaced), [pops]);
+  const unplaced = pops.filter((one) => !isPlaced(one)).map(({ pop }) => pop);
+  const choices = policies.map(({ policy }) => ({ value: policy, title: idText(policy) }));
+  const Chooser = choices.map(({ title }) => title).join("    ").length > 36 ? Select : Switch;
+  const chooser = choices.length > 0 && (
+    <>
+      <span class="soft">Policy</span>
+      <Chooser
+        label="Policy"
+        choices={choices}
+        value={steered.policy}
+        onChoose={(policy) => setQuery({ policy })}
+      />
+    </>
+  );
+  return (
+    <Card title="Clients and POPs" actions={chooser}>
+      <div class="overview-map">
+        <WorldMap pops={placed} clients={clients} chosen={chosen?.pop ?? ""} onChoose={choose} />
+        <Legend hasLatencies={learning !== undefined} />
+        <Panel steered={steered} chosen={chosen} onClose={() => choose("")} />
+      </div>
+      {learning && <p class="hint">{describeGain(learning)}</p>}
+      {unplaced.length > 0 && (
+        <p class="hint">
+          Not on the map, because they have no coordinates: {namesText(unplaced, 20)}
+        </p>
+      )}
+    </Card>
+  );
+}
+
+const LATENCY_SHADES = { gain: "has a faster POP", slow: "slow from every POP" };
+
+function Legend({ hasLatencies }: { hasLatencies: boolean }) {
+  return (
+    <ul class="map-legend" aria-label="Legend">
+      <li>
+        <Icon state="up" /> up (size: answers, ring: load)
+      </li>
+      {(["down", "full", "degraded", "drained"] as const).map((state) => (
+        <li key={state}>
+          <Icon state={state} /> {STATES[state].title}
+        </li>
+      ))}
+      {Object.entries({ usual: "clients (width: queries)", warn: "moved" }).map(([tone, title]) => (
+        <li key={tone}>
+          <svg class="map-icon map-ways" viewBox="0 0 16 16" aria-hidden="true">
+            <g class={`map-way-${tone}`}>
+              <path d="M0 8h16" stroke-width="2" />
+            </g>
+          </svg>
+          {title}
+        </li>
+      ))}
+      {Object.entries(hasLatencies ? LATENCY_SHADES : {}).map(([shade, title]) => (
+        <li key={shade}>
+          <svg class="map-icon map-land" viewBox="0 0 16 16" aria-hidden="true">
+            <path d="M1 3h14v10H1Z" data-shade={shade} />
+          </svg>
+          {title}
+        </li>
+      ))}
+    </ul>
+  );
+}

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Names the servers that a figure of the cluster lacks. */
+import { missingText } from "../../../base/common/coverage-text.ts";
+import type { Coverage } from "../../../state/documents/survey.ts";
+
+/** Draws nothing if all are counted, or without a cluster. */
+export function Missing({ coverage }: { coverage: Coverage | undefined }) {
+  if (!coverage?.missingCount) return null;
+  return <p class="missing warn">{missingText(coverage)}</p>;
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Formats numbers, names of regions and states. */
+import {
+  type AbsentServers,
+  describeLate,
+  describeUnreachable,
+  listUnreachable,
+} from "../../../base/common/absent-text.ts";
+import { stripProvider } from "../../../base/common/provider-region.ts";
+import { isStagedId, plainId } from "../../../base/common/staged-id.ts";
+import type { ExplainDocument } from "../../../state/documents/documents.ts";
+import type { Destination, EndpointCounts } from "../../../steering/planning/report-shapes.ts";
+
+const plain = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
+const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
+
+export const numberText = (value: number): string => plain.format(value);
+
+export function rateText(perSecond: number | null): string {
+  if (perSecond === null) return "–";
+  return `${(perSecond < 10_000 ? plain : short).format(perSecond)}/s`;
+}
+
+const clock = new Intl.DateTimeFormat("en-GB", {
+  day: "numeric",
+  month: "short",
+  hour: "2-digit",
+  minute: "2-digit",
+  second: "2-digit",
+});
+
+/** In the time zone of the reader. */
+export const timeText = (at: string): string => clock.format(new Date(at));
+
+const UNITS = [
+  [86_400, "d"],
+  [3600, "h"],
+  [60, "min"],
+] as const;
+
+/** Rounded to one unit: `45 s`, `90 min`, `3 d`. */
+export function durationText(secs: number): string {
+  const [size, unit] = UNITS.find(([one]) => secs >= (one === 60 ? 1 : 2) * one) ?? [1, "s"];
+  return `${plain.format(Math.round(secs / size))} ${unit}`;
+}
+
+/** Of a time that is `ms` from now. */
+export function agoText(ms: number): string {
+  if (Math.abs(ms) < 5000) return "just now";
+  return ms < 0 ? `${durationText(-ms / 1000)} ago` : `in ${durationText(ms / 1000)}`;
+}
+
+/** `1 zone`, `2,000 zones`. */
+export function countText(count: number, one: string, many = `${one}s`): string {
+  return `${plain.format(count)} ${count === 1 ? one : many}`;
+}
+
+/** Sentences about the servers that do not serve a change yet, each after a space. */
+export function absentText(servers: AbsentServers): string {
+  const unreachable = describeUnreachable(listUnreachable(servers)).map((text) => `${text}.`);
+  return ["", ...unreachable, ...describeLate(servers)].join(" ");
+}
+
+export function microsText(micros: number): string {
+  return micros < 1000 ? `${plain.format(micros)} µs` : `${plain.format(micros / 1000)} ms`;
+}
+
+export const percentText = (part: number): string => `${Math.round(100 * part)} %`;
+
+/** Class of a state, for its colour. */
+export type Tone = "good" | "warn" | "bad" | "";
+
+const TONES: Readonly<Record<string, Tone>> = {
+  up: "good",
+  loaded: "good",
+  degraded: "warn",
+  draining: "warn",
+  stale: "warn",
+  loading: "warn",
+  unknown: "warn",
+  down: "bad",
+  failed: "bad",
+  expired: "bad",
+};
+
+export const toneOf = (state: string): Tone => TONES[state] ?? "";
+
+/** The health of a POP; `mark` shows it without a colour. */
+export interface Health {
+  readonly tone: Tone;
+  readonly mark: "" | "!" | "–" | "×" | "?";
+  readonly text: string;
+}
+
+export function healthOf({ total, up, draining, down, unknown }: EndpointCounts): Health {
+  if (total === 0) return { tone: "", mark: "", text: "no endpoints" };
+  const text = [
+    `${up} of ${total} up`,
+    draining > 0 ? `${draining} draining` : "",
+    down > 0 ? `${down} down` : "",
+  ];
+  const words = text.filter((one) => one !== "").join(", ");
+  if (up === total) return { tone: "good", mark: "", text: words };
+  if (up > 0) return { tone: "warn", mark: "!", text: words };
+  if (draining > 0) return { tone: "warn", mark: "–", text: words };
+  if (unknown > 0) return { tone: "warn", mark: "?", text: `${unknown} not confirmed` };
+  return { tone: "bad", mark: "×", text: words };
+}
+
+type Site = NonNullable<ExplainDocument["steering"]>["sites"][number];
+
+/** Such as `3 of 3 draining`. */
+export function siteHealthText({
+  living,
+  endpoints,
+  status,
+}: Pick<Site, "living" | "endpoints" | "status">): string {
+  return `${living} of ${endpoints} ${status === "unknown" ? "not confirmed" : (status ?? "up")}`;
+}
+
+/** Why a POP may not serve although it has endpoints that are up. */
+export function siteNoteText(site: Partial<Site>): string {
+  const notes = [
+    site.leftOut ? "left out by skip" : "",
+    site.belowMinUpRatio ? "its pool is below minUpRatio" : "",
+    site.downHere ? `down for this region${site.unreached ? " (seen by browsers)" : ""}` : "",
+    site.standby ? "standby" : "",
+    site.otherRow ? "last resort" : "",
+  ];
+  return notes.filter((one) => one !== "").join(", ");
+}
+
+const CONTINENTS: Readonly<Record<string, string>> = {
+  AF: "Africa",
+  AN: "Antarctica",
+  AS: "Asia",
+  EU: "Europe",
+  NA: "North America",
+  OC: "Oceania",
+  SA: "South America",
+};
+const countries = new Intl.DisplayNames("en", { type: "region", fallback: "code" });
+
+/** `EU/DE/BE` as `Germany, BE`. */
+export function regionText(region: string): string {
+  const place = stripProvider(region);
+  if (place !== region) return `${regionText(place)},${region.slice(place.length)}`;
+
+  const [first = "", second, ...rest] = region.split("/");
+  if (first === "default") return "all others";
+  if (first === "site") return "resolvers near this server";
+  if (first === "net") return `network ${second}`;
+  if (first === "asn") return `AS ${second}`;
+  if (second === undefined) return CONTINENTS[first] ?? first;
+  const country = /^[A-Z]{2}$/.test(second) ? (countries.of(second) ?? second) : second;
+  return [country, ...rest].join(", ");
+}
+
+const WHY: Readonly<Record<Destination["why"], string>> = {
+  nearest: "nearest",
+  weight: "shared by weight",
+  load: "shared by load",
+  wish: "shared by",
+  failover: "next POP",
+  recovering: "a recovered POP gets its clients back gradually",
+  "all-down": "",
+};
+
+export function whyText({
+  why,
+  detail,
+  causes,
+  byShares,
+}: Pick<Destination, "why" | "detail" | "causes" | "byShares">): string {
+  if (why === "wish") return `${WHY.wish} ${detail}`;
+  if (byShares) return detail;
+  // Without a cause no place is passed over, as when only drained endpoints are left.
+  if (why === "failover" && causes?.length === 0) return detail;
+  if (why === "failover" && causes?.[0]?.kind === "pool") return `next pool: ${detail}`;
+  return [WHY[why], detail].filter((one) => one !== "").join(": ");
+}
+
+/** At most `most` characters, whatever somebody has typed. */
+export function shorten(text: string, most: number): string {
+  const characters = [...text];
+  return characters.length <= most ? text : `${characters.slice(0, most - 1).join("")}…`;
+}
+
+/** The id of a policy, pool or endpoint, which may be the version of a rollout. */
+export function idText(id: string): string {
+  return isStagedId(id) ? `${plainId(id)} (rollout)` : id;
+}
+
+/** Without the final dot, which the root keeps. */
+export const bareName = (name: string): string => name.replace(/(.)\.$/s, "$1");
+
+export const capitalised = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);

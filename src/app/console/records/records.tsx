@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The records of a zone: search, pages, and the way to each change. */
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { RecordRow, RecordState } from "../../../features/zones/schemas.ts";
+import { setQuery, useQuery } from "../data/address.ts";
+import { useMay } from "../data/caller.ts";
+import { type Loaded, reload, useDocument } from "../data/documents.ts";
+import { useZone, zonePath } from "../data/zone.ts";
+import { Search, Select } from "../parts/form.tsx";
+import { Card, Notice } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { Pager, useCursor } from "../parts/table.tsx";
+import { Editor } from "./editor.tsx";
+import { Recent } from "./recent.tsx";
+import { RecordTable } from "./table.tsx";
+import { TYPES } from "./types.ts";
+
+const PAGE_SIZE = 50;
+
+const READ_ONLY: Readonly<Record<NonNullable<RecordState["readOnly"]>, string>> = {
+  secondary: "This is a secondary zone. Change its records on the primary server.",
+  catalog: "This is a catalog. Its records follow the list of zones.",
+  follower:
+    "This server only follows the cluster. Change records in the console of one of its servers.",
+  "signed-elsewhere":
+    "This zone is signed elsewhere, and a change would break its signatures. Change it where it is signed.",
+};
+
+export function Records({ zone }: { zone: string }) {
+  const [find, setFind] = useQuery("find");
+  const [type] = useQuery("type");
+  const dnssec = useQuery("dnssec")[0] === "true";
+  const { cursor, pager } = useCursor(JSON.stringify([zone, find, type, dnssec]));
+  const path = zonePath(zone, ["search"], { find, type, dnssec, cursor, limit: PAGE_SIZE });
+  const page = useDocument<readonly RecordRow[]>(path, Infinity);
+  const state = useDocument<RecordState>(zonePath(zone, ["version"])).data;
+  useFollowing(path, page, state);
+  const { access, serial = null, dnssec: signing } = useZone(zone).data ?? {};
+  const mayChange = useMay()("changeRecords") && access !== "read";
+  const canEdit = mayChange && state !== undefined && state.readOnly === undefined;
+  const defaultTtl = state?.defaultTtl ?? 0;
+  const [isAdding, setAdding] = useState(false);
+  const addButton = useRef<HTMLButtonElement>(null);
+  const stopAdding = (): void => {
+    setAdding(false);
+    addButton.current?.focus();
+  };
+  const actions = (
+    <>
+      <Search label="Search names and data" value={find} onSearch={setFind} />
+      <Filters type={type} dnssec={state?.signed ? dnssec : null} />
+      {canEdit && (
+        <button
+          ref={addButton}
+          type="button"
+          class={isAdding ? undefined : "primary"}
+          aria-expanded={isAdding}
+          onClick={() => setAdding(!isAdding)}
+        >
+          Add record
+        </button>
+      )}
+    </>
+  );
+  const empty = `No ${type && `${type} `}records${find && ` with “${find}” in their name or data`}.`;
+  const signedSerial = signing && state?.signed && serial !== state.serial ? serial : null;
+  const shown = { zone, find, canEdit, defaultTtl, signedSerial, empty };
+  return (
+    <>
+      <Card title="Records" actions={actions}>
+        {state?.readOnly && <Notice>{READ_ONLY[state.readOnly]}</Notice>}
+        {!mayChange && !state?.readOnly && (
+          <p class="hint">You may read these records, but not change them.</p>
+        )}
+        {isAdding && <Editor zone={zone} defaultTtl={defaultTtl} close={stopAdding} />}
+        <div
+          class={page.isOutdated ? "rec-table loading" : "rec-table"}
+          aria-busy={page.isOutdated}
+        >
+          <Await of={page}>{(rows) => <RecordTable {...shown} rows={rows} />}</Await>
+          <Pager {...pager(page.isOutdated ? cursor : (page.answer?.next ?? ""))} />
+        </div>
+      </Card>
+      <Recent zone={zone} />
+    </>
+  );
+}
+
+/** A page takes a pass over the whole zone, so it is read again only when the zone has changed. */
+function useFollowing(path: string, page: Loaded<unknown>, state: RecordState | undefined): void {
+  const seen = useRef<string>(undefined);
+  const isKnown = state !== undefined && (page.answer ?? page.error) !== null;
+  useEffect(() => {
+    if (!isKnown) return;
+    const isSame = (seen.current ?? state.digest) === state.digest;
+    if (!isSame || page.answer?.tag !== `"${state.serial}"`) reload(path);
+    seen.current = state.digest;
+  }, [isKnown, state?.digest]);
+}
+
+/** `dnssec` is null for an unsigned zone. */
+function Filters({ type, dnssec }: { type: string; dnssec: boolean | null }) {
+  const types = new Set([...TYPES, ...(dnssec === null ? [] : ["DNSKEY", "RRSIG"]), type]);
+  types.delete("");
+  const choices = [...types].sort().map((value) => ({ value, title: value }));
+  return (
+    <>
+      <Select
+        label="Filter by type"
+        choices={[{ value: "", title: "All types" }, ...choices]}
+        value={type}
+        onChoose={(chosen) => setQuery({ type: chosen })}
+      />
+      {dnssec !== null && (
+        <label class="check">
+          <input
+            type="checkbox"
+            checked={dnssec}
+            onInput={({ currentTarget }) => setQuery({ dnssec: currentTarget.checked })}
+          />
+          <span>DNSSEC records</span>
+        </label>
+      )}
+    </>
+  );
+}

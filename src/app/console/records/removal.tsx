@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Asks before it deletes a set, or some of its records. */
+import { useState } from "preact/hooks";
+import type { RecordRow } from "../../../features/zones/schemas.ts";
+import { Check, Form } from "../parts/form.tsx";
+import { countText, shorten } from "../parts/words.ts";
+import { Conflict, replaceSet, setText } from "./changes.ts";
+import { Data, dataText, Versions } from "./lines.tsx";
+import { secondsText } from "./names.ts";
+
+const LETTERS_MAX = 200;
+
+export function Removal(props: { zone: string; set: RecordRow; close: () => void }) {
+  const { zone, close } = props;
+  const [set, setSet] = useState(props.set);
+  const [chosen, choose] = useState<ReadonlySet<string>>(new Set(set.data));
+  const after = { ...set, data: set.data.filter((one) => !chosen.has(one)) };
+  const count = set.data.length - after.data.length;
+  const remove = async (): Promise<void> => {
+    const what = after.data.length === 0 ? "" : `${countText(count, "record")} of `;
+    try {
+      await replaceSet(zone, `Deleted ${what}${setText(set)}`, { before: set, after });
+      close();
+    } catch (error) {
+      if (!(error instanceof Conflict)) throw error;
+      setSet(error.theirs);
+    }
+  };
+  const tick = (data: string, isTicked: boolean): void =>
+    choose(new Set(isTicked ? [...chosen, data] : [...chosen].filter((one) => one !== data)));
+  const hasConflict = set !== props.set;
+  return (
+    <Form
+      submit={`Delete ${countText(count, "record")}`}
+      isDangerous
+      isBlocked={count === 0}
+      onSubmit={remove}
+      onCancel={close}
+    >
+      {hasConflict && <Versions theirs={set} mine={after} />}
+      {set.data.length === 1 && !hasConflict ? (
+        <Data set={set} />
+      ) : (
+        <div>
+          {set.data.map((data) => (
+            <Check
+              key={data}
+              name="chosen"
+              label={<code>{shorten(dataText(set.type, data), LETTERS_MAX)}</code>}
+              initial={chosen.has(data)}
+              onInput={(isTicked) => tick(data, isTicked)}
+            />
+          ))}
+        </div>
+      )}
+      {count > 0 && (
+        <p class="hint">Resolvers may keep the old answer for up to {secondsText(set.ttl)}.</p>
+      )}
+    </Form>
+  );
+}

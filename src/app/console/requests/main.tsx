@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The page that tries the API: every route of this server with a form, made from its OpenAPI description. */
+import { render } from "preact";
+import { useState } from "preact/hooks";
+import type { CallerDocument } from "../../../state/documents/documents.ts";
+import { apiPath } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { Search } from "../parts/form.tsx";
+import { Card, Empty, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { type Operation, Request, type Route } from "./request.tsx";
+
+interface Description {
+  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
+}
+
+function groupsOf({ paths }: Description, find: string) {
+  const routes: Route[] = Object.entries(paths).flatMap(([path, methods]) =>
+    Object.entries(methods).map(([method, one]) => ({
+      ...one,
+      method: method.toUpperCase(),
+      path,
+    })),
+  );
+  const found = routes.filter(({ method, path, operationId, summary }) =>
+    `${method} ${path} ${operationId} ${summary}`.toLowerCase().includes(find.toLowerCase()),
+  );
+  return [...Map.groupBy(found, ({ tags }) => tags.join())].sort(([a], [b]) => a.localeCompare(b));
+}
+
+function Requests() {
+  const description = useDocument<Description>(apiPath(["openapi.json"]), Infinity);
+  const allowed = useDocument<CallerDocument>(apiPath(["caller"]), Infinity).data?.operations;
+  const [find, setFind] = useState("");
+  const actions = (
+    <>
+      <a href="./">Console</a>
+      <a href="./api/v1/openapi.json">OpenAPI description</a>
+      <Search label="Find a request" value={find} onSearch={setFind} />
+    </>
+  );
+  const groups = (all: Description) => {
+    const found = groupsOf(all, find);
+    if (found.length === 0) return <Empty>No request matches.</Empty>;
+    return found.map(([tag, routes]) => (
+      <Card key={tag} title={tag}>
+        <div>
+          {routes.map((route) => (
+            <Request
+              key={route.operationId}
+              route={route}
+              isAllowed={allowed?.includes(route.operationId) !== false}
+            />
+          ))}
+        </div>
+      </Card>
+    ));
+  };
+  return (
+    <main class="requests">
+      <View title="API" actions={actions}>
+        <p class="soft">
+          Requests go to this server, with your role. Any method other than GET can change it.
+        </p>
+        <Await of={description}>{groups}</Await>
+      </View>
+    </main>
+  );
+}
+
+render(<Requests />, document.getElementById("root")!);

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What stays around every view: navigation, the name of the server, and its troubles. */
+import type { ComponentChildren } from "preact";
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
+import type { CallerDocument } from "../../../state/documents/documents.ts";
+import { href, useAddress } from "../data/address.ts";
+import { Caller } from "../data/caller.ts";
+import { apiPath, type Refusal } from "../data/client.ts";
+import { answeredAtMs, useDocument } from "../data/documents.ts";
+import { Dialogs, Messages } from "../parts/dialog.tsx";
+import { Empty, Notice, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { Entrance, SignIn } from "../parts/sign-in.tsx";
+import { timeText } from "../parts/words.ts";
+import { Troubles } from "../troubles/banner.tsx";
+import { SessionButtons } from "./sessions.tsx";
+import { type ViewRow, views } from "./views.tsx";
+
+const CALLER = apiPath(["caller"]);
+
+// Earlier versions shared a question as `/?name=…`.
+if (new URLSearchParams(location.search).has("name")) {
+  history.replaceState(
+    null,
+    "",
+    location.pathname + href(["steering", "explain"]) + location.search,
+  );
+}
+
+export function App() {
+  const caller = useDocument<CallerDocument>(CALLER);
+  const signInUrl = caller.error?.signInUrl;
+  if (signInUrl !== undefined) {
+    return <Entrance url={signInUrl} hasEnded={caller.data?.session !== undefined} />;
+  }
+  if (caller.data === undefined) return <Await of={caller}>{() => null}</Await>;
+  return (
+    <Caller.Provider value={caller.data}>
+      <Frame caller={caller.data} error={caller.error} />
+      <Dialogs />
+    </Caller.Provider>
+  );
+}
+
+function Frame({ caller, error }: { caller: CallerDocument; error: Refusal | null }) {
+  const { parts } = useAddress();
+  const offered = views.filter(({ needs }) => caller.operations.includes(needs));
+  const view = parts.length === 0 ? offered[0] : offered.find(({ path }) => path === parts[0]);
+  const place = href(parts);
+  const main = useFocusAfterMove(place);
+  return (
+    <div class={error === null ? "frame" : "frame cut-off"}>
+      <header class="side">
+        <button type="button" class="skip" onClick={() => main.current!.focus()}>
+          Skip to content
+        </button>
+        <p class="brand">
+          <svg viewBox="0 0 24 24" aria-hidden="true">
+            <circle cx="12" cy="12" r="10" />
+            <path d="m16.5 7.5-2.7 6.3-6.3 2.7 2.7-6.3Z" />
+          </svg>
+          Azimuth
+        </p>
+        <Navigation offered={offered} current={view} />
+        <Identity caller={caller} />
+      </header>
+      <main ref={main} tabIndex={-1}>
+        {error && <CutOff error={error} />}
+        <Boundary key="troubles">
+          <Troubles />
+        </Boundary>
+        {caller.follows.length > 0 && <Following caller={caller} />}
+        <div class="view">
+          <Boundary key={view?.path} place={place}>
+            {view ? <view.Content parts={parts.slice(1)} /> : <Unknown />}
+          </Boundary>
+        </div>
+        <Messages />
+      </main>
+    </div>
+  );
+}
+
+/** A screen reader learns of a new view by the focus. A tab that was chosen keeps it. */
+function useFocusAfterMove(place: string) {
+  const main = useRef<HTMLElement>(null);
+  const first = useRef(true);
+  useEffect(() => {
+    if (first.current) first.current = false;
+    else if (document.activeElement?.closest(".tabs") === null) {
+      main.current!.focus({ preventScroll: true });
+      scrollTo(0, 0);
+    }
+  }, [place]);
+  return main;
+}
+
+function Navigation(props: { offered: readonly ViewRow[]; current: ViewRow | undefined }) {
+  return (
+    <nav aria-label="Views">
+      {props.offered.map((view) => (
+        <a
+          key={view.path}
+          href={href([view.path])}
+          aria-current={view === props.current ? "page" : undefined}
+        >
+          <svg viewBox="0 0 24 24" aria-hidden="true">
+            <path d={view.icon} />
+          </svg>
+          {view.title}
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+function Identity({ caller }: { caller: CallerDocument }) {
+  const { server, name, role } = caller;
+  useLayoutEffect(() => {
+    const listener = (event: Event): void => {
+      document.title = `${(event as CustomEvent<string>).detail} – ${server} – Azimuth`;
+    };
+    document.addEventListener("view", listener);
+    return () => document.removeEventListener("view", listener);
+  }, [server]);
+  return (
+    <div class="identity">
+      <strong>{server}</strong>
+      <span>{name === "" ? `role ${role}` : `${name}, role ${role}`}</span>
+      {name === "" && <SignIn />}
+      <SessionButtons />
+      <a href="./api">API</a>
+      <a
+        href="https://db-ip.com"
+        rel="noreferrer"
+        title="The built-in map has IP geolocation by DB-IP"
+      >
+        DB-IP
+      </a>
+    </div>
+  );
+}
+
+/** It explains the buttons that are missing in each view. */
+function Following({ caller: { server, follows, operations } }: { caller: CallerDocument }) {
+  return (
+    <p class="following soft">
+      <strong>{server} is a follower.</strong> Changes are made on {follows.join(" or ")}.
+      {operations.includes("drain") && " A drain made here applies only to this server."}
+    </p>
+  );
+}
+
+function CutOff({ error }: { error: Refusal }) {
+  const at = timeText(new Date(answeredAtMs(CALLER)).toISOString());
+  return (
+    <div class="notice notice-bad" role="alert">
+      <p>
+        <strong>{error.message}</strong> What you see is from {at}. The console keeps trying; if the
+        server is one of a cluster, open another one.
+      </p>
+    </div>
+  );
+}
+
+function Unknown() {
+  return (
+    <View title="No such view">
+      <Empty>There is nothing at this address, or your token may not see it.</Empty>
+    </View>
+  );
+}
+
+/** A document that one view cannot draw must not take the others with it. */
+function Boundary({ place, children }: { place?: string; children: ComponentChildren }) {
+  const [error, reset] = useErrorBoundary(reportError);
+  useEffect(() => reset(), [place]);
+  if (!error) return <>{children}</>;
+  return (
+    <Notice tone="bad">
+      <p>This part cannot be shown: {String(error)}. After an upgrade, load the page again.</p>
+    </Notice>
+  );
+}

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Every change of a resource takes this way: dry run, review, confirmation, and an offer to undo it. */
+import type { ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { ResultDocument } from "../../../features/resources/documents.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Check, Form, type FormProps, Switch, useAction, type Values } from "../parts/form.tsx";
+import { Empty, Notice } from "../parts/layout.tsx";
+import { Problem } from "../parts/problem.tsx";
+import { absentText } from "../parts/words.ts";
+import { createUndo } from "./step.tsx";
+import { commit, KIND_WORDS, type ResourceEdit, type Trial, tryEdit } from "./trial.ts";
+import { isIdle, TrialView } from "./trial-view.tsx";
+
+export { type ResourceEdit, readResource } from "./trial.ts";
+
+type Done = (result: ResultDocument) => void;
+
+/** Opens the review of a change that needs no form, such as a deletion. */
+export function reviewChange(title: string, edit: ResourceEdit, onDone?: Done): void {
+  const content = (close: () => void) => <AtOnce edit={edit} close={close} onDone={onDone} />;
+  openDialog({ title, isWide: true, content });
+}
+
+interface Ending {
+  readonly close: () => void;
+  readonly onDone?: Done | undefined;
+}
+
+function AtOnce({ edit, ...ending }: Ending & { edit: ResourceEdit }) {
+  const { run, error } = useAction();
+  const [trial, setTrial] = useState<Trial | null>(null);
+  useEffect(() => run(async () => setTrial(await tryEdit(edit))), []);
+  if (trial !== null) return <Review first={trial} back={ending.close} {...ending} />;
+  if (error !== null) return <Problem error={error} />;
+  return (
+    <Empty>
+      <span class="loading">Trying the change…</span>
+    </Empty>
+  );
+}
+
+interface ChangeFormProps extends Ending {
+  readonly editOf: (values: Values) => ResourceEdit | Promise<ResourceEdit>;
+  /** Fields get the errors about the key of the resource that is their name, or about its `id`. */
+  readonly children: ComponentChildren;
+}
+
+/** The content of a dialog: a form, and then the review of its change. */
+export function ChangeForm({ editOf, children, ...ending }: ChangeFormProps) {
+  const [trial, setTrial] = useState<Trial | null>(null);
+  const form = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    if (trial === null) form.current!.querySelector<HTMLElement>("input, textarea")?.focus();
+  }, [trial]);
+  return (
+    <>
+      {/* It stays, so that nothing that was typed is lost. */}
+      <div ref={form} hidden={trial !== null}>
+        <Form
+          submit="Preview"
+          onCancel={ending.close}
+          onSubmit={async (values) => setTrial(await tryEdit(await editOf(values)))}
+        >
+          {children}
+        </Form>
+      </div>
+      {trial && <Review first={trial} back={() => setTrial(null)} {...ending} />}
+    </>
+  );
+}
+
+const PRUNE_CHOICES = [
+  { value: "name", title: "Only the name" },
+  { value: "prune", title: "Also its unshared resources" },
+];
+
+function Review({ first, back, close, onDone }: Ending & { first: Trial; back: () => void }) {
+  const [trial, setTrial] = useState(first);
+  const isDeletion = trial.result.resources[0]!.value === null;
+  const pruning = useAction();
+  const tryPrune = (prune: boolean): void =>
+    pruning.run(async () => setTrial(await tryEdit({ ...trial.edit, prune })));
+  const confirm = async (): Promise<void> => {
+    const result = await commit(trial);
+    if ("edit" in result) return setTrial(result as Trial);
+    close();
+    tellDone(trial.edit, result);
+    onDone?.(result);
+  };
+  return (
+    <ConfirmForm
+      subject={trial}
+      cancel={back === close ? "Cancel" : "Back"}
+      isDeletion={isDeletion}
+      isBlocked={isIdle(trial) || pruning.isBusy}
+      onCancel={back}
+      onSubmit={confirm}
+    >
+      {isDeletion && trial.edit.kind === "names" && !trial.edit.reset && (
+        <div>
+          <Switch
+            label="What to delete"
+            choices={PRUNE_CHOICES}
+            value={trial.edit.prune ? "prune" : "name"}
+            onChoose={(choice) => tryPrune(choice === "prune")}
+          />
+          <Problem error={pruning.error} />
+        </div>
+      )}
+      <TrialView trial={trial} />
+    </ConfirmForm>
+  );
+}
+
+interface ConfirmProps extends Omit<FormProps, "submit"> {
+  /** The dry run that is shown. Consent to one does not count for the next. */
+  readonly subject: { readonly needsForce: boolean };
+  readonly isDeletion?: boolean;
+  /** Stands below the box for consent, which it would push out of sight. */
+  readonly details?: ComponentChildren;
+}
+
+/** The result of a dry run, with the button that makes the change. */
+export function ConfirmForm(props: ConfirmProps) {
+  const { subject, isDeletion, isBlocked, details, children, ...form } = props;
+  const [accepted, accept] = useState<object | null>(null);
+  const top = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => top.current!.focus(), [subject]);
+  return (
+    <Form
+      cancel="Back"
+      {...form}
+      submit={isDeletion ? "Delete" : "Apply"}
+      isDangerous={isDeletion || subject.needsForce}
+      isBlocked={isBlocked || (subject.needsForce && accepted !== subject)}
+    >
+      <div ref={top} class="stack steering-review" tabIndex={-1}>
+        {children}
+      </div>
+      {subject.needsForce && (
+        <Notice tone="bad">
+          <Check
+            key={subject}
+            name="force"
+            label="Make the change although names lose addresses"
+            onInput={(isTicked) => accept(isTicked ? subject : null)}
+          />
+        </Notice>
+      )}
+      {details}
+    </Form>
+  );
+}
+
+function tellDone(
+  { kind, id, before, replace, reset }: ResourceEdit,
+  result: ResultDocument,
+): void {
+  const [old, now] = [before?.value ?? null, result.resources[0]!];
+  const what = `${KIND_WORDS[kind]} ${id}`;
+  const verb = now.value === null ? "deleted" : old === null ? "created" : "changed";
+  const { warnings } = result;
+  const text = [
+    `The ${what} is ${reset ? "reset to the files" : verb}.${absentText(result)}`,
+    ...warnings.slice(0, 2).map((one) => `Warning: ${one}.`),
+  ].join(" ");
+  const undo = async (done: () => void) => {
+    reviewChange(`Undo: ${what}`, { kind, id, before: now, value: old }, done);
+    return "asked";
+  };
+  // Records that were replaced would not come back, nor would a change that was not served.
+  tell(text, createUndo(result) ?? (replace || before?.problem ? undefined : undo));
+}

@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The page of one endpoint: all that is known about it. */
+import type { EndpointStatus } from "../../../state/documents/documents.ts";
+import { href } from "../data/address.ts";
+import { apiPath } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { Card, Facts, Notice, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { Table } from "../parts/table.tsx";
+import { Ago, Badge } from "../parts/values.tsx";
+import { numberText, timeText, toneOf } from "../parts/words.ts";
+import { Answers, EndpointForce, isWritten, Status, Strip } from "./endpoints.tsx";
+import { Links, Load, To, tabOf } from "./frame.tsx";
+import { MachineCard } from "./machine.tsx";
+import { Definition, DeleteButton, EditButton } from "./origin.tsx";
+import { findingsOf } from "./words.ts";
+
+/** The addresses of a host name follow it in the list. */
+const LISTED_MAX = 20;
+const DAY_MS = 86_400_000;
+
+export function EndpointPage({ pool, name }: { pool: string; name: string }) {
+  const id = `${pool}/${name}`;
+  const path = apiPath(["endpoints"], { pool, find: id, limit: LISTED_MAX, history: true });
+  const loaded = useDocument<EndpointStatus[]>(path);
+  const one = loaded.data?.find(({ endpoint }) => endpoint === id);
+  const up = tabOf("Endpoints");
+  const actions = one && (
+    <>
+      <EndpointForce of={one} />
+      {isWritten(one) && <DeleteButton kind="endpoints" id={id} leaveTo={up.href} />}
+      {isWritten(one) && <EditButton kind="endpoints" id={id} />}
+    </>
+  );
+  return (
+    <View title={id} up={up} note={one && <Status of={one} />} actions={actions}>
+      <Await of={loaded}>
+        {(rows) => {
+          if (one === undefined) return <Notice tone="warn">There is no endpoint {id}.</Notice>;
+          const members = rows.filter(({ memberOf }) => memberOf === id);
+          return <Details one={one} members={members.map(({ endpoint }) => endpoint)} />;
+        }}
+      </Await>
+    </View>
+  );
+}
+
+function Details({ one, members }: { one: EndpointStatus; members: readonly string[] }) {
+  const { endpoint, status, probed, forced, weight, source, listedSince } = one;
+  const findings = findingsOf(one);
+  return (
+    <>
+      {findings.length > 0 && (
+        <Notice tone={status === "down" ? "bad" : "warn"}>
+          {findings.map((text) => (
+            <p key={text}>{text}</p>
+          ))}
+        </Notice>
+      )}
+      <Card title="Endpoint">
+        <Facts
+          facts={{
+            Answer: <Answers of={one} />,
+            Pool: <To kind="pools" id={one.pool} />,
+            POP: <To kind="pops" id={one.pop} />,
+            Weight: weight === 0 ? "0, a standby" : weight,
+            "By its probes": probed !== status && probed,
+            Forced: forced?.since && <Ago at={forced.since} />,
+            "Last clients leave": forced?.emptyAt && <Ago at={forced.emptyAt} />,
+            Source: source && <a href={tabOf("Sources").href}>{source}</a>,
+            Listed: listedSince && <Ago at={listedSince} />,
+            Addresses: members.length > 0 && <Links kind="endpoints" ids={members} />,
+          }}
+        />
+      </Card>
+      <MachineCard of={one} isWritten={isWritten(one)} />
+      <Probes one={one} />
+      <Loads one={one} />
+      <div class="columns">
+        <History one={one} />
+        {isWritten(one) ? <Definition kind="endpoints" id={endpoint} /> : <NotWritten one={one} />}
+      </div>
+    </>
+  );
+}
+
+function NotWritten({ one: { source, memberOf, host } }: { one: EndpointStatus }) {
+  return (
+    <Card title="Definition">
+      {source === undefined ? (
+        <p>
+          This is an address of {host}, so it cannot be edited. Its settings are those of{" "}
+          <To kind="endpoints" id={memberOf!} />.
+        </p>
+      ) : (
+        <p>
+          The source {source} lists this endpoint, so it cannot be edited here. Change it there.
+        </p>
+      )}
+    </Card>
+  );
+}
+
+function Probes({ one: { addresses, observed = [], probesUpMin } }: { one: EndpointStatus }) {
+  const rows = [...addresses, ...observed];
+  type Row = (typeof rows)[number];
+  const result = ({ status, since }: Row) => (
+    <>
+      <Badge tone={toneOf(status)}>{status}</Badge>{" "}
+      <span class="hint">{since && <Ago at={since} />}</span>
+    </>
+  );
+  const name = (row: Row) => (
+    <>
+      {row.probe}{" "}
+      <span class="hint">
+        {[row.kind, observed.includes(row) && "only observes"].filter(Boolean).join(", ")}
+      </span>
+    </>
+  );
+  return (
+    <Card title="Probes">
+      <Table
+        label="Probes"
+        rows={rows}
+        keyOf={(row) => String(rows.indexOf(row))}
+        empty="It is not probed."
+        columns={[
+          { title: "Probe", kind: "name", cell: name },
+          { title: "Result", cell: result },
+          {
+            title: "Asks",
+            kind: "long",
+            cell: ({ address, host, sni }) =>
+              [...new Set([address, host, sni])].filter(Boolean).join(", "),
+          },
+          { title: "Reason", kind: "long", cell: ({ reason }) => reason },
+          rows.some(({ rttMs }) => rttMs) && {
+            title: "Took",
+            kind: "number",
+            cell: ({ rttMs }) => rttMs !== null && `${numberText(rttMs)} ms`,
+          },
+          rows.some((row) => row.certificateExpiresAt) && {
+            title: "Certificate ends",
+            cell: ({ certificateExpiresAt: at }) => at && <Ago at={at} />,
+          },
+        ]}
+      />
+      {probesUpMin !== undefined && (
+        <p class="hint">It is up if {probesUpMin} of its probes pass.</p>
+      )}
+    </Card>
+  );
+}
+
+function Loads({ one: { load } }: { one: EndpointStatus }) {
+  if (!load) return null;
+  const amount = (value: number | null) => (value === null ? "unknown" : numberText(value));
+  const rows = [{ ...load, name: "load" }, ...(load.resources ?? [])];
+  return (
+    <Card title="Load">
+      <Table
+        label="Load"
+        rows={rows}
+        keyOf={({ name }) => name}
+        empty=""
+        columns={[
+          { title: "Resource", kind: "name", cell: ({ name }) => name },
+          {
+            title: "Full",
+            cell: ({ value, capacity }) => (
+              <Load of={value !== null && capacity ? value / capacity : null} />
+            ),
+          },
+          { title: "Used", kind: "number", cell: ({ value }) => amount(value) },
+          { title: "Capacity", kind: "number", cell: ({ capacity }) => amount(capacity) },
+          rows.some(({ reason }) => reason) && {
+            title: "Last report",
+            kind: "long",
+            cell: ({ reason }) => reason,
+          },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function History({ one }: { one: EndpointStatus }) {
+  const more = <a href={href(["activity"], { find: one.endpoint })}>Activity</a>;
+  return (
+    <Card title="Last day" actions={more}>
+      <Strip of={one} spanMs={DAY_MS} />
+      <Table
+        label="States"
+        rows={(one.history ?? []).toReversed()}
+        keyOf={({ since }) => since}
+        pageSize={6}
+        empty=""
+        columns={[
+          { title: "Status", cell: ({ status }) => <Badge tone={toneOf(status)}>{status}</Badge> },
+          { title: "Since", cell: ({ since }) => timeText(since) },
+        ]}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The table of endpoints, for their tab and for the pages of pools and POPs. */
+import type { EndpointStatus, PopStatus } from "../../../state/documents/documents.ts";
+import { useQuery } from "../data/address.ts";
+import { apiPath } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { Select } from "../parts/form.tsx";
+import { Card } from "../parts/layout.tsx";
+import type { Column } from "../parts/table.tsx";
+import { Ago, Badge, useNow } from "../parts/values.tsx";
+import { countText, idText, numberText, type Tone, timeText, toneOf } from "../parts/words.ts";
+import { ForceButton } from "../preview/force.tsx";
+import { Find, Load, PagedTable, To } from "./frame.tsx";
+import { AddMachineButton } from "./machine.tsx";
+import { EditButton, NewButton } from "./origin.tsx";
+import { answerTexts, findingsOf } from "./words.ts";
+
+const STRIP_MS = 3_600_000;
+
+/** The states of the last hour, or of another span. */
+export function Strip({ of, spanMs = STRIP_MS }: { of: EndpointStatus; spanMs?: number }) {
+  const { history = [] } = of;
+  const fromMs = useNow(30_000) - spanMs;
+  const starts = history.map(({ since }) =>
+    Math.min(0.99, Math.max(0, (Date.parse(since) - fromMs) / spanMs)),
+  );
+  const changes = starts.slice(1).filter((start) => start > 0).length;
+  const words = changes === 0 ? "no change" : countText(changes, "change");
+  return (
+    <span class="steering-strip" role="img" aria-label={words}>
+      {history.map(({ status, since }, i) => (
+        <span
+          key={since}
+          class={status === "unknown" ? "" : toneOf(status)}
+          title={`${status} since ${timeText(since)}`}
+          hidden={starts[i + 1] === 0}
+          style={{ left: `${100 * starts[i]!}%` }}
+        />
+      ))}
+    </span>
+  );
+}
+
+export function Status({ of: { status, history } }: { of: EndpointStatus }) {
+  // The first state began at an unknown time.
+  const since = history?.slice(1).at(-1)?.since;
+  if (status === "up") return <span class="good">up</span>;
+  return (
+    <>
+      <Badge tone={toneOf(status)}>{status}</Badge>
+      <span class="hint steering-since">{since && <Ago at={since} />}</span>
+    </>
+  );
+}
+
+function fullRatioOf({ load }: EndpointStatus): number | null {
+  const all = load ? [load, ...(load.resources ?? [])] : [];
+  const ratios = all.flatMap(({ value, capacity }) =>
+    value !== null && capacity ? value / capacity : [],
+  );
+  return ratios.length === 0 ? null : Math.max(...ratios);
+}
+
+function EndpointLoad({ of }: { of: EndpointStatus }) {
+  const ratio = fullRatioOf(of);
+  if (ratio !== null || !of.load) return <Load of={ratio} />;
+  const { value, reason } = of.load;
+  return (
+    <span class="soft" title={reason}>
+      {value === null ? "unknown" : numberText(value)}
+    </span>
+  );
+}
+
+/** It is in the configuration, and not added from outside. */
+export const isWritten = ({ source, memberOf }: EndpointStatus): boolean =>
+  source === undefined && memberOf === undefined;
+
+export function EndpointForce({ of: { endpoint, forced } }: { of: EndpointStatus }) {
+  const isForced = forced?.subject === endpoint && forced.source === "verb";
+  return <ForceButton subject={endpoint} isForced={isForced} />;
+}
+
+export function Answers({ of }: { of: EndpointStatus }) {
+  return answerTexts(of).map((text) => (
+    <div key={text} class="mono steering-answer">
+      {text}
+    </div>
+  ));
+}
+
+function columnsOf(
+  rows: readonly EndpointStatus[],
+  hasPop: boolean,
+): (Column<EndpointStatus> | false)[] {
+  return [
+    {
+      title: "Endpoint",
+      kind: "name",
+      cell: ({ endpoint, source }) => (
+        <>
+          <To kind="endpoints" id={endpoint} />
+          {source && <div class="hint">from source {source}</div>}
+        </>
+      ),
+    },
+    { title: "Status", cell: (one) => <Status of={one} /> },
+    rows.some((one) => findingsOf(one).length > 0) && {
+      title: "Why",
+      kind: "long",
+      cell: (one) => findingsOf(one).join("; "),
+    },
+    hasPop && { title: "POP", cell: ({ pop }) => <To kind="pops" id={pop} /> },
+    { title: "Answer", cell: (one) => <Answers of={one} /> },
+    {
+      title: "Weight",
+      kind: "number",
+      cell: ({ weight }) => (weight === 0 ? "standby" : numberText(weight ?? 0)),
+    },
+    rows.some(({ load }) => load) && { title: "Load", cell: (one) => <EndpointLoad of={one} /> },
+    { title: "Last hour", cell: (one) => <Strip of={one} /> },
+    {
+      title: "Actions",
+      kind: "actions",
+      cell: (one) => (
+        <>
+          <EndpointForce of={one} />
+          {isWritten(one) && <EditButton kind="endpoints" id={one.endpoint} isSmall />}
+        </>
+      ),
+    },
+  ];
+}
+
+const rowToneOf = ({ status }: EndpointStatus): Tone => (status === "up" ? "" : toneOf(status));
+
+function Filter(props: { name: string; label: string; all: string; values: readonly string[] }) {
+  const [value, choose] = useQuery(props.name);
+  const values = new Set([...props.values, ...(value === "" ? [] : [value])]);
+  const choices = [...values].map((one) => ({ value: one, title: idText(one) }));
+  return (
+    <Select
+      label={props.label}
+      choices={[{ value: "", title: props.all }, ...choices]}
+      value={value}
+      onChoose={choose}
+    />
+  );
+}
+
+const STATES = ["down", "degraded", "unknown", "draining", "up"];
+const POOLS_MAX = 200;
+
+function PlaceFilters() {
+  const poolsPath = apiPath(["steering", "pools"], { limit: POOLS_MAX });
+  const pools = useDocument<{ pool: string }[]>(poolsPath, Infinity).data ?? [];
+  const pops = useDocument<PopStatus[]>(apiPath(["pops"]), Infinity).data ?? [];
+  return (
+    <>
+      <Filter name="pool" label="Pool" all="All pools" values={pools.map(({ pool }) => pool)} />
+      <Filter name="pop" label="POP" all="All POPs" values={pops.map(({ pop }) => pop)} />
+    </>
+  );
+}
+
+/** `of`: the pool or POP whose page it is on. */
+export function Endpoints({ of }: { of?: { readonly pool: string } | { readonly pop: string } }) {
+  const [[find], [status], [pool], [pop]] = [
+    useQuery("find"),
+    useQuery("status"),
+    useQuery("pool"),
+    useQuery("pop"),
+  ];
+  const actions = (
+    <>
+      <Find label="Find by name or address" />
+      <Filter name="status" label="Status" all="Any status" values={STATES} />
+      {of === undefined && <PlaceFilters />}
+      <AddMachineButton given={of} />
+      <NewButton kind="endpoints" {...(of && { given: of })} />
+    </>
+  );
+  const none = "There are no endpoints. An endpoint is an address that a steered name can get.";
+  return (
+    <Card title="Endpoints" actions={actions}>
+      <PagedTable<EndpointStatus>
+        label="Endpoints"
+        path={["endpoints"]}
+        filter={{ find, status, pool, pop, ...of, history: true }}
+        columns={(rows) => columnsOf(rows, of === undefined || "pool" in of)}
+        keyOf={({ endpoint }) => endpoint}
+        toneOf={rowToneOf}
+        empty={find + status + pool + pop === "" ? none : "No endpoint matches."}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the tabs of Steering share: the frame, lists in pages, links, and health. */
+import type { ComponentChildren } from "preact";
+import { isStagedId } from "../../../base/common/staged-id.ts";
+import type { EndpointCounts } from "../../../steering/planning/report-shapes.ts";
+import { href, useQuery } from "../data/address.ts";
+import { apiPath, type Query } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { Search } from "../parts/form.tsx";
+import { Tabs, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { Pager, Table, type TableProps, useCursor } from "../parts/table.tsx";
+import { Badge, Bar } from "../parts/values.tsx";
+import { idText, numberText } from "../parts/words.ts";
+import { countsOf, loadTone } from "./words.ts";
+
+const PAGE_SIZE = 50;
+/** For what changes only with the configuration. */
+export const RARELY_MS = 30_000;
+
+const TABS = ["Policies", "Pools", "Endpoints", "POPs", "Sources", "Explain"] as const;
+type Tab = (typeof TABS)[number];
+
+export const tabOf = (title: Tab) => ({
+  title,
+  href: href(title === "Policies" ? ["steering"] : ["steering", title.toLowerCase()]),
+});
+
+export function Frame({ tab, children }: { tab: Tab; children: ComponentChildren }) {
+  const outside = [
+    useDocument<unknown[]>(apiPath(["sources"]), RARELY_MS),
+    useDocument<unknown[]>(apiPath(["aliases"], { limit: 1 }), RARELY_MS),
+  ];
+  const hasSources = tab === "Sources" || outside.some(({ data }) => data?.length);
+  const tabs = TABS.filter((one) => one !== "Sources" || hasSources).map(tabOf);
+  const changes = <a href={href(["steering", "changes"])}>Differences from the files</a>;
+  return (
+    <View title="Steering" actions={changes}>
+      <Tabs label="Steering" tabs={tabs} current={tab} />
+      {children}
+    </View>
+  );
+}
+
+/** The search of a list, kept in the address. */
+export function Find({ label }: { label: string }) {
+  const [find, setFind] = useQuery("find");
+  return <Search label={label} value={find} onSearch={setFind} />;
+}
+
+interface PagedProps<T> extends Omit<TableProps<T>, "rows" | "columns"> {
+  readonly path: readonly string[];
+  readonly filter: Query;
+  readonly columns: (rows: readonly T[]) => TableProps<T>["columns"];
+}
+
+/** A list that the server searches and pages, with trouble first. */
+export function PagedTable<T>({ path, filter, columns, ...table }: PagedProps<T>) {
+  const { cursor, pager } = useCursor(JSON.stringify([path, filter]));
+  const list = useDocument<T[]>(
+    apiPath(path, { ...filter, order: "trouble", limit: PAGE_SIZE, cursor }),
+  );
+  const pages = pager(list.answer?.next ?? "");
+  const total = Number(list.answer?.headers.get("x-total-count"));
+  return (
+    <Await of={list}>
+      {(rows) => (
+        <div>
+          <Table {...table} rows={rows} columns={columns(rows)} />
+          <Pager {...pages} text={`${pages.text}, ${numberText(total)} in all`} />
+        </div>
+      )}
+    </Await>
+  );
+}
+
+const SUGGESTED_MAX = 200;
+
+/** The ids that a field suggests. */
+export function useIds(kind: "pops" | "pools" | "probes" | "maps" | undefined): readonly string[] {
+  const limit = SUGGESTED_MAX;
+  // The written form of a pool has all its endpoints.
+  const path =
+    kind === "pools"
+      ? apiPath(["steering", "pools"], { limit })
+      : apiPath(["resources"], { kind, limit: kind === "pops" ? undefined : limit });
+  const { data = [] } = useDocument<{ id?: string; pool?: string }[]>(kind ? path : null, Infinity);
+  return data.map(({ id, pool }) => id ?? pool!).filter((id) => !isStagedId(id));
+}
+
+type Linked = "policies" | "pools" | "pops" | "endpoints";
+
+export const pageOf = (kind: Linked, id: string): readonly string[] => {
+  const at = kind === "endpoints" ? id.indexOf("/") : -1;
+  return ["steering", kind, ...(at < 0 ? [id] : [id.slice(0, at), id.slice(at + 1)])];
+};
+
+export function To({ kind, id }: { kind: Linked; id: string }) {
+  return <a href={href(pageOf(kind, id))}>{idText(id)}</a>;
+}
+
+export function Links(props: { kind: Linked; ids: readonly string[]; count?: number }) {
+  const { kind, ids, count = ids.length } = props;
+  if (count === 0) return <span class="soft">none</span>;
+  return (
+    <span class="steering-links">
+      {ids.map((id) => (
+        <To key={id} kind={kind} id={id} />
+      ))}
+      {count > ids.length && <span class="soft">and {numberText(count - ids.length)} more</span>}
+    </span>
+  );
+}
+
+export function Health({ of }: { of: EndpointCounts }) {
+  const { tone, text } = countsOf(of);
+  if (tone === "good" || tone === "") return <span class={`nowrap ${tone || "soft"}`}>{text}</span>;
+  return <Badge tone={tone}>{text}</Badge>;
+}
+
+export function Load({ of }: { of: number | null }) {
+  return of === null ? null : <Bar part={of} tone={loadTone(of)} />;
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Adds, replaces, removes and drains a machine, each in one step. A machine is an address in any pools. */
+import type { ComponentChildren } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { MachineResult } from "../../../features/resources/machine-documents.ts";
+import type { EndpointStatus } from "../../../state/documents/documents.ts";
+import { useMay } from "../data/caller.ts";
+import { refusalOf } from "../data/client.ts";
+import { openDialog } from "../parts/dialog.tsx";
+import { Form, useAction, type Values } from "../parts/form.tsx";
+import { Card, Empty } from "../parts/layout.tsx";
+import { Problem } from "../parts/problem.tsx";
+import { openForce } from "../preview/force.tsx";
+import { ImpactView } from "../preview/impact.tsx";
+import { ConfirmForm } from "./edit.tsx";
+import { tabOf } from "./frame.tsx";
+import {
+  type AddressRow,
+  AddressRows,
+  atFields,
+  dropEmptyRows,
+  makeStep,
+  NO_ADDRESS,
+  PoolField,
+  type Step,
+  type Tried,
+  tryStep,
+} from "./step.tsx";
+import { TriedProbes, titleOf, Warnings } from "./trial-view.tsx";
+
+interface AddProps {
+  readonly title?: string;
+  /** The pool or POP whose page it is on. */
+  readonly given?: { readonly pool?: string; readonly pop?: string } | undefined;
+}
+
+export function AddMachineButton({ title = "Add a machine", given = {} }: AddProps) {
+  if (!useMay()("addMachine")) return null;
+
+  const toStep = (addresses: readonly AddressRow[], { pool = `pool:${given.pool}` }: Values) =>
+    ({ method: "POST", path: ["machines"], body: { pool, addresses } }) as const;
+  const content = (close: () => void) => (
+    <MachineForm first={{ address: "", place: given.pop ?? "" }} toStep={toStep} close={close}>
+      <p class="soft">A city without a POP gets one.</p>
+      {given.pool === undefined && <PoolField hint="A pool, or a steered name for its pool." />}
+    </MachineForm>
+  );
+  return (
+    <button type="button" onClick={() => openDialog({ title, isWide: true, content })}>
+      {title}
+    </button>
+  );
+}
+
+/** `isWritten`: it does not come from a source or a host name. */
+export function MachineCard({ of, isWritten }: { of: EndpointStatus; isWritten: boolean }) {
+  const may = useMay();
+  const addresses = [of.v4, of.v6].flatMap((address) => address ?? []);
+  if (addresses.length === 0 || !may("drain")) return null;
+
+  const action = (verb: string, address: string, open: (address: string) => void) => (
+    <button
+      type="button"
+      class="small"
+      aria-label={`${verb} machine ${address}`}
+      onClick={() => open(address)}
+    >
+      {verb} machine…
+    </button>
+  );
+  return (
+    <Card title="Machine">
+      <p class="soft">These act on all endpoints with the address, in every pool.</p>
+      {addresses.map((address) => (
+        <div key={address} class="row">
+          <span class="mono">{address}</span>
+          {action("Drain", address, openForce)}
+          {isWritten && may("replaceMachine") && action("Replace", address, openReplacement)}
+          {isWritten && may("removeMachine") && action("Delete", address, openRemoval)}
+        </div>
+      ))}
+    </Card>
+  );
+}
+
+/** The endpoint of the page is gone afterwards. */
+const leavePage = (): void => location.assign(tabOf("Endpoints").href);
+
+function openReplacement(old: string): void {
+  const toStep = (addresses: readonly AddressRow[]) =>
+    ({ method: "PUT", path: ["machines", old], body: { addresses } }) as const;
+  const hint = "If you leave it empty, the POP stays.";
+  const content = (close: () => void) => (
+    <MachineForm first={NO_ADDRESS} hint={hint} toStep={toStep} close={close} onDone={leavePage}>
+      <p class="soft">The new machine gets the settings of the old one, but not its drain.</p>
+    </MachineForm>
+  );
+  openDialog({ title: `Replace machine ${old}`, isWide: true, content });
+}
+
+function openRemoval(address: string): void {
+  const content = (close: () => void) => <Removal address={address} close={close} />;
+  openDialog({ title: `Delete machine ${address}`, isWide: true, content });
+}
+
+type TriedMachine = Tried<MachineResult>;
+
+interface Ending {
+  readonly close: () => void;
+  readonly onDone?: () => void;
+}
+
+interface MachineFormProps extends Ending {
+  readonly first: AddressRow;
+  readonly hint?: string;
+  readonly toStep: (addresses: readonly AddressRow[], values: Values) => Step;
+  readonly children: ComponentChildren;
+}
+
+function MachineForm({ first, hint, toStep, children, ...ending }: MachineFormProps) {
+  const [rows, setRows] = useState<readonly AddressRow[]>([first]);
+  const [tried, setTried] = useState<TriedMachine | null>(null);
+  const preview = (values: Values): Promise<void> => {
+    const addresses = dropEmptyRows(rows);
+    setRows(addresses);
+    return tryStep<MachineResult>(toStep(addresses, values)).then(setTried, (error) => {
+      throw atFields(refusalOf(error));
+    });
+  };
+  return (
+    <>
+      {/* It stays, so that nothing that was typed is lost. */}
+      <div hidden={tried !== null}>
+        <Form submit="Preview" onCancel={ending.close} onSubmit={preview}>
+          {children}
+          <AddressRows rows={rows} onChange={setRows} {...(hint && { hint })} />
+        </Form>
+      </div>
+      {tried && <Review tried={tried} back={() => setTried(null)} {...ending} />}
+    </>
+  );
+}
+
+function Removal({ address, close }: { address: string; close: () => void }) {
+  const { run, error } = useAction();
+  const [tried, setTried] = useState<TriedMachine | null>(null);
+  const step: Step = { method: "DELETE", path: ["machines", address] };
+  useEffect(() => run(async () => setTried(await tryStep<MachineResult>(step))), []);
+
+  if (tried !== null) return <Review tried={tried} back={close} close={close} onDone={leavePage} />;
+  if (error !== null) return <Problem error={error} />;
+  return (
+    <Empty>
+      <span class="loading">Trying the change…</span>
+    </Empty>
+  );
+}
+
+function Review({
+  tried,
+  back,
+  close,
+  onDone,
+}: Ending & { tried: TriedMachine; back: () => void }) {
+  const { step, result, needsForce } = tried;
+  const save = async (): Promise<void> => {
+    await makeStep(tried, close, (made) => describeChanges(made, "Added", "Deleted"));
+    onDone?.();
+  };
+  return (
+    <ConfirmForm
+      subject={tried}
+      cancel={back === close ? "Cancel" : "Back"}
+      isDeletion={step.method === "DELETE"}
+      onCancel={back}
+      onSubmit={save}
+    >
+      <p>
+        <strong>{describeChanges(result, "This adds", "This deletes")}</strong>
+      </p>
+      {result.addresses.map(({ address, pop, place, isProposed }) => (
+        <p key={address}>
+          {address} is at {pop} ({place}).{" "}
+          {isProposed && <span class="warn">That place is proposed from the address.</span>}
+        </p>
+      ))}
+      <TriedProbes probes={result.probes} />
+      <Warnings warnings={result.warnings} needsForce={needsForce} />
+      <ImpactView impact={result.impact} />
+    </ConfirmForm>
+  );
+}
+
+function describeChanges({ resources }: MachineResult, added: string, deleted: string): string {
+  const byVerb = Map.groupBy(resources, ({ value }) => (value === null ? deleted : added));
+  return Array.from(byVerb, ([verb, own]) => `${verb} ${own.map(titleOf).join(", ")}.`).join(" ");
+}

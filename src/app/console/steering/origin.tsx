@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Where a resource comes from, and the buttons that change it. */
+import { isStagedId } from "../../../base/common/staged-id.ts";
+import type { ResourceDocument } from "../../../features/resources/documents.ts";
+import { NeedsAdmin } from "../cluster/common.tsx";
+import { href } from "../data/address.ts";
+import { useCaller, useMay } from "../data/caller.ts";
+import { apiPath, refusalOf } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { tell } from "../parts/dialog.tsx";
+import type { Values } from "../parts/form.tsx";
+import { Card, Empty, Notice, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { Pager, Table, useCursor } from "../parts/table.tsx";
+import { Badge } from "../parts/values.tsx";
+import { shorten } from "../parts/words.ts";
+import { valueText, withPart } from "./difference.ts";
+import { reviewChange } from "./edit.tsx";
+import { openEditor } from "./editor.tsx";
+import { RARELY_MS, tabOf } from "./frame.tsx";
+import { KIND_WORDS, type Kind, readResource, resourcePath } from "./trial.ts";
+import { yamlText } from "./yaml.ts";
+
+interface Named {
+  readonly kind: Kind;
+  readonly id: string;
+}
+
+/** A probe can read from any service that the server reaches, so it needs the role admin. */
+function useMayChange(kind: Kind): boolean {
+  const { role } = useCaller();
+  return useMay()("changeResources") && (kind !== "probes" || role === "admin");
+}
+
+/** A change starts from the present version, not from that of the last poll. */
+function withPresent({ kind, id }: Named, use: (before: ResourceDocument) => void): void {
+  readResource(kind, id).then(use, (error) => tell(refusalOf(error).message));
+}
+
+export function NewButton({ kind, given }: { kind: Kind; given?: Values }) {
+  if (!useMayChange(kind)) return null;
+  const isMain = !["probes", "maps", "policies"].includes(kind) && given === undefined;
+  return (
+    <button
+      type="button"
+      class={isMain ? "primary" : ""}
+      onClick={() => openEditor(kind, null, given)}
+    >
+      New {KIND_WORDS[kind]}
+    </button>
+  );
+}
+
+export function EditButton({ isSmall, ...named }: Named & { isSmall?: boolean }) {
+  const { kind, id } = named;
+  if (!useMayChange(kind) || isStagedId(id)) return null;
+  return (
+    <button
+      type="button"
+      class={isSmall ? "small" : "primary"}
+      aria-label={`Edit ${KIND_WORDS[kind]} ${id}`}
+      onClick={() => withPresent(named, (before) => openEditor(kind, before))}
+    >
+      Edit
+    </button>
+  );
+}
+
+/** `leaveTo`: the address to go to, if the page is that of the resource. */
+export function DeleteButton({ leaveTo, ...named }: Named & { leaveTo?: string }) {
+  const { kind, id } = named;
+  if (!useMayChange(kind) || isStagedId(id)) return null;
+  const title = `Delete ${KIND_WORDS[kind]} ${id}`;
+  const leave = () => leaveTo !== undefined && location.assign(leaveTo);
+  const review = (before: ResourceDocument) =>
+    reviewChange(title, { kind, id, before, value: null }, leave);
+  return (
+    <button
+      type="button"
+      class={leaveTo ? "" : "small"}
+      aria-label={title}
+      onClick={() => withPresent(named, review)}
+    >
+      {leaveTo ? `Delete ${KIND_WORDS[kind]}` : "Delete"}
+    </button>
+  );
+}
+
+function ResetButton({ of: before }: { of: ResourceDocument }) {
+  const [kind, id] = [before.kind as Kind, before.id];
+  // What is held returns when the change that needs it ends.
+  if (!useMayChange(kind) || (before.source !== "api" && !before.problem)) return null;
+  const title = `Reset to the files: ${KIND_WORDS[kind]} ${id}`;
+  const review = () => reviewChange(title, { kind, id, before, value: null, reset: true });
+  return (
+    <button type="button" class="small" aria-label={title} onClick={review}>
+      Reset to the files
+    </button>
+  );
+}
+
+const ORIGINS: Readonly<Record<ResourceDocument["source"], readonly [string, string]>> = {
+  file: ["file", "As defined in the configuration file."],
+  api: [
+    "API",
+    "Made or changed at run time. It applies until the configuration file overrides it.",
+  ],
+  held: [
+    "held",
+    "The configuration file has removed or changed it. This version stays, because a change at run time needs it.",
+  ],
+};
+
+function Origin({ of: { source, problem } }: { of: ResourceDocument }) {
+  if (problem) return <Badge tone="warn">not served</Badge>;
+  return <Badge tone={source === "held" ? "warn" : ""}>{ORIGINS[source][0]}</Badge>;
+}
+
+/** The resource as it is written. */
+export function Definition({ kind, id }: Named) {
+  const isStaged = isStagedId(id);
+  // A pool comes with all its endpoints.
+  const everyMs = kind === "pools" ? 4 * RARELY_MS : RARELY_MS;
+  const resource = useDocument<ResourceDocument>(isStaged ? null : resourcePath(kind, id), everyMs);
+  if (isStaged) {
+    return (
+      <Notice>
+        <p>
+          This version belongs to the revision that is being{" "}
+          <a href={href(["cluster", "rollout"])}>rolled out</a>, and cannot be edited.
+        </p>
+      </Notice>
+    );
+  }
+  return (
+    <Card title="Definition" actions={resource.data && <ResetButton of={resource.data} />}>
+      <Await of={resource}>
+        {(one) => (
+          <>
+            <p class="soft">
+              <Origin of={one} /> {one.problem ?? ORIGINS[one.source][1]}
+            </p>
+            <pre>{yamlText(withPart(one.value, ["endpoints"], undefined)) || "{}"}</pre>
+          </>
+        )}
+      </Await>
+    </Card>
+  );
+}
+
+const PAGE_SIZE = 20;
+
+function useResources(kind: Kind, changed: boolean) {
+  const { cursor, pager } = useCursor(kind);
+  const path = apiPath(["resources"], { kind, changed, limit: PAGE_SIZE, cursor });
+  const list = useDocument<ResourceDocument[]>(path, RARELY_MS);
+  return { list, pages: pager(list.answer?.next ?? "") };
+}
+
+function ResourceTable(props: { label: string; kind: Kind; changed: boolean; empty: string }) {
+  const { label, kind, changed, empty } = props;
+  const { list, pages } = useResources(kind, changed);
+  const settings = ({ value, problem }: ResourceDocument) => (
+    <>
+      {value === null && !problem && "deleted"}
+      {value !== null && <code>{shorten(valueText(value), 200)}</code>}
+      {problem && <p class="warn">{problem}</p>}
+    </>
+  );
+  const actions = (one: ResourceDocument) => (
+    <>
+      <ResetButton of={one} />
+      {!changed && <EditButton kind={kind} id={one.id} isSmall />}
+      {!changed && <DeleteButton kind={kind} id={one.id} />}
+    </>
+  );
+  return (
+    <Await of={list}>
+      {(rows) => (
+        <div>
+          <Table
+            label={label}
+            rows={rows}
+            empty={empty}
+            keyOf={({ id, zone }) => `${id} ${zone}`}
+            toneOf={({ problem, source }) => (problem || source === "held" ? "warn" : "")}
+            columns={[
+              {
+                title: "Name",
+                kind: "name",
+                cell: ({ id }) => <span class="steering-id">{id}</span>,
+              },
+              { title: "Settings", kind: "long", cell: settings },
+              { title: "From", cell: (one) => <Origin of={one} /> },
+              { title: "Actions", kind: "actions", cell: actions },
+            ]}
+          />
+          <Pager {...pages} />
+        </div>
+      )}
+    </Await>
+  );
+}
+
+/** Probes and maps, which have no pages of their own. */
+export function ResourceCard(props: { title: string; kind: Kind; empty: string }) {
+  const { title, kind, empty } = props;
+  const lacksRole = useMayChange("pools") !== useMayChange(kind);
+  return (
+    <Card title={title} actions={<NewButton kind={kind} />}>
+      <ResourceTable label={title} kind={kind} empty={empty} changed={false} />
+      {lacksRole && <NeedsAdmin what="Changes of probes" />}
+    </Card>
+  );
+}
+
+const TITLES: Readonly<Record<Kind, string>> = {
+  policies: "Policies",
+  pools: "Pools",
+  endpoints: "Endpoints",
+  pops: "POPs",
+  probes: "Probes",
+  maps: "Maps",
+  names: "Steered names",
+};
+
+/** Nothing if all of this kind is as the files have it. */
+function ChangedCard({ kind }: { kind: Kind }) {
+  const { data, error } = useResources(kind, true).list;
+  if (!data?.length && error === null) return null;
+  return (
+    <Card title={TITLES[kind]}>
+      <ResourceTable label={TITLES[kind]} kind={kind} changed empty="There are no more." />
+    </Card>
+  );
+}
+
+export function Changes() {
+  const any = useDocument<unknown[]>(
+    apiPath(["resources"], { changed: true, limit: 1 }),
+    RARELY_MS,
+  );
+  const kinds = Object.keys(TITLES) as Kind[];
+  return (
+    <View title="Differences from the files" up={{ ...tabOf("Policies"), title: "Steering" }}>
+      <Await of={any}>
+        {({ length }) =>
+          length === 0 ? (
+            <Empty>Steering does not differ from the configuration files.</Empty>
+          ) : (
+            <>
+              <p class="soft">
+                Made, changed or deleted at run time. Each change counts until the files say
+                something else about the same resource.
+              </p>
+              {kinds.map((kind) => (
+                <ChangedCard key={kind} kind={kind} />
+              ))}
+            </>
+          )
+        }
+      </Await>
+    </View>
+  );
+}

@@ -1,0 +1,282 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Pools and POPs: their lists, and the page of one. */
+import { plainId } from "../../../base/common/staged-id.ts";
+import type { PoolSummary } from "../../../features/steering/schemas.ts";
+import type { ForcedStatus, PopStatus } from "../../../state/documents/documents.ts";
+import { href, useQuery } from "../data/address.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { fullPops } from "../overview/clients.ts";
+import { Card, Facts, Notice, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { Badge, Bar } from "../parts/values.tsx";
+import { numberText, percentText, rateText, regionText } from "../parts/words.ts";
+import { ForceButton } from "../preview/force.tsx";
+import { useTroubles } from "../troubles/data.ts";
+import { Endpoints } from "./endpoints.tsx";
+import { Find, Health, Links, Load, PagedTable, To, tabOf } from "./frame.tsx";
+import { AddMachineButton } from "./machine.tsx";
+import { Definition, DeleteButton, EditButton, NewButton, ResourceCard } from "./origin.tsx";
+import { forcedText, RANKS, rowTone } from "./words.ts";
+
+function useForced(subject: string): ForcedStatus | undefined {
+  const { data } = useDocument<ForcedStatus[]>(apiPath(["forced"]));
+  return data?.find((one) => one.subject === plainId(subject));
+}
+
+function Force({ subject }: { subject: string }) {
+  return <ForceButton subject={subject} isForced={useForced(subject)?.source === "verb"} />;
+}
+
+function Forced({ subject, isNotice = false }: { subject: string; isNotice?: boolean }) {
+  const forced = useForced(subject);
+  if (forced === undefined) return null;
+  if (isNotice) return <Notice tone="warn">{forcedText(forced, "")}</Notice>;
+  return <p class="hint">{forcedText(forced, forced.subject)}</p>;
+}
+
+/** `isFull`: of a POP that sends clients away, which keeps its load below its capacity. */
+type Place = Pick<PopStatus, "endpoints" | "fullRatio"> & { readonly isFull?: boolean };
+
+const toneOfPlace = ({ endpoints, fullRatio, isFull }: Place) =>
+  rowTone(endpoints, fullRatio) || (isFull ? "warn" : "");
+
+/** Marks the POPs that the troubles call full. */
+function useFull(): <T extends { readonly pop: string }>(pop: T) => T & { isFull: boolean } {
+  const full = fullPops(useTroubles().data?.troubles ?? []);
+  return (one) => ({ ...one, isFull: full.has(one.pop) });
+}
+
+function State({ of }: { of: Place }) {
+  return (
+    <>
+      {of.isFull && <Badge tone="warn">full</Badge>} <Health of={of.endpoints} />
+    </>
+  );
+}
+
+function PlaceLoad({ of: { fullRatio, isFull } }: { of: Place }) {
+  const isHeld = isFull && fullRatio !== null && fullRatio < 1;
+  return isHeld ? <Bar part={fullRatio} tone="warn" /> : <Load of={fullRatio} />;
+}
+
+function troubleFirst<T extends Place>(rows: readonly T[]): readonly T[] {
+  return rows.toSorted((a, b) => RANKS[toneOfPlace(a)] - RANKS[toneOfPlace(b)]);
+}
+
+function stateColumns<T extends Place>(
+  rows: readonly T[],
+  subjectOf: (row: T) => string,
+): (Column<T> | false)[] {
+  const health = (row: T) => (
+    <>
+      <State of={row} />
+      <Forced subject={subjectOf(row)} />
+    </>
+  );
+  return [
+    { title: "Endpoints", kind: "long", cell: health },
+    rows.some(({ fullRatio }) => fullRatio !== null) && {
+      title: "Load",
+      cell: (row) => <PlaceLoad of={row} />,
+    },
+  ];
+}
+
+function poolColumns(rows: readonly PoolSummary[]): (Column<PoolSummary> | false)[] {
+  return [
+    { title: "Pool", kind: "name", cell: ({ pool }) => <To kind="pools" id={pool} /> },
+    ...stateColumns(rows, ({ pool }) => `pool:${pool}`),
+    { title: "POPs", kind: "number", cell: ({ popCount }) => numberText(popCount) },
+    { title: "Probes", cell: ({ probes }) => probes.join(", ") || <span class="soft">none</span> },
+    {
+      title: "Policies",
+      cell: (one) => <Links kind="policies" ids={one.policies} count={one.policyCount} />,
+    },
+    { title: "Actions", kind: "actions", cell: ({ pool }) => <Force subject={`pool:${pool}`} /> },
+  ];
+}
+
+export function Pools() {
+  const [find] = useQuery("find");
+  const none = "There are no pools. A pool has endpoints that can replace each other.";
+  return (
+    <>
+      <Card title="Pools" actions={[<Find label="Find a pool" />, <NewButton kind="pools" />]}>
+        <PagedTable<PoolSummary>
+          label="Pools"
+          path={["steering", "pools"]}
+          filter={{ find }}
+          columns={poolColumns}
+          keyOf={({ pool }) => pool}
+          toneOf={toneOfPlace}
+          empty={find === "" ? none : "No pool matches."}
+        />
+      </Card>
+      <ResourceCard
+        title="Probes"
+        kind="probes"
+        empty="There are no probes, so all endpoints count as up."
+      />
+    </>
+  );
+}
+
+export function PoolPage({ id }: { id: string }) {
+  const pool = useDocument<PoolSummary>(apiPath(["steering", "pools", id]));
+  const up = tabOf("Pools");
+  const actions = pool.data && (
+    <>
+      <Force subject={`pool:${id}`} />
+      <DeleteButton kind="pools" id={id} leaveTo={up.href} />
+      <EditButton kind="pools" id={id} />
+    </>
+  );
+  return (
+    <View
+      title={id}
+      up={up}
+      note={pool.data && <Health of={pool.data.endpoints} />}
+      actions={actions}
+    >
+      <Await of={pool}>
+        {({ pops = [], ...one }) => (
+          <>
+            <Forced subject={`pool:${id}`} isNotice />
+            <Card title="Pool">
+              <Facts
+                facts={{
+                  Load: one.fullRatio !== null && <Load of={one.fullRatio} />,
+                  "POPs are filled up to": one.load !== null && percentText(one.targetRatio),
+                  "Load reports": one.load,
+                  Probes: one.probes.join(", ") || "none",
+                  Sources: one.sources.length > 0 && (
+                    <a href={tabOf("Sources").href}>{one.sources.join(", ")}</a>
+                  ),
+                  Policies: <Links kind="policies" ids={one.policies} count={one.policyCount} />,
+                }}
+              />
+            </Card>
+            <Endpoints of={{ pool: id }} />
+            <div class="columns">
+              <Card title="By POP">
+                <Table
+                  label="By POP"
+                  rows={troubleFirst(pops)}
+                  keyOf={({ pop }) => pop}
+                  toneOf={toneOfPlace}
+                  pageSize={10}
+                  empty="It has no endpoints."
+                  columns={[
+                    { title: "POP", kind: "name", cell: ({ pop }) => <To kind="pops" id={pop} /> },
+                    ...stateColumns(pops, ({ pop }) => `pop:${pop}`),
+                  ]}
+                />
+              </Card>
+              <Definition kind="pools" id={id} />
+            </div>
+          </>
+        )}
+      </Await>
+    </View>
+  );
+}
+
+const countryOf = ({ country }: PopStatus): string => country && regionText(`/${country}`);
+
+function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {
+  return [
+    {
+      title: "POP",
+      kind: "name",
+      cell: ({ pop }) => <To kind="pops" id={pop} />,
+      sortBy: ({ pop }) => pop,
+    },
+    ...stateColumns(rows, ({ pop }) => `pop:${pop}`),
+    { title: "Country", cell: countryOf, sortBy: countryOf },
+    {
+      title: "Answers",
+      kind: "number",
+      cell: ({ answersPerSecond }) => rateText(answersPerSecond),
+      sortBy: ({ answersPerSecond }) => answersPerSecond ?? 0,
+    },
+    { title: "Actions", kind: "actions", cell: ({ pop }) => <Force subject={`pop:${pop}`} /> },
+  ];
+}
+
+export function Pops() {
+  const [find] = useQuery("find");
+  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER));
+  const withFull = useFull();
+  const matches = (one: PopStatus): boolean =>
+    `${one.pop} ${countryOf(one)}`.toLowerCase().includes(find.toLowerCase());
+  const actions = [
+    <Find label="Find a POP" />,
+    <AddMachineButton title="Add a POP by city" />,
+    <NewButton kind="pops" />,
+  ];
+  return (
+    <Card title="POPs" actions={actions}>
+      <Await of={pops}>
+        {(rows) => (
+          <Table
+            key={find}
+            label="POPs"
+            rows={troubleFirst(rows.filter(matches).map(withFull))}
+            columns={popColumns(rows)}
+            keyOf={({ pop }) => pop}
+            toneOf={toneOfPlace}
+            empty={
+              find === ""
+                ? "There are no POPs. A POP is a place with endpoints."
+                : "No POP matches."
+            }
+          />
+        )}
+      </Await>
+    </Card>
+  );
+}
+
+export function PopPage({ id }: { id: string }) {
+  const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER));
+  const withFull = useFull();
+  const one = pops.data?.map(withFull).find(({ pop }) => pop === id);
+  const up = tabOf("POPs");
+  const actions = one && (
+    <>
+      <Force subject={`pop:${id}`} />
+      <DeleteButton kind="pops" id={id} leaveTo={up.href} />
+      <EditButton kind="pops" id={id} />
+    </>
+  );
+  const map = <a href={href(["overview"], { pop: id })}>Show on the map</a>;
+  return (
+    <View title={id} up={up} note={one && <State of={one} />} actions={actions}>
+      <Await of={pops}>
+        {() =>
+          one === undefined ? (
+            <Notice tone="warn">There is no POP {id}.</Notice>
+          ) : (
+            <>
+              <Forced subject={`pop:${id}`} isNotice />
+              <Card title="POP" actions={map}>
+                <Facts
+                  facts={{
+                    Answers: rateText(one.answersPerSecond),
+                    Load: one.fullRatio !== null && <PlaceLoad of={one} />,
+                    Country: countryOf(one),
+                    Coordinates: `${one.latitude}°, ${one.longitude}°`,
+                  }}
+                />
+              </Card>
+              <Endpoints of={{ pop: id }} />
+              <Definition kind="pops" id={id} />
+            </>
+          )
+        }
+      </Await>
+    </View>
+  );
+}

@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The list of policies, and the page of one. */
+
+import type { PolicySummary } from "../../../features/steering/schemas.ts";
+import type { Destination } from "../../../steering/planning/report-shapes.ts";
+import { href, useQuery } from "../data/address.ts";
+import { apiPath, CLUSTER } from "../data/client.ts";
+import { useDocument } from "../data/documents.ts";
+import { Card, Facts, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { Badge } from "../parts/values.tsx";
+import {
+  countText,
+  durationText,
+  numberText,
+  percentText,
+  rateText,
+  regionText,
+  whyText,
+} from "../parts/words.ts";
+import { ALL_DOWN } from "./fields.ts";
+import { Find, Health, Links, PagedTable, RARELY_MS, To, tabOf } from "./frame.tsx";
+import { Definition, DeleteButton, EditButton, NewButton, ResourceCard } from "./origin.tsx";
+import { SteerButton } from "./steer-name.tsx";
+import { answerText, countsOf, orderText, rowTone } from "./words.ts";
+
+type Rule = PolicySummary["rules"][number];
+
+function Entry({ entry, isShared }: { entry: Rule["steps"][0]["entries"][0]; isShared: boolean }) {
+  const { id, part, endpoints } = entry;
+  const policy = /^policy:(.*)/.exec(id)?.[1];
+  const health = endpoints && countsOf(endpoints);
+  const isOut = endpoints !== undefined && endpoints.up + endpoints.degraded === 0;
+  return (
+    <span class="steering-links">
+      {policy !== undefined && <span class="soft">policy</span>}
+      <To kind={policy === undefined ? "pools" : "policies"} id={policy ?? id} />
+      {isShared && <span>{part === 0 ? "standby" : `${numberText(100 * part)} %`}</span>}
+      {isOut && <Badge tone={health!.tone}>{health!.text}</Badge>}
+    </span>
+  );
+}
+
+/** `own 90 % + rented 10 %, then backup`. */
+function Steps({ rule }: { rule: Rule }) {
+  return (
+    <span class="steering-links">
+      {rule.steps.flatMap(({ entries }, step) =>
+        entries.flatMap((entry, i) => [
+          (i > 0 || step > 0) && <span class="soft">{i > 0 ? "and" : "then"}</span>,
+          <Entry entry={entry} isShared={entries.length > 1} />,
+        ]),
+      )}
+    </span>
+  );
+}
+
+const COLUMNS: readonly Column<PolicySummary>[] = [
+  { title: "Policy", kind: "name", cell: ({ policy }) => <To kind="policies" id={policy} /> },
+  { title: "Endpoints", cell: ({ endpoints }) => <Health of={endpoints} /> },
+  {
+    title: "Pools",
+    kind: "long",
+    cell: ({ rules, ruleCount }) => (
+      <>
+        {rules[0] && <Steps rule={rules[0]} />}
+        {ruleCount > 1 && <p class="hint">{countText(ruleCount - 1, "rule")} by region</p>}
+      </>
+    ),
+  },
+  { title: "Clients get", cell: orderText },
+  { title: "TTL", kind: "number", cell: ({ ttlSecs }) => `${numberText(ttlSecs)} s` },
+  { title: "Names", kind: "number", cell: ({ names }) => numberText(names) },
+  { title: "Queries", kind: "number", cell: (one) => rateText(one.queriesPerSecond) },
+];
+
+export function Policies() {
+  const [find] = useQuery("find");
+  const none = "There are no policies. “Steer a name” creates one, with its pool, POPs and probe.";
+  const actions = [<Find label="Find a policy" />, <NewButton kind="policies" />, <SteerButton />];
+  return (
+    <>
+      <Card title="Policies" actions={actions}>
+        <PagedTable<PolicySummary>
+          label="Policies"
+          path={["steering", "policies"]}
+          filter={{ find, ...CLUSTER }}
+          columns={() => COLUMNS}
+          keyOf={({ policy }) => policy}
+          toneOf={({ endpoints }) => rowTone(endpoints)}
+          empty={find === "" ? none : "No policy matches."}
+        />
+      </Card>
+      <ResourceCard
+        title="Maps"
+        kind="maps"
+        empty="There are no maps. A map says where clients are."
+      />
+    </>
+  );
+}
+
+export function PolicyPage({ id }: { id: string }) {
+  const policy = useDocument<PolicySummary>(apiPath(["steering", "policies", id], CLUSTER));
+  const up = tabOf("Policies");
+  const rate = policy.data?.queriesPerSecond ?? null;
+  const note = policy.data && (
+    <>
+      <Health of={policy.data.endpoints} />
+      {rate !== null && <span class="soft">{rateText(rate).replace("/", " queries/")}</span>}
+    </>
+  );
+  const actions = policy.data && (
+    <>
+      <a class="button" href={href(["steering", "explain"], { policy: id })}>
+        Explain
+      </a>
+      <DeleteButton kind="policies" id={id} leaveTo={up.href} />
+      <EditButton kind="policies" id={id} />
+    </>
+  );
+  return (
+    <View title={id} up={up} note={note} actions={actions}>
+      <Await of={policy}>
+        {(one) => (
+          <>
+            <Behaviour policy={one} />
+            <Destinations policy={id} />
+            <div class="columns">
+              <Names policy={one} />
+              <Definition kind="policies" id={id} />
+            </div>
+          </>
+        )}
+      </Await>
+    </View>
+  );
+}
+
+const CLIENTS: Readonly<Record<string, string>> = {
+  ecs: "client subnet, or else the resolver",
+  resolver: "the resolver",
+  site: "client subnet, or else this server",
+};
+
+function Behaviour({ policy }: { policy: PolicySummary }) {
+  const { rules, ttlSecs, ttlDegradedSecs, slowStartSecs, allDown, usedBy } = policy;
+  const hasRegions = rules.length > 1;
+  return (
+    <Card title="What it does">
+      <Facts
+        facts={{
+          Pools: !hasRegions && <Steps rule={rules[0]!} />,
+          "Clients get": orderText(policy),
+          "An answer has": answerText(policy),
+          TTL: `${numberText(ttlSecs)} s, and ${numberText(ttlDegradedSecs)} s after a failure`,
+          "Slow start": slowStartSecs > 0 && durationText(slowStartSecs),
+          "If all are down": ALL_DOWN[allDown as keyof typeof ALL_DOWN] ?? allDown,
+          "Located by": `${CLIENTS[policy.client] ?? policy.client}; map ${policy.map}`,
+          "Used by policies": usedBy.length > 0 && <Links kind="policies" ids={usedBy} />,
+        }}
+      />
+      {hasRegions && (
+        <Table
+          label="Rules by region"
+          rows={rules}
+          keyOf={({ location }) => location}
+          pageSize={12}
+          empty=""
+          columns={[
+            { title: "Clients in", kind: "name", cell: ({ location }) => regionText(location) },
+            {
+              title: "Pools, in failover order",
+              kind: "long",
+              cell: (rule) => <Steps rule={rule} />,
+            },
+          ]}
+        />
+      )}
+    </Card>
+  );
+}
+
+const REGIONS_MAX = 5;
+const UNUSUAL: readonly Destination["why"][] = ["recovering", "load", "failover", "all-down"];
+
+function regionsText({ regions, count }: Destination): string {
+  const names = regions.slice(0, REGIONS_MAX).map(({ region }) => regionText(region));
+  const rest = count - names.length;
+  return names.join("; ") + (rest > 0 ? ` and ${numberText(rest)} more` : "");
+}
+
+function Receivers({ of: { pops } }: { of: Destination }) {
+  if (pops.length === 0) return <Badge tone="bad">nowhere</Badge>;
+  return (
+    <span class="steering-links">
+      {pops.map(({ pop, part, family }) => (
+        <span key={`${pop} ${family}`} class="steering-links">
+          {family && <span class="hint">{family}</span>}
+          <To kind="pops" id={pop} />
+          {part < 1 && <span class="hint">{percentText(part)}</span>}
+        </span>
+      ))}
+    </span>
+  );
+}
+
+function Destinations({ policy }: { policy: string }) {
+  // With thousands of regions it is a large document.
+  const all = useDocument<Destination[]>(
+    apiPath(["policies", policy, "destinations"], CLUSTER),
+    10_000,
+  );
+  const rank = ({ why }: Destination): number => UNUSUAL.indexOf(why);
+  const rate = ({ queriesPerSecond }: Destination): number => queriesPerSecond ?? 0;
+  const map = <a href={href(["overview"], { policy })}>Show on the map</a>;
+  return (
+    <Card title="Where clients go now" actions={map}>
+      <Await of={all}>
+        {(rows) => (
+          <Table
+            label="Where clients go now"
+            rows={rows.toSorted((a, b) => rank(b) - rank(a) || rate(b) - rate(a))}
+            keyOf={({ regions, why, detail }) => `${regions[0]?.region} ${why} ${detail}`}
+            toneOf={(one) =>
+              one.why === "all-down" ? "bad" : one.why === "failover" ? "warn" : ""
+            }
+            pageSize={12}
+            empty="It has no regions."
+            columns={[
+              { title: "Goes to", kind: "name", cell: (one) => <Receivers of={one} /> },
+              { title: "Clients in", kind: "long", cell: regionsText },
+              { title: "Why", kind: "long", cell: whyText },
+              {
+                title: "Queries",
+                kind: "number",
+                cell: (one) => rateText(one.queriesPerSecond ?? null),
+              },
+            ]}
+          />
+        )}
+      </Await>
+    </Card>
+  );
+}
+
+const NAMES_MAX = 10;
+
+interface Name {
+  readonly name: string;
+  readonly types: readonly string[];
+}
+
+function Names({ policy: { policy, names } }: { policy: PolicySummary }) {
+  const [find] = useQuery("find");
+  const path = apiPath(["steered-names"], { policy, find, limit: NAMES_MAX });
+  const list = useDocument<Name[]>(path, RARELY_MS);
+  const explain = ({ name, types }: Name) => (
+    <a href={href(["steering", "explain"], { name, type: types[0] })}>{name}</a>
+  );
+  const none = "No name uses this policy. Names are steered in their zone.";
+  return (
+    <Card
+      title="Steered names"
+      actions={(names > NAMES_MAX || find) && <Find label="Find a name" />}
+    >
+      <Await of={list}>
+        {(rows) => (
+          <Table
+            label="Steered names"
+            rows={rows}
+            keyOf={({ name, types }) => `${name} ${types}`}
+            empty={find === "" ? none : "No name matches."}
+            columns={[
+              { title: "Name", kind: "name", cell: explain },
+              { title: "Types", cell: ({ types }) => types.join(", ") },
+            ]}
+          />
+        )}
+      </Await>
+      {names > NAMES_MAX && <p class="hint">{countText(names, "name")} in all.</p>}
+    </Card>
+  );
+}

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The dialog that steers a name in one step: its form, its zone if there is none yet, and the review. */
+import { useState } from "preact/hooks";
+import type { NameRequest, NameResult } from "../../../features/resources/name-documents.ts";
+import { NeedsAdmin } from "../cluster/common.tsx";
+import { go } from "../data/address.ts";
+import { useCaller, useMay } from "../data/caller.ts";
+import { Refusal, refusalOf } from "../data/client.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Check, Field, Form, Switch, useAction, type Values } from "../parts/form.tsx";
+import { Notice } from "../parts/layout.tsx";
+import { Problem } from "../parts/problem.tsx";
+import { bareName } from "../parts/words.ts";
+import { addZone, NameServers, primaryOf } from "../zones/create.tsx";
+import { asciiName, doubtAbout, nameIn } from "../zones/words.ts";
+import { ConfirmForm } from "./edit.tsx";
+import { useIds } from "./frame.tsx";
+import { NameSummary, WhoGoesWhere } from "./name-preview.tsx";
+import {
+  type AddressRow,
+  AddressRows,
+  atFields,
+  dropEmptyRows,
+  makeStep,
+  NO_ADDRESS,
+  PoolField,
+  type Tried,
+  tryStep,
+} from "./step.tsx";
+
+const PATH = ["steered-names"];
+
+/** `zone`: names are relative to it. */
+export function SteerButton({ zone }: { zone?: string }) {
+  if (!useMay()("steerName")) return null;
+  const content = (close: () => void) => <SteerName zone={zone} close={close} />;
+  return (
+    <button
+      type="button"
+      class="primary"
+      onClick={() => openDialog({ title: "Steer a name", isWide: true, content })}
+    >
+      Steer a name
+    </button>
+  );
+}
+
+interface Previewed {
+  readonly name: string;
+  /** Null if no zone has the name. */
+  readonly tried: Tried<NameResult> | null;
+  readonly again: () => Promise<void>;
+}
+
+function SteerName({ zone, close }: { zone: string | undefined; close: () => void }) {
+  const [shown, setShown] = useState<Previewed | null>(null);
+  const back = () => setShown(null);
+  const preview = async (body: NameRequest): Promise<void> => {
+    const tried = await tryStep<NameResult>({ method: "POST", path: PATH, body }).catch((error) => {
+      if (refusalOf(error).status !== 404) throw atFields(refusalOf(error));
+      return null;
+    });
+    setShown({ name: body.name, tried, again: () => preview(body) });
+  };
+  const save = async (tried: Tried<NameResult>): Promise<void> => {
+    const { policy } = await makeStep(tried, close, ({ name }) => `${bareName(name)} is steered.`);
+    go(["overview"], { policy });
+  };
+  const tried = shown?.tried;
+  return (
+    <>
+      {/* It stays, so that nothing that was typed is lost. */}
+      <div hidden={shown !== null}>
+        <NameForm zone={zone} onSubmit={preview} close={close} />
+      </div>
+      {shown && !tried && <ZoneForm name={shown.name} back={back} onMade={shown.again} />}
+      {shown && tried && (
+        <ConfirmForm
+          subject={tried}
+          details={<WhoGoesWhere result={tried.result} />}
+          onCancel={back}
+          onSubmit={() => save(tried)}
+        >
+          <NameSummary result={tried.result} needsForce={tried.needsForce} />
+          <OfferedPools
+            pools={tried.result.offeredPools ?? []}
+            share={(pool) => preview({ name: shown.name, pool: `pool:${pool}` })}
+          />
+        </ConfirmForm>
+      )}
+    </>
+  );
+}
+
+const SOURCES = [
+  { value: "addresses", title: "New addresses" },
+  { value: "pool", title: "Machines of another name" },
+];
+
+function NameForm(props: {
+  zone: string | undefined;
+  onSubmit: (body: NameRequest) => Promise<void>;
+  close: () => void;
+}) {
+  const { zone, onSubmit, close } = props;
+  const [rows, setRows] = useState<readonly AddressRow[]>([NO_ADDRESS, NO_ADDRESS]);
+  const [source, setSource] = useState("addresses");
+  const hasPools = useIds("pools").length > 0;
+  const submit = ({ name = "", probe = "", pool }: Values): Promise<void> => {
+    const detail = doubtAbout(name);
+    if (detail !== "") throw atFields(new Refusal({ detail, errors: [{ field: "name", detail }] }));
+    const whole = zone === undefined ? asciiName(name) : nameIn(zone, name);
+    if (pool !== undefined) return onSubmit({ name: whole, pool });
+
+    const addresses = dropEmptyRows(rows);
+    setRows(addresses);
+    return onSubmit({ name: whole, addresses: [...addresses], ...(probe.trim() && { probe }) });
+  };
+  return (
+    <Form submit="Preview" onCancel={close} onSubmit={submit}>
+      <p class="soft">Each client gets the nearest of these addresses that works.</p>
+      <Field
+        label="Name"
+        name="name"
+        placeholder={zone === undefined ? "www.example.org" : "www"}
+        hint={zone !== undefined && `In ${bareName(zone)}; @ is the zone itself.`}
+        isRequired
+      />
+      {hasPools && (
+        <div>
+          <Switch label="Served by" choices={SOURCES} value={source} onChoose={setSource} />
+        </div>
+      )}
+      {source === "pool" ? (
+        <PoolField hint="A pool, or a steered name for its pool. Both names share its probes and drains." />
+      ) : (
+        <>
+          <AddressRows rows={rows} onChange={setRows} />
+          <ProbeField />
+        </>
+      )}
+    </Form>
+  );
+}
+
+function ProbeField() {
+  if (useCaller().role !== "admin") return <NeedsAdmin what="Probes" />;
+  return (
+    <Field
+      label="Path to probe"
+      name="probe"
+      placeholder="/health"
+      hint="For another port or scheme: http://:8080/health, https:///health or tcp://:443. Without a probe, an address that fails stays in the answers."
+    />
+  );
+}
+
+function OfferedPools(props: { pools: readonly string[]; share: (pool: string) => Promise<void> }) {
+  const { run, error } = useAction();
+  if (props.pools.length === 0) return null;
+  return (
+    <Notice>
+      {props.pools.map((pool) => (
+        <p key={pool}>
+          The pool {pool} has these addresses already.{" "}
+          <button type="button" class="small" onClick={() => run(() => props.share(pool))}>
+            Share the pool {pool}
+          </button>
+        </p>
+      ))}
+      <Problem error={error} />
+    </Notice>
+  );
+}
+
+function ZoneForm(props: { name: string; back: () => void; onMade: () => Promise<void> }) {
+  const name = bareName(props.name);
+  const labels = name.split(".");
+  const create = async (values: Values): Promise<void> => {
+    const body = primaryOf(values);
+    if (!`.${name}`.toLowerCase().endsWith(`.${bareName(body.zone)}`.toLowerCase())) {
+      const errors = [{ field: "zone", detail: `Write ${name}, or a domain that it ends with.` }];
+      throw new Refusal({ detail: "Nothing was created.", errors });
+    }
+    await addZone(body);
+    // The zone is there now, so this form must not be sent again.
+    await props.onMade().catch((error) => {
+      props.back();
+      tell(refusalOf(error).message);
+    });
+  };
+  return (
+    <Form submit="Create zone and preview" cancel="Back" onCancel={props.back} onSubmit={create}>
+      <p>
+        <strong>This server has no zone for {name}.</strong> Create its zone here. If the domain has
+        records elsewhere, import it under Zones instead.
+      </p>
+      <Field
+        label="Zone"
+        name="zone"
+        initial={labels.slice(labels.length > 2 ? 1 : 0).join(".")}
+        isRequired
+      />
+      <NameServers />
+      <Check name="dnssec" label="Sign it with DNSSEC" />
+    </Form>
+  );
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the dialogs of one step share: addresses with their places, the dry run, and the change with its undo. */
+
+import type { ResultDocument } from "../../../features/resources/documents.ts";
+import type { ProblemCode } from "../../../runtime/http/problem.ts";
+import { apiPath, type Method, Refusal, request } from "../data/client.ts";
+import { change } from "../data/documents.ts";
+import { tell } from "../parts/dialog.tsx";
+import { Field } from "../parts/form.tsx";
+import { absentText } from "../parts/words.ts";
+import { useIds } from "./frame.tsx";
+import { RowList } from "./row-list.tsx";
+import { withForceIfNeeded } from "./trial.ts";
+
+export interface Step {
+  readonly method: Method;
+  readonly path: readonly string[];
+  readonly body?: unknown;
+}
+
+export interface Tried<Result> {
+  readonly step: Step;
+  readonly result: Result;
+  readonly needsForce: boolean;
+}
+
+export function tryStep<Result>(step: Step): Promise<Tried<Result>> {
+  const { method, path, body } = step;
+  return withForceIfNeeded(async (force) => {
+    const { data } = await request<Result>(method, apiPath(path, { dryRun: true, force }), {
+      body,
+    });
+    return { step, result: data, needsForce: force };
+  });
+}
+
+/** Makes the change, closes its dialog, and reports it with a way to take it back. */
+export async function makeStep<Result extends Pick<ResultDocument, "change" | "absent" | "late">>(
+  { step: { method, path, body }, needsForce }: Tried<Result>,
+  close: () => void,
+  describe: (made: Result) => string,
+): Promise<Result> {
+  const { data } = await change<Result>(method, apiPath(path, { force: needsForce }), { body });
+  close();
+  tell(`${describe(data)}${absentText(data)}`, createUndo(data));
+  return data;
+}
+
+/** Takes the whole change back; undefined if the result does not name it. */
+export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
+  return id === undefined ? undefined : () => change("POST", apiPath(["changes", id, "undo"]));
+}
+
+/** For these errors the server gives advice that works only on the command line. */
+const FORM_TEXTS: Partial<Record<ProblemCode, string>> = {
+  "already-steered": "This name is steered already.",
+  "place-required": "The place of this address is not known: add a city or an airport.",
+};
+
+/** The message of the server repeats its first error. */
+export function atFields(refusal: Refusal): Refusal {
+  if (refusal.errors[0]?.detail !== refusal.message) return refusal;
+  const errors = refusal.errors.map(({ field, detail, code }) => {
+    return { field, detail: (code && FORM_TEXTS[code]) ?? detail };
+  });
+  const reasons = errors.map(({ detail }) => detail);
+  return new Refusal({ detail: "Correct the marked fields.", reasons, errors });
+}
+
+export const NO_ADDRESS = { address: "", place: "" };
+export type AddressRow = typeof NO_ADDRESS;
+
+/** Errors name the rows by their numbers in the request, so the form drops its empty ones too. */
+export const dropEmptyRows = (rows: readonly AddressRow[]): readonly AddressRow[] =>
+  rows.filter(({ address, place }) => (address + place).trim() !== "");
+
+export function AddressRows(props: {
+  rows: readonly AddressRow[];
+  onChange: (rows: readonly AddressRow[]) => void;
+  hint?: string;
+}) {
+  const {
+    rows,
+    onChange,
+    hint = "If you leave it empty, it is proposed from the address.",
+  } = props;
+  const pops = useIds("pops");
+  return (
+    <RowList
+      noun="address"
+      rows={rows}
+      least={1}
+      empty={NO_ADDRESS}
+      onChange={onChange}
+      hint={`A place is a city, an airport code or a POP. ${hint}`}
+      fields={(i) => ({
+        address: {
+          label: `Address ${i + 1}`,
+          name: `addresses.${i}.address`,
+          placeholder: "IPv4 or IPv6",
+          isRequired: i === 0,
+        },
+        place: {
+          label: `Place ${i + 1}`,
+          name: `addresses.${i}.place`,
+          placeholder: i % 2 === 0 ? "such as Frankfurt" : "such as IAD",
+          suggestions: pops,
+        },
+      })}
+    />
+  );
+}
+
+export function PoolField({ hint }: { hint: string }) {
+  return <Field label="Pool" name="pool" suggestions={useIds("pools")} hint={hint} isRequired />;
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Buttons that ask the server to do something with a zone, and say what came of it. */
+
+import type { ComponentChildren } from "preact";
+import type { Condition, ZoneAction, ZoneStatus } from "../../../state/documents/documents.ts";
+import { useMay } from "../data/caller.ts";
+import { Refusal, refusalOf } from "../data/client.ts";
+import { change } from "../data/documents.ts";
+import { zonePath } from "../data/zone.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Form, useAction, type Values } from "../parts/form.tsx";
+import { Problem } from "../parts/problem.tsx";
+import { bareName } from "../parts/words.ts";
+import { briefFinding } from "./words.ts";
+
+const ACTIONS: Readonly<Record<ZoneAction, readonly [button: string, done: string]>> = {
+  reload: ["Reload the file", "The file is loaded and served."],
+  flush: ["Write changes to the file", "The file has all changes."],
+  refresh: ["Refresh now", "The primaries are being asked for their serial."],
+  retransfer: ["Transfer again", "The whole zone is being fetched."],
+  notify: ["Send NOTIFY", "NOTIFY is being sent."],
+};
+
+/** Nothing if the caller may not do it. */
+export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneAction }) {
+  const { run, isBusy } = useAction();
+  if (zone.access !== "manage" && (action !== "notify" || zone.access !== "write")) return null;
+  const [button, done] = ACTIONS[action];
+  const send = async (): Promise<string> => {
+    const { data } = await change<Condition>("POST", zonePath(zone.zone, [action]));
+    // A flush that has nothing to do says why.
+    return data.reasons[0] ?? done;
+  };
+  if (action === "flush") {
+    return (
+      <Ask needs="flushZone" zone={zone} title={button} submit="Write the file" send={send}>
+        <p>
+          The file is replaced by the records that are served. Its comments and its layout are lost.
+        </p>
+      </Ask>
+    );
+  }
+  const ask = async (): Promise<void> => {
+    try {
+      tell(await send());
+    } catch (error) {
+      const { message: detail, reasons } = refusalOf(error);
+      const refusal = new Refusal({ detail, reasons: reasons.map(briefFinding) });
+      openDialog({ title: button, content: () => <Problem error={refusal} /> });
+    }
+  };
+  return (
+    <button type="button" aria-disabled={isBusy} onClick={() => run(ask)}>
+      {button}
+    </button>
+  );
+}
+
+interface AskProps {
+  readonly zone: ZoneStatus;
+  /** Of the button, and with the name of the zone of the dialog. */
+  readonly title: string;
+  /** Its `operationId`. */
+  readonly needs: string;
+  readonly submit?: string;
+  readonly isPrimary?: boolean;
+  readonly isDangerous?: boolean;
+  /** Returns what to tell. */
+  readonly send: (values: Values) => Promise<string>;
+  readonly children: ComponentChildren;
+}
+
+/** A button that opens a dialog; nothing without the right to manage the zone. */
+export function Ask({
+  zone,
+  title,
+  needs,
+  submit = title,
+  isPrimary,
+  isDangerous = false,
+  send,
+  children,
+}: AskProps) {
+  if (!useMay()(needs) || zone.access !== "manage") return null;
+  const content = (close: () => void) => (
+    <Form
+      submit={submit}
+      isDangerous={isDangerous}
+      onCancel={close}
+      onSubmit={(values) => send(values).then(tell).then(close)}
+    >
+      {children}
+    </Form>
+  );
+  const open = () => openDialog({ title: `${title}: ${bareName(zone.zone)}`, content });
+  return (
+    <button type="button" class={isPrimary ? "primary" : undefined} onClick={open}>
+      {title}
+    </button>
+  );
+}

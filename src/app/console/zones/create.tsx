@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The dialog for a new zone: an empty primary, or a secondary. */
+
+import { useState } from "preact/hooks";
+import type { ResourceDocument } from "../../../features/zones/schemas.ts";
+import { go } from "../data/address.ts";
+import { apiPath, Refusal } from "../data/client.ts";
+import { change } from "../data/documents.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Check, Field, Form, Switch, type Values } from "../parts/form.tsx";
+import { absentText, bareName } from "../parts/words.ts";
+import { asciiName, doubtAbout, findingOf, wordsOf } from "./words.ts";
+
+const ROLES = [
+  { value: "primary", title: "Primary" },
+  { value: "secondary", title: "Secondary" },
+];
+
+export function openCreate(): void {
+  openDialog({ title: "New zone", content: (close) => <Create close={close} /> });
+}
+
+/** Makes the zone, and goes to its page. */
+export async function createZone(body: object): Promise<void> {
+  const { zone, role } = await addZone(body);
+  go(["zones", bareName(zone), ...(role === "secondary" ? ["transfers"] : [])]);
+}
+
+/** Makes the zone, and says so. With warnings the message stays until it is closed. */
+export async function addZone(body: object): Promise<ResourceDocument> {
+  const { data } = await change<ResourceDocument>("POST", apiPath(["zones"]), { body });
+  const { zone, role, warnings = [] } = data;
+  const name = zone === "." ? "The root zone" : bareName(zone);
+  const done =
+    role === "secondary" ? "is created, and is being transferred" : "is created and served";
+  const [first, ...others] = warnings.map((one) => findingOf(one).text);
+  const more = others.length > 0 ? ` (and ${others.length} more)` : "";
+  const warning = first === undefined ? "" : ` Warning: ${first}${more}.`;
+  tell(`${name} ${done}.${absentText(data)}${warning}`, undefined, warning !== "");
+  return data;
+}
+
+/** Throws a refusal for the field `zone`. */
+export function zoneIn({ zone = "" }: Values): string {
+  const detail = doubtAbout(zone);
+  if (detail === "") return asciiName(zone);
+  throw new Refusal({ detail: "Nothing was created.", errors: [{ field: "zone", detail }] });
+}
+
+export function primaryOf(values: Values) {
+  const nameservers = wordsOf(values["nameservers"]).map(asciiName);
+  return { zone: zoneIn(values), nameservers, settings: values["dnssec"] ? { dnssec: "on" } : {} };
+}
+
+function bodyOf(values: Values, isSecondary: boolean) {
+  if (!isSecondary) return primaryOf(values);
+  const { zone, settings } = primaryOf(values);
+  const key = values["settings.key"]!.trim() || undefined;
+  return { zone, settings: { primaries: wordsOf(values["settings.primaries"]), key, ...settings } };
+}
+
+function Create({ close }: { close: () => void }) {
+  const [role, setRole] = useState("primary");
+  const isSecondary = role === "secondary";
+  const create = async (values: Values): Promise<void> => {
+    const body = bodyOf(values, isSecondary);
+    if ("primaries" in body.settings && body.settings.primaries.length === 0)
+      throw new Error("A secondary needs at least one primary.");
+    await createZone(body);
+    close();
+  };
+  return (
+    <Form submit="Create zone" onCancel={close} onSubmit={create}>
+      <Field label="Name" name="zone" placeholder="example.com" isRequired />
+      <div class="row">
+        <Switch label="Kind" choices={ROLES} value={role} onChoose={setRole} />
+        <span class="hint">
+          {isSecondary ? "Its records come from other servers." : "Its records are kept here."}
+        </span>
+      </div>
+      {isSecondary ? <SecondaryFields /> : <NameServers />}
+      <Check name="dnssec" label="Sign it with DNSSEC" />
+    </Form>
+  );
+}
+
+export function NameServers() {
+  return (
+    <Field
+      label="Name servers"
+      name="nameservers"
+      placeholder="ns1.example.net, ns2.example.net"
+      hint={
+        <>
+          For its NS records. May be left empty if the configuration has a <code>zoneTemplate</code>
+          . Add address records for any that are inside this zone.
+        </>
+      }
+    />
+  );
+}
+
+function SecondaryFields() {
+  return (
+    <>
+      <Field
+        label="Primaries"
+        name="settings.primaries"
+        placeholder="192.0.2.53, 192.0.2.54:5353"
+        hint="Addresses, or ids of remotes in the configuration."
+        isRequired
+      />
+      <Field
+        label="TSIG key"
+        name="settings.key"
+        hint="Optional: the id of a key in the configuration."
+      />
+    </>
+  );
+}

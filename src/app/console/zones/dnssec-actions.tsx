@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What an operator does about signing: turn it on and off, roll a key, and say what the parent has done. */
+
+import type { DnssecDocument } from "../../../features/dnssec/schemas.ts";
+import type { ResourceDocument } from "../../../features/zones/schemas.ts";
+import type { ZoneStatus } from "../../../state/documents/documents.ts";
+import { change } from "../data/documents.ts";
+import { zonePath } from "../data/zone.ts";
+import { Field, type Values } from "../parts/form.tsx";
+import { Notice } from "../parts/layout.tsx";
+import { absentText } from "../parts/words.ts";
+import { Ask } from "./actions.tsx";
+
+type Props = { zone: ZoneStatus; dnssec: DnssecDocument };
+
+export function SwitchButton({
+  zone,
+  to,
+  isSigned = false,
+}: {
+  zone: ZoneStatus;
+  to: "on" | "off";
+  isSigned?: boolean;
+}) {
+  if (zone.origin !== "api") return null;
+  const send = async (values: Values): Promise<string> => {
+    const body = { settings: { dnssec: values["settings.dnssec"]?.trim() || to } };
+    const path = zonePath(zone.zone, ["settings"]);
+    const { data } = await change<ResourceDocument>("POST", path, { body });
+    const said = to === "on" ? "Signing is turned on." : "Signing ends when the DS is gone.";
+    return said + absentText(data);
+  };
+  if (to === "off") {
+    return (
+      <Ask needs="editZoneSettings" zone={zone} title="Turn signing off" isDangerous send={send}>
+        <p>
+          The zone stays signed until its parent has no DS any more, and caches have dropped it. So
+          no resolver rejects it meanwhile. This page says when to remove the DS at your registrar.
+        </p>
+        <p>Until then you can turn signing on again, with the same keys.</p>
+      </Ask>
+    );
+  }
+  return (
+    <Ask needs="editZoneSettings" zone={zone} title="Turn signing on" isPrimary send={send}>
+      <p>
+        {isSigned
+          ? "The zone keeps its keys. If you have removed the DS, give it to the registrar again."
+          : "The zone is signed at once. Nothing changes for resolvers until the parent has the DS. Back up the state folder, which has the private keys, before you publish it."}
+      </p>
+      {!isSigned && (
+        <Notice tone="warn">
+          <p>
+            If another provider signs this zone now, import its keys first, with{" "}
+            <code>azimuth dnssec import</code>.
+          </p>
+        </Notice>
+      )}
+      <Field
+        label="Signing policy"
+        name="settings.dnssec"
+        hint="Optional: an id of the section signing. Without one the zone gets a single ECDSA key, and NSEC."
+      />
+    </Ask>
+  );
+}
+
+export function RollButton({ zone, dnssec: { phase, keys } }: Props) {
+  if (phase !== "secure" && phase !== "awaiting-ds") return null;
+  const hasZsk = keys.some(({ role }) => role === "zsk");
+  const choices = [
+    ...(hasZsk ? [{ value: "zsk", title: "The zone-signing key (the DS stays)" }] : []),
+    { value: "ksk", title: `The ${hasZsk ? "key-signing" : "single"} key (the DS changes)` },
+    ...(keys.some(({ algorithm }) => algorithm !== 13)
+      ? [{ value: "algorithm", title: "The algorithm (the DS changes)" }]
+      : []),
+  ];
+  const send = async ({ key }: Values): Promise<string> => {
+    await change("POST", zonePath(zone.zone, ["dnssec", "roll"]), { body: { key } });
+    return "The rollover has begun.";
+  };
+  return (
+    <Ask needs="rollKey" zone={zone} title="Roll a key" submit="Begin the rollover" send={send}>
+      <Field label="Replace" name="key" choices={choices} />
+      <p>
+        The old key stays until no resolver needs it. All steps are automatic, except for a change
+        of the DS at your registrar. This page says when that is due.
+      </p>
+    </Ask>
+  );
+}
+
+export function ConfirmButton({ zone, dnssec: { phase } }: Props) {
+  const isGone = phase === "unsigning";
+  const send = async ({ ttlSecs = "" }: Values): Promise<string> => {
+    // What is no number is sent as it is, for the server to refuse at the field.
+    const ttl = /^\s*\d+\s*$/.test(ttlSecs) ? Number(ttlSecs) : ttlSecs.trim() || undefined;
+    const body = { ds: isGone ? "gone" : "seen", ttlSecs: ttl };
+    await change("POST", zonePath(zone.zone, ["dnssec", "confirm"]), { body });
+    return "Your confirmation is accepted.";
+  };
+  const title = isGone ? "Confirm that the DS is gone" : "Confirm the DS";
+  return (
+    <Ask
+      needs="confirmDs"
+      zone={zone}
+      title={title}
+      submit="Confirm"
+      isDangerous={phase !== "awaiting-ds"}
+      send={send}
+    >
+      <p>Azimuth asks the parent by itself. This is needed only if it cannot reach its servers.</p>
+      <Notice tone="warn">
+        <p>
+          Confirm only if all servers of the parent have {isGone ? "no DS" : "this DS and no other"}
+          . Otherwise validating resolvers may reject the zone.
+        </p>
+      </Notice>
+      <Field
+        label="TTL of the DS at the parent, in seconds"
+        name="ttlSecs"
+        hint="Optional. If it was never seen, a day is assumed."
+      />
+    </Ask>
+  );
+}

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The dialog that imports a zone: the file, a dry run that shows what will be served, and the change. The
+ * server recognises and converts the file. A zone that exists gets the differences.
+ */
+import { useState } from "preact/hooks";
+import { fileFields, NEW_RECORDS_MAX, NEW_ZONE_BODY_MAX } from "../../../base/common/new-zone.ts";
+import type { ImportDocument, ResourceDocument } from "../../../features/zones/schemas.ts";
+import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
+import { zonePath } from "../data/zone.ts";
+import { openDialog } from "../parts/dialog.tsx";
+import { Check, Field, Form, useAction, type Values } from "../parts/form.tsx";
+import { Notice } from "../parts/layout.tsx";
+import { Problem } from "../parts/problem.tsx";
+import { capitalised, countText, numberText, shorten } from "../parts/words.ts";
+import { zoneIn } from "./create.tsx";
+import { Preview, type Trial } from "./import-preview.tsx";
+import { asciiName, wordsOf } from "./words.ts";
+
+/** A browser needs seconds to lay out a longer text in a field. Characters. */
+const EDITED_MAX = 100_000;
+const ERRORS_SHOWN = 10;
+
+const TOO_LARGE = `The API takes ${NEW_ZONE_BODY_MAX / 2 ** 20} MiB and ${numberText(NEW_RECORDS_MAX)} records for a new zone. Put this file on the server, and name it in the section zones of azimuth.yaml; or create the zone as a secondary of its present server.`;
+
+export function openImport(): void {
+  openDialog({
+    title: "Import a zone",
+    isWide: true,
+    content: (close) => <Import close={close} />,
+  });
+}
+
+type ZoneFile = ReturnType<typeof fileFields> & { readonly name?: string };
+
+async function tryImport({ name = "", ...file }: ZoneFile, values: Values): Promise<Trial> {
+  if (file.text.trim() === "") throw new Error("Choose a zone file, or paste its text.");
+  const nameservers = wordsOf(values["nameservers"]).map(asciiName);
+  const body = { ...file, nameservers, dropSignatures: Boolean(values["dropSignatures"]) };
+  const typed = zoneIn(values) || undefined;
+  if (new Blob([JSON.stringify({ ...body, typed })]).size > NEW_ZONE_BODY_MAX)
+    throw new Error(TOO_LARGE);
+  const guess = asciiName(name.replace(/^db\.|\.(zone|db|txt|dns|hosts|json|ya?ml)$/gi, ""));
+  return await dryRun(body, typed)
+    .catch((error) => {
+      const { status, errors } = refusalOf(error);
+      const isNameless = !typed && status === 400 && errors[0]?.field === "zone";
+      if (isNameless && guess.includes(".")) return dryRun(body, guess);
+      throw error;
+    })
+    .catch((error) => {
+      throw withLines(refusalOf(error), file.text);
+    });
+}
+
+/** Without `zone` the server takes the name from the file. */
+async function dryRun(body: object, zone: string | undefined): Promise<Trial> {
+  try {
+    const path = apiPath(["zones"], { dryRun: true });
+    const { data } = await request<ResourceDocument>("POST", path, { body: { ...body, zone } });
+    return { body, created: data };
+  } catch (error) {
+    const { status, reasons } = refusalOf(error);
+    if (status !== 409) throw error;
+    const path = zonePath(zone ?? reasons[0]!, ["import"], { dryRun: true });
+    return { body, changed: (await request<ImportDocument>("POST", path, { body })).data };
+  }
+}
+
+/** Each error with the text of its line, since a field shows no numbers. */
+function withLines(refusal: Refusal, text: string): Refusal {
+  const [ofText, others] = [true, false].map((is) =>
+    refusal.errors.filter(({ field }) => (field === "text") === is),
+  );
+  if (ofText!.length === 0) return refusal;
+  if (ofText!.some(({ code }) => code === "too-many-records"))
+    return new Refusal({ detail: TOO_LARGE });
+  const lines = text.split(text.includes("\n") ? "\n" : "\r");
+  const reasons = ofText!.slice(0, ERRORS_SHOWN).map(({ detail, code, line }) => {
+    if (code === "has-signatures") return "It has DNSSEC signatures.";
+    if (line === undefined) return detail;
+
+    const content = lines[line - 1]?.trim() ?? "";
+    return capitalised(detail) + (content && ` — “${shorten(content, 100)}”`);
+  });
+  const more = ofText!.length > ERRORS_SHOWN ? ` These are the first ${ERRORS_SHOWN}.` : "";
+  const isSigned = ofText!.some(({ code }) => code === "has-signatures");
+  return new Refusal({
+    detail: `The zone file has errors.${more}`,
+    ...(isSigned && { code: "has-signatures" }),
+    reasons,
+    errors: others!,
+  });
+}
+
+function Import({ close }: { close: () => void }) {
+  const [file, setFile] = useState<ZoneFile>({ text: "" });
+  const [isSigned, setSigned] = useState(false);
+  const [trial, setTrial] = useState<Trial | null>(null);
+  const preview = async (values: Values): Promise<void> => {
+    try {
+      setTrial(await tryImport(file, values));
+    } catch (error) {
+      if (refusalOf(error).code === "has-signatures") setSigned(true);
+      throw error;
+    }
+  };
+  return (
+    <>
+      {/* It stays, so that nothing that was typed is lost. */}
+      <div hidden={trial !== null}>
+        <Form submit="Preview" onCancel={close} onSubmit={preview}>
+          <Source file={file} take={setFile} />
+          <Field
+            label="Name"
+            name="zone"
+            hint="If empty, the name in the file. A zone that exists gets only the differences."
+          />
+          <Field
+            label="Name servers"
+            name="nameservers"
+            placeholder="ns1.example.net, ns2.example.net"
+            hint="They replace those of the previous provider. May be left empty."
+          />
+          {isSigned && (
+            <Notice tone="warn">
+              <p>
+                This zone is signed, and its signatures cannot be imported. While its parent has a
+                DS, validating resolvers reject it without them: import its keys with{" "}
+                <code>azimuth dnssec import</code>, or have the DS removed, before you move the
+                delegation.
+              </p>
+              <Check name="dropSignatures" label="Import it without signatures and keys" />
+            </Notice>
+          )}
+        </Form>
+      </div>
+      {trial && <Preview trial={trial} back={() => setTrial(null)} close={close} />}
+    </>
+  );
+}
+
+function Source({ file, take }: { file: ZoneFile; take: (file: ZoneFile) => void }) {
+  const { run, error } = useAction();
+  const { text } = file;
+  const read = async (chosen: File | undefined): Promise<void> => {
+    if (chosen === undefined) return;
+    take({ text: "" });
+    // UTF-16 has two octets for a character.
+    if (chosen.size > 2 * NEW_ZONE_BODY_MAX) throw new Error(TOO_LARGE);
+    const octets = new Uint8Array(await chosen.arrayBuffer());
+    try {
+      take({ ...fileFields(octets), name: chosen.name });
+    } catch (thrown) {
+      throw new Error(`The file cannot be read: ${refusalOf(thrown).message}.`);
+    }
+  };
+  return (
+    <>
+      <label class="zones-file">
+        <span>Choose a file</span>
+        <input
+          type="file"
+          onChange={({ currentTarget: { files } }) => run(() => read(files?.[0]))}
+        />
+      </label>
+      <Problem error={error} />
+      {text.length > EDITED_MAX ? (
+        <p class="row">
+          {countText(text.split("\n").length - 1, "line")} are read, too many to edit here.
+          <button type="button" class="small" onClick={() => take({ text: "" })}>
+            Clear
+          </button>
+        </p>
+      ) : (
+        <Field
+          label="Or paste its text"
+          name="text"
+          rows={10}
+          value={text}
+          onInput={(typed) => take({ text: typed })}
+          hint="A zone file, the output of dig AXFR, or an export of Route 53, Cloudflare, Azure, Google, GoDaddy, DNSimple, PowerDNS, octoDNS or tinydns."
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The dialog that deletes a zone: a dry run first, and its name has to be typed. */
+
+import { useEffect, useState } from "preact/hooks";
+import type { ResourceDocument } from "../../../features/zones/schemas.ts";
+import type { ZoneStatus } from "../../../state/documents/documents.ts";
+import { go } from "../data/address.ts";
+import { refusalOf, request } from "../data/client.ts";
+import { change } from "../data/documents.ts";
+import { useZone, zonePath } from "../data/zone.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Field, Form, useAction } from "../parts/form.tsx";
+import { Notice } from "../parts/layout.tsx";
+import { Problem } from "../parts/problem.tsx";
+import { absentText, bareName, countText } from "../parts/words.ts";
+import { isSameName } from "./words.ts";
+
+export function openRemove(zone: ZoneStatus): void {
+  const title = `Delete ${bareName(zone.unicode ?? zone.zone)}`;
+  openDialog({ title, content: (close) => <Remove first={zone} close={close} /> });
+}
+
+function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
+  const { zone, owners, steeredCount = 0, dnssec } = useZone(first.zone).data ?? first;
+  const name = bareName(zone);
+  const [tried, setTried] = useState<ResourceDocument | null>(null);
+  const serial = tried?.serial ?? null;
+  const [typed, setTyped] = useState("");
+  const { run, error } = useAction();
+  const tryIt = async (): Promise<void> => {
+    const path = zonePath(zone, [], { dryRun: true });
+    setTried((await request<ResourceDocument>("DELETE", path)).data);
+  };
+  useEffect(() => run(tryIt), []);
+  const remove = async (): Promise<void> => {
+    try {
+      const ifMatch = `"${serial}"`;
+      const { data } = await change<ResourceDocument>(
+        "DELETE",
+        zonePath(zone, [], { force: true }),
+        { ifMatch },
+      );
+      tell(`${name} is deleted.${absentText(data)}`);
+      go(["zones"]);
+    } catch (thrown) {
+      if (refusalOf(thrown).status !== 412) throw thrown;
+      await tryIt();
+      throw new Error(
+        "Its records have just changed, so nothing was deleted. Review them, or delete it anyway.",
+      );
+    }
+  };
+  const isBlocked = serial === null || !isSameName(typed, zone);
+  return (
+    <Form submit="Delete zone" isDangerous isBlocked={isBlocked} onCancel={close} onSubmit={remove}>
+      <Problem error={error} />
+      <p>
+        The records of {countText(owners, "name")} are deleted
+        {steeredCount > 0 && `, with ${countText(steeredCount, "steered name")}`}. You can undo this
+        under Activity for a while, unless the zone is very large. Export it first if you may need
+        it again.
+      </p>
+      {tried?.warnings?.map((line) => (
+        <Notice key={line} tone="warn">
+          <p>{line}</p>
+        </Notice>
+      ))}
+      {dnssec && dnssec.phase !== "off" && (
+        <Notice tone="warn">
+          <p>The zone is signed. Its keys are kept, since the parent may still have their DS.</p>
+        </Notice>
+      )}
+      <Field label={`Type ${name} to confirm`} name="name" onInput={setTyped} />
+    </Form>
+  );
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The dialog that changes the settings of a zone that was made by API. */
+
+import { useState } from "preact/hooks";
+import type { ResourceDocument } from "../../../features/zones/schemas.ts";
+import { type Answer, refusalOf, request } from "../data/client.ts";
+import { change } from "../data/documents.ts";
+import { zonePath } from "../data/zone.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Check, Field, Form, type Values } from "../parts/form.tsx";
+import { Notice } from "../parts/layout.tsx";
+import { absentText, bareName } from "../parts/words.ts";
+import { editOf, SETTINGS, type Setting, textOf } from "./settings-values.ts";
+
+type Version = Answer<ResourceDocument>;
+
+export function openSettings(seen: Version): void {
+  openDialog({
+    title: `Settings of ${bareName(seen.data.zone)}`,
+    isWide: true,
+    content: (close) => <SettingsForm seen={seen} close={close} />,
+  });
+}
+
+function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
+  const { zone, role, settings } = seen.data;
+  const [theirs, setTheirs] = useState<Version | null>(null);
+  const [hasPrimaries, setPrimaries] = useState(role === "secondary");
+  const path = zonePath(zone, ["settings"]);
+  const losesRecords = hasPrimaries && (theirs ?? seen).data.role === "primary";
+  const save = async (values: Values): Promise<void> => {
+    const body = editOf(settings, values);
+    if (losesRecords && "primaries" in body.settings && !values["loses"])
+      throw new Error("Confirm that the records are deleted, or leave the primaries empty.");
+    try {
+      const ifMatch = (theirs ?? seen).tag;
+      const { data } = await change<ResourceDocument>("POST", path, { body, ifMatch });
+      close();
+      tell(`The settings of ${bareName(zone)} are in force.${absentText(data)}`);
+    } catch (error) {
+      if (refusalOf(error).status !== 412) throw error;
+      setTheirs(await request<ResourceDocument>("GET", path));
+    }
+  };
+  return (
+    <Form
+      submit={theirs === null ? "Save" : "Save my changes too"}
+      onCancel={close}
+      onChange={(values) => setPrimaries(!/^\s*(none)?\s*$/.test(values["settings.primaries"]!))}
+      onSubmit={save}
+    >
+      <p class="hint">
+        An empty field has the value of <code>zoneDefaults</code>. Write <code>none</code> for an
+        empty list.
+      </p>
+      <div class="columns zones-fields">
+        {SETTINGS.map((one) => (
+          <SettingField key={one.key} setting={one} value={settings[one.key]} />
+        ))}
+      </div>
+      {losesRecords && (
+        <Notice tone="bad">
+          <Check
+            name="loses"
+            label="Delete its records: a secondary has only those of its primaries"
+          />
+        </Notice>
+      )}
+      {role === "secondary" && !hasPrimaries && (
+        <Notice>The zone becomes a primary, with the records that it has now.</Notice>
+      )}
+      {theirs && <Conflict key={theirs.tag} seen={seen.data} theirs={theirs.data} />}
+    </Form>
+  );
+}
+
+function SettingField({ setting, value }: { setting: Setting; value: unknown }) {
+  const { key, label, kind, hint, choices } = setting;
+  const offered = Object.entries({ "": "Default", ...choices });
+  return (
+    <Field
+      label={label}
+      name={`settings.${key}`}
+      initial={textOf(setting, value)}
+      hint={hint}
+      {...(kind === "rules" && { rows: 2 })}
+      {...(choices && { choices: offered.map(([value, title]) => ({ value, title })) })}
+    />
+  );
+}
+
+const showIt = (element: HTMLElement | null): void => element?.scrollIntoView({ block: "center" });
+
+function Conflict({ seen, theirs }: { seen: ResourceDocument; theirs: ResourceDocument }) {
+  const dnssec: Setting = { key: "dnssec", label: "DNSSEC", kind: "word" };
+  const changes = [...SETTINGS, dnssec].flatMap((one) => {
+    const [was, is] = [seen, theirs].map(
+      ({ settings }) => textOf(one, settings[one.key]) || "default",
+    );
+    return was === is ? [] : `${one.label}: ${is} (was ${was})`.replaceAll("\n", ", ");
+  });
+  return (
+    <div ref={showIt} class="notice notice-warn" role="alert">
+      <p>
+        <strong>Somebody else has changed this zone meanwhile.</strong> Nothing is saved yet. If you
+        save, only the fields that you have changed are replaced.
+      </p>
+      <ul>
+        {(changes.length > 0 ? changes : ["Its attributes"]).map((text) => (
+          <li key={text}>{text}</li>
+        ))}
+      </ul>
+    </div>
+  );
+}

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The settings of a zone as the texts of a form, and back. */
+import type { TransfersDocument } from "../../../features/zones/schemas.ts";
+import { wordsOf } from "./words.ts";
+
+type Rule = Partial<
+  Pick<TransfersDocument["allowTransfer"][number], "prefix" | "key" | "tls" | "certificate">
+>;
+type Texts = Readonly<Record<string, string>>;
+
+export interface Setting {
+  readonly key: string;
+  readonly label: string;
+  readonly kind: "words" | "rules" | "word" | "flag";
+  readonly hint?: string;
+  /** By value. */
+  readonly choices?: Texts;
+}
+
+const RULES =
+  "One rule per line: an address, network, remote or any, then key:ID and tls if needed.";
+const YES_NO = { true: "Yes", false: "No" };
+
+export const SETTINGS: readonly Setting[] = [
+  {
+    key: "primaries",
+    label: "Primaries",
+    kind: "words",
+    hint: "Addresses or remotes. A zone with primaries is a secondary.",
+  },
+  { key: "notify", label: "Send NOTIFY to", kind: "words", hint: "Addresses or remotes." },
+  {
+    key: "key",
+    label: "TSIG key",
+    kind: "word",
+    hint: "For the servers that are given by address.",
+  },
+  { key: "notifyNs", label: "Notify its name servers", kind: "flag", choices: YES_NO },
+  { key: "allowQuery", label: "May query", kind: "rules", hint: RULES },
+  { key: "allowTransfer", label: "May transfer", kind: "rules", hint: RULES },
+  { key: "allowUpdate", label: "May send UPDATE", kind: "rules", hint: "Each rule needs key:ID." },
+  { key: "allowUpdateForwarding", label: "Forward UPDATE from", kind: "rules", hint: RULES },
+  {
+    key: "allowNotify",
+    label: "May send NOTIFY",
+    kind: "rules",
+    hint: "In addition to its primaries.",
+  },
+  { key: "catalogGroups", label: "Groups in catalogs", kind: "rules", hint: "One per line." },
+  {
+    key: "transferSteered",
+    label: "Transfers with steered names",
+    kind: "word",
+    choices: { refuse: "Refuse", flatten: "Send the public endpoints" },
+  },
+  {
+    key: "zonemd",
+    label: "ZONEMD",
+    kind: "word",
+    choices: { off: "Off", verify: "Verify", generate: "Generate", both: "Verify and generate" },
+  },
+  { key: "strict", label: "Refuse records with warnings", kind: "flag", choices: YES_NO },
+];
+
+/** A list that is empty, where no text stands for the default. */
+const NONE = "none";
+
+function ruleWords(rule: string | Rule): string {
+  if (typeof rule === "string") return rule;
+  const words = [
+    rule.prefix,
+    rule.key && `key:${rule.key}`,
+    rule.tls && "tls",
+    rule.certificate && `certificate:${rule.certificate}`,
+  ].filter(Boolean);
+  return words.join(" ") || "any";
+}
+
+export function textOf({ kind }: Setting, value: unknown): string {
+  if (!Array.isArray(value)) return typeof value === "object" ? "true" : String(value ?? "");
+  if (value.length === 0) return NONE;
+  return kind === "words" ? value.join(", ") : value.map(ruleWords).join("\n");
+}
+
+function rulesOf(line: string): unknown[] {
+  const words = wordsOf(line);
+  const key = words.find((word) => word.startsWith("key:"))?.slice(4);
+  const tls = words.includes("tls") || undefined;
+  const certificate = words.find((word) => word.startsWith("certificate:"))?.slice(12);
+  const conditions = ["tls", `key:${key}`, `certificate:${certificate}`];
+  const places = words.filter((word) => !conditions.includes(word));
+  if (key === undefined && certificate === undefined && !tls) return places;
+  return (places.length === 0 ? ["any"] : places).map((place) => {
+    return {
+      ...(place !== "any" && { prefix: place }),
+      ...(key !== undefined && { key }),
+      ...(tls && { tls }),
+      ...(certificate !== undefined && { certificate }),
+    };
+  });
+}
+
+function valueIn({ key, kind }: Setting, text: string): unknown {
+  if (kind === "word") return text;
+  if (kind === "flag") return text === "true";
+  if (text === NONE) return [];
+  if (kind === "words") return wordsOf(text);
+  const lines = text.split("\n").map((line) => line.trim());
+  return key === "catalogGroups" ? lines.filter(Boolean) : lines.flatMap(rulesOf);
+}
+
+/** Only what was changed is sent, so what a text cannot express, and another's change, stay. */
+export function editOf(before: Readonly<Record<string, unknown>>, typed: Texts) {
+  const settings: Record<string, unknown> = {};
+  const unset: string[] = [];
+  for (const one of SETTINGS) {
+    const text = typed[`settings.${one.key}`]!.replaceAll("\r", "").trim();
+    if (text === textOf(one, before[one.key])) continue;
+    if (text === "") unset.push(one.key);
+    else settings[one.key] = valueIn(one, text);
+  }
+  return { settings, unset };
+}
+
+export function ruleText({ prefix, key, tls, certificate }: Rule): string {
+  const conditions = [
+    key && `with key ${key}`,
+    tls && "over TLS",
+    certificate && `as ${certificate}`,
+  ].filter(Boolean);
+  return [prefix ?? "any address", ...conditions].join(" ");
+}
+
+export function serverText({
+  remote,
+  addresses,
+  key,
+  tls,
+}: TransfersDocument["primaries"][number]): string {
+  const at = addresses.join(", ");
+  const place = remote === null ? at : at === "" ? remote : `${remote} (${at})`;
+  return ruleText({ prefix: place, key, tls });
+}

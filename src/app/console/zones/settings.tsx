@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The settings of a zone as they are in force, its file, and its deletion. */
+
+import type { ResourceDocument, TransfersDocument } from "../../../features/zones/schemas.ts";
+import type { ZoneStatus } from "../../../state/documents/documents.ts";
+import { withSharedPaths } from "../cluster/standing.ts";
+import { useMay } from "../data/caller.ts";
+import { useDocument } from "../data/documents.ts";
+import { zonePath } from "../data/zone.ts";
+import { Card, Facts, Notice } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { bareName } from "../parts/words.ts";
+import { ActionButton } from "./actions.tsx";
+import { openRemove } from "./remove.tsx";
+import { openSettings } from "./settings-form.tsx";
+import { ruleText, serverText } from "./settings-values.ts";
+import { useTransfers } from "./transfers.tsx";
+
+export function SettingsTab({ zone }: { zone: ZoneStatus }) {
+  const own = useDocument<ResourceDocument>(zonePath(zone.zone, ["settings"]));
+  const transfers = useTransfers(zone.zone);
+  const isEditable =
+    useMay()("editZoneSettings") && zone.origin === "api" && zone.access === "manage";
+  const edit = isEditable && own.answer && (
+    <button type="button" onClick={() => openSettings(own.answer!)}>
+      Edit settings
+    </button>
+  );
+  return (
+    <>
+      <Card title="Settings in force" actions={edit}>
+        {zone.origin !== "api" && (
+          <Notice>
+            <WhereToChange zone={zone} />
+          </Notice>
+        )}
+        {zone.source === "forward" ? (
+          <p>Queries for this zone are passed on to other resolvers. It has no records here.</p>
+        ) : (
+          <Await of={transfers}>{(all) => <InForce transfers={all} own={own.data} />}</Await>
+        )}
+      </Card>
+      {Object.keys(own.data?.attributes ?? {}).length > 0 && (
+        <Card title="Attributes">
+          <Facts facts={own.data!.attributes} />
+        </Card>
+      )}
+      {zone.file !== "" && zone.source !== "secondary" && <ZoneFile zone={zone} />}
+      {isEditable && (
+        <Card
+          title="Delete this zone"
+          actions={
+            <button type="button" class="bad" onClick={() => openRemove(zone)}>
+              Delete zone
+            </button>
+          }
+        >
+          <p class="soft">All servers stop answering for it.</p>
+        </Card>
+      )}
+    </>
+  );
+}
+
+/** For a zone whose settings the API cannot change. */
+function WhereToChange({ zone: { member } }: { zone: ZoneStatus }) {
+  return (
+    <p>
+      This zone comes from{" "}
+      {member ? `the catalog ${bareName(member.catalog)}` : "the configuration"}. Its settings are
+      changed in <code>azimuth.yaml</code>, in the{" "}
+      {member ? "row of that catalog" : "section zones or zoneDefaults"}.
+    </p>
+  );
+}
+
+function InForce({
+  transfers,
+  own,
+}: {
+  transfers: TransfersDocument;
+  own: ResourceDocument | undefined;
+}) {
+  const lines = (texts: readonly string[], none: string) =>
+    texts.length === 0 ? (
+      <span class="soft">{none}</span>
+    ) : (
+      texts.map((text, i) => <div key={i}>{text}</div>)
+    );
+  const { primaries, notify, notifyNs, allowTransfer, allowUpdate, allowNotify } = transfers;
+  const notified = notify.map(serverText).concat(notifyNs ? ["its name servers"] : []);
+  const isSecondary = primaries.length > 0;
+  const facts = {
+    Primaries: isSecondary && lines(primaries.map(serverText), ""),
+    "May send NOTIFY": isSecondary && lines(["its primaries", ...allowNotify.map(ruleText)], ""),
+    "Sends NOTIFY to": lines(notified, "nobody"),
+    "May query": transfers.allowQuery && lines(transfers.allowQuery.map(ruleText), "nobody"),
+    "May transfer": lines(allowTransfer.map(ruleText), "nobody"),
+    "May send UPDATE": !isSecondary && lines(allowUpdate.map(ruleText), "nobody"),
+    "Forwards UPDATE from":
+      isSecondary && lines(transfers.allowUpdateForwarding?.map(ruleText) ?? [], "nobody"),
+    "Transfers with steered names":
+      transfers.transferSteered === "refuse" ? "refused" : "with the public endpoints",
+    "Records with warnings": own?.settings["strict"] === true && "refused",
+    "Groups in catalogs": transfers.catalogGroups.join(", "),
+  };
+  return (
+    <div class="zones-facts">
+      <Facts facts={facts} />
+    </div>
+  );
+}
+
+function ZoneFile({ zone }: { zone: ZoneStatus }) {
+  const path = withSharedPaths(zone.file);
+  // The copy of a shared file is neither edited nor written.
+  if (path !== zone.file) {
+    return (
+      <Card title="Zone file">
+        <code>{path}</code>
+        <p class="hint">
+          The cluster shares this file, and <code>azimuth apply</code> changes it. Changes by the
+          console, the API or UPDATE are kept beside it; <code>azimuth export</code> writes them as
+          files.
+        </p>
+      </Card>
+    );
+  }
+  const actions = (
+    <>
+      <ActionButton zone={zone} action="reload" />
+      <ActionButton zone={zone} action="flush" />
+    </>
+  );
+  return (
+    <Card title="Zone file" actions={actions}>
+      <code>{zone.file}</code>
+      <p class="hint">
+        Changes by the console, the API or UPDATE are kept beside the file until they are written to
+        it.
+      </p>
+    </Card>
+  );
+}

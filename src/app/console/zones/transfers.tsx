@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Where a zone comes from, who gets it from here, and how that has gone. */
+
+import type { TransfersDocument } from "../../../features/zones/schemas.ts";
+import type { ZoneStatus } from "../../../state/documents/documents.ts";
+import { href } from "../data/address.ts";
+import { useDocument } from "../data/documents.ts";
+import { zonePath } from "../data/zone.ts";
+import { Card, Facts, Notice } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { Ago, Badge } from "../parts/values.tsx";
+import { bareName, countText, numberText, type Tone } from "../parts/words.ts";
+import { ActionButton } from "./actions.tsx";
+import { ruleText, serverText } from "./settings-values.ts";
+
+type Target = TransfersDocument["notify"][number];
+type Sent = TransfersDocument["sent"][number];
+type Props = { zone: ZoneStatus; transfers: TransfersDocument };
+
+export function useTransfers(zone: string) {
+  return useDocument<TransfersDocument>(zonePath(zone, ["transfers"]));
+}
+
+export function TransfersTab({ zone }: { zone: ZoneStatus }) {
+  return (
+    <Await of={useTransfers(zone.zone)}>
+      {(transfers) => (
+        <>
+          {zone.source === "secondary" && <Incoming zone={zone} transfers={transfers} />}
+          {!transfers.hasResults && (
+            <Notice tone="warn">
+              The results of NOTIFY and transfers cannot be read just now.
+            </Notice>
+          )}
+          <div class="columns zones-halves">
+            <Outgoing zone={zone} transfers={transfers} />
+            <Notified zone={zone} transfers={transfers} />
+          </div>
+          <Catalog zone={zone} transfers={transfers} />
+        </>
+      )}
+    </Await>
+  );
+}
+
+const BUSY = {
+  nothing: "",
+  soa: "asking for the serial",
+  steps: "fetching the changes",
+  whole: "fetching the whole zone",
+};
+
+function Incoming({ zone, transfers: { primaries } }: Props) {
+  const { primary, busy = "nothing", confirmedAt, nextAt, expiresAt, error } = zone.secondary ?? {};
+  const actions = (
+    <>
+      {!error && <ActionButton zone={zone} action="refresh" />}
+      <ActionButton zone={zone} action="retransfer" />
+    </>
+  );
+  const facts = {
+    Primaries: primaries.map((one) => <div key={serverText(one)}>{serverText(one)}</div>),
+    "Last primary": primaries.length > 1 && confirmedAt ? primary : "",
+    "Last success": confirmedAt ? <Ago at={confirmedAt} /> : "never",
+    "Next try": BUSY[busy] ? `now: ${BUSY[busy]}` : nextAt && <Ago at={nextAt} />,
+    [zone.state === "expired" ? "Expired" : "Expires"]: expiresAt && <Ago at={expiresAt} />,
+  };
+  return (
+    <Card title="From its primaries" actions={actions}>
+      <Facts facts={facts} />
+    </Card>
+  );
+}
+
+const RESULTS: Readonly<Record<Sent["result"], readonly [string, Tone]>> = {
+  axfr: ["whole zone", "good"],
+  ixfr: ["changes", "good"],
+  current: ["up to date", "good"],
+  aborted: ["aborted", "warn"],
+  "not-allowed": ["refused: not allowed", "warn"],
+  steered: ["refused: steered names", "warn"],
+  "no-data": ["refused: no data", "warn"],
+  busy: ["refused: too many transfers", "warn"],
+};
+
+const SENT_COLUMNS: readonly Column<Sent>[] = [
+  { title: "Client", kind: "name", cell: ({ client }) => client },
+  {
+    title: "Result",
+    cell: ({ result }) => <Badge tone={RESULTS[result][1]}>{RESULTS[result][0]}</Badge>,
+  },
+  { title: "Serial", kind: "number", cell: ({ serial }) => serial },
+  { title: "When", cell: ({ at }) => <Ago at={at} /> },
+];
+
+function Outgoing({ zone, transfers: { allowTransfer, transferSteered, sent } }: Props) {
+  const isOpen = allowTransfer.length > 0;
+  const isBlocked = isOpen && transferSteered === "refuse" && (zone.steeredCount ?? 0) > 0;
+  const settings = <a href={href(["zones", bareName(zone.zone), "settings"])}>Settings</a>;
+  return (
+    <Card title="To secondaries" actions={settings}>
+      {isBlocked && (
+        <Notice tone="warn">
+          <p>
+            Transfers are refused, since the zone has steered names. With{" "}
+            <code>transferSteered: flatten</code> they are sent with the endpoints that the public
+            gets.
+          </p>
+        </Notice>
+      )}
+      {isOpen && (
+        <Facts
+          facts={{
+            "May transfer": allowTransfer.map((rule, i) => <div key={i}>{ruleText(rule)}</div>),
+          }}
+        />
+      )}
+      <Table
+        label="Last transfers"
+        columns={SENT_COLUMNS}
+        rows={sent}
+        keyOf={({ client }) => client}
+        empty={
+          isOpen
+            ? "This server has recorded no outgoing transfer since it started."
+            : "Nobody may transfer this zone."
+        }
+      />
+    </Card>
+  );
+}
+
+function notifyWords({ last }: Target): readonly [string, Tone] {
+  if (last === null) return ["not sent", ""];
+  if (last.state === "acknowledged") return ["acknowledged", "good"];
+  if (last.state === "refused") return [`rejected: ${last.rcode}`, "warn"];
+  if (last.state === "failed") return ["no answer", "bad"];
+  return last.tries > 1 ? [`no answer yet, try ${last.tries}`, "warn"] : ["under way", ""];
+}
+
+const NOTIFY_COLUMNS: readonly Column<Target>[] = [
+  { title: "Server", kind: "name", cell: serverText },
+  {
+    title: "Result",
+    cell: (row) => <Badge tone={notifyWords(row)[1]}>{notifyWords(row)[0]}</Badge>,
+  },
+  { title: "Serial", kind: "number", cell: ({ last }) => last?.serial },
+  { title: "Sent", cell: ({ last }) => last?.at && <Ago at={last.at} /> },
+];
+
+function Notified({ zone, transfers: { notify, notifyNs } }: Props) {
+  const rank = (row: Target) => ["bad", "warn", "", "good"].indexOf(notifyWords(row)[1]);
+  const hasTargets = notify.length > 0 || notifyNs;
+  return (
+    <Card title="NOTIFY" actions={hasTargets && <ActionButton zone={zone} action="notify" />}>
+      <Table
+        label="NOTIFY"
+        columns={NOTIFY_COLUMNS}
+        rows={notify.toSorted((a, b) => rank(a) - rank(b))}
+        keyOf={serverText}
+        empty={hasTargets ? "None was sent yet." : "No server is notified of changes."}
+      />
+      {notifyNs && <p class="hint">The servers of its NS records are notified too.</p>}
+    </Card>
+  );
+}
+
+function Catalog({ zone: { member, catalog }, transfers: { catalogGroups } }: Props) {
+  if (member === null && catalog === null && catalogGroups.length === 0) return null;
+  const link = (zone: string) => <a href={href(["zones", bareName(zone)])}>{bareName(zone)}</a>;
+  const facts = {
+    "Member of": member && link(member.catalog),
+    "Groups there": member?.groups.join(", "),
+    "Settings of the group": member?.group,
+    Lists: catalog && countText(catalog.members, "zone"),
+    "Not served: no primaries": catalog?.withoutPrimaries
+      ? numberText(catalog.withoutPrimaries)
+      : "",
+    "Groups in own catalogs": catalogGroups.join(", "),
+  };
+  return (
+    <Card title="Catalog">
+      <Facts facts={facts} />
+      {catalog !== null && catalog.clashes.length > 0 && (
+        <Table
+          label="Zones that belong to another source"
+          columns={[
+            { title: "Listed, but already defined", kind: "name", cell: ({ zone }) => link(zone) },
+            { title: "By", cell: ({ owner }) => owner },
+          ]}
+          rows={catalog.clashes}
+          keyOf={({ zone }) => zone}
+          empty=""
+        />
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Measures the available memory for all threads, and acts before the kernel would kill the process.
+ *
+ * Within the reserve it stops all work that can be stopped. If that does not help, it terminates the threads that
+ * take input, which the supervisor restarts. The threads that answer go on in both cases.
+ *
+ * Invariant
+ *   own-growth   It acts only if this process has grown lately. If another program has taken the memory, or the
+ *                server rests close to its limit, stopping its work would free nothing.
+ */
+import type { Worker } from "node:worker_threads";
+import { createMemoryMeter } from "../../base/system/budget/available.ts";
+import { Ledger, SLOTS, SlotState } from "../../base/system/budget/ledger.ts";
+import { listRunning, noteIncident } from "../../base/system/budget/record.ts";
+import { MIB, measureReserve, measureResident } from "../../base/system/budget/room.ts";
+import { countEnd } from "../../base/system/budget/setbacks.ts";
+import { sendSignal } from "../../base/system/budget/signals.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+
+/** The threads whose memory depends on input. The control thread takes its compilers with it. */
+const INPUT_THREADS = ["control", "transfer", "raft"];
+/** Their growth goes on for about so long after that. Milliseconds. */
+const TERMINATION_MS = 200;
+/** The part of the reserve that is left when they are terminated. A job that is being stopped gets a head start. */
+const LAST_SHARE = { min: 0.3, maxBesideJob: 0.4, max: 1 } as const;
+/** The rate of growth is measured over so long at least. Milliseconds. */
+const RATE_WINDOW_MS = 50;
+
+/** Octets that the process could fill in a millisecond. The next measurement comes before it could fill the room. */
+const FILL_RATE = 2 * MIB;
+/** Between two measurements, while the process grows and while it rests. Milliseconds. */
+const INTERVAL_MS = { growing: 4, resting: 25, max: 2000 } as const;
+/** Stopped threads need so long to return their memory. Milliseconds. */
+const EFFECT_MS = 250;
+/** A job has a low priority, so on a busy machine its thread may grow for so long after its stop. Milliseconds. */
+const JOB_STOP_MS = 2000;
+/** Growth counts for one to two such periods. Milliseconds. */
+const GROWTH_PERIOD_MS = 30_000;
+
+interface Supervision {
+  readonly threads: ReadonlyMap<string, Worker>;
+  readonly log: Log;
+}
+
+let supervision: Supervision | null = null;
+
+/** Gives the guard the threads that it may terminate. */
+export function guardThreads(threads: Supervision["threads"], log: Log): void {
+  supervision = { threads, log };
+}
+
+/** To be called before the first thread is started. */
+export function startMemoryGuard(): void {
+  const ledger = new Ledger();
+  const guard = new MemoryGuard(ledger);
+  if (guard.measure() === null) return;
+
+  ledger.share();
+  process.on("worker", (worker) => {
+    const { threadId } = worker;
+    worker.once("exit", (code) => releaseSlots(ledger, threadId, code !== 0));
+  });
+  guard.watch();
+}
+
+/** The work of a thread that has failed counts like that of a process that was killed. */
+function releaseSlots(ledger: Ledger, threadId: number, hasFailed: boolean): void {
+  const slots = [SlotState.RUNNING, SlotState.CLAIMED].flatMap((state) => ledger.listSlots(state));
+  for (const slot of slots.filter((one) => ledger.readThread(one) === threadId)) {
+    const name = ledger.readEntry(slot);
+    if (hasFailed && name !== null) countEnd(ledger, name);
+    ledger.free(slot);
+  }
+}
+
+class MemoryGuard {
+  readonly #ledger: Ledger;
+  readonly #meter = createMemoryMeter();
+  /** The smallest size of the process in the last period and in this one. */
+  #smallest: [number, number] = [Infinity, Infinity];
+  #periodEndsAt = 0;
+  #lastResident = 0;
+  #grewAt = 0;
+  #stoppedAt = -Infinity;
+  #jobSeenAt = -Infinity;
+  #jobStoppedAt = -Infinity;
+  #sample = { resident: 0, at: 0 };
+  /** Octets a millisecond. */
+  #rate = 0;
+
+  constructor(ledger: Ledger) {
+    this.#ledger = ledger;
+  }
+
+  /** Null if it fails, as it does without a free descriptor. The last measurement then stays. */
+  measure(): { readonly available: number; readonly resident: number } | null {
+    try {
+      const figures = { ...this.#meter(), resident: process.memoryUsage.rss() };
+      this.#ledger.setMeasurement(figures);
+      return figures;
+    } catch {
+      return null;
+    }
+  }
+
+  watch(): void {
+    const figures = this.measure();
+    const intervalMs = figures === null ? INTERVAL_MS.resting : this.#check(figures);
+    setTimeout(() => this.watch(), intervalMs).unref();
+  }
+
+  /** Returns the time until the next measurement. */
+  #check({ available, resident }: { available: number; resident: number }): number {
+    const now = performance.now();
+    const reserve = measureReserve(this.#ledger);
+    const growth = this.#trackGrowth(resident, now);
+    const lastLine = this.#findLastLine(reserve, now);
+
+    if (growth > reserve && available < lastLine) this.#terminateThreads(now);
+    else if (available < reserve && growth > reserve / 2) this.#stopWork(now);
+
+    const shortestMs = now < this.#grewAt + 1000 ? INTERVAL_MS.growing : INTERVAL_MS.resting;
+    return Math.min(INTERVAL_MS.max, Math.max(shortestMs, (available - reserve) / FILL_RATE));
+  }
+
+  /** The faster the process grows, the earlier its threads are terminated. */
+  #findLastLine(reserve: number, now: number): number {
+    // The thread of a stopped job grows for a moment after its slot is free.
+    if (this.#ledger.listSlots(SlotState.RUNNING).some((slot) => slot >= SLOTS.job[0]))
+      this.#jobSeenAt = now;
+    const hasJob = now < Math.max(this.#jobSeenAt + EFFECT_MS, this.#jobStoppedAt + JOB_STOP_MS);
+    const lineMax = reserve * (hasJob ? LAST_SHARE.maxBesideJob : LAST_SHARE.max);
+    return Math.max(reserve * LAST_SHARE.min, Math.min(lineMax, this.#rate * TERMINATION_MS));
+  }
+
+  /** own-growth. Returns how much the process has grown lately. */
+  #trackGrowth(resident: number, now: number): number {
+    if (resident > this.#lastResident) this.#grewAt = now;
+    this.#lastResident = resident;
+
+    if (now >= this.#sample.at + RATE_WINDOW_MS) {
+      this.#rate = (resident - this.#sample.resident) / (now - this.#sample.at);
+      this.#sample = { resident, at: now };
+    }
+
+    if (now > this.#periodEndsAt) {
+      this.#smallest = [this.#smallest[1], resident];
+      this.#periodEndsAt = now + GROWTH_PERIOD_MS;
+    }
+    this.#smallest[1] = Math.min(this.#smallest[1], resident);
+    return resident - Math.min(...this.#smallest);
+  }
+
+  #stopWork(now: number): void {
+    // Growth that is over needs no stop, and small work that follows it must get its chance.
+    if (now < this.#stoppedAt + EFFECT_MS || this.#grewAt !== now) return;
+
+    this.#stoppedAt = now;
+    if (this.#jobSeenAt === now) this.#jobStoppedAt = now;
+    sendSignal("stop");
+    sendSignal("collect");
+  }
+
+  #terminateThreads(now: number): void {
+    if (supervision === null) return void this.#stopWork(now);
+
+    const { running } = noteIncident(this.#ledger, "memory-low", listRunning(this.#ledger));
+    for (const name of INPUT_THREADS) void supervision.threads.get(name)?.terminate();
+    supervision.log.error(
+      { running },
+      "memory has run out; the threads that take input are restarted",
+    );
+
+    const resident = measureResident() ?? this.#lastResident;
+    this.#smallest = [resident, resident];
+  }
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the files that the command line needs to connect to a server on another machine. */
+import { X509Certificate } from "node:crypto";
+import { readRegular } from "../../base/system/file.ts";
+import { systemAuthorities } from "../../runtime/net/authorities.ts";
+import { PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
+import { readToken } from "../../runtime/net/token-file.ts";
+import type { RemoteServer } from "../../runtime/terminal/client.ts";
+import type { RemoteTarget } from "../../runtime/terminal/remote.ts";
+
+/** A text says which file cannot be used, and holds nothing of it. */
+export async function openRemote({
+  url,
+  tokenFile,
+  ca,
+}: RemoteTarget): Promise<RemoteServer | string> {
+  const token = tokenFile === "" ? null : readToken(tokenFile);
+  if (token instanceof Error) return `${tokenFile}: ${token.message}`;
+  if (!url.startsWith("https:")) return { url, token, ca: [], pinned: [] };
+  if (ca === "") return { url, token, ca: systemAuthorities().ca ?? null, pinned: [] };
+  const octets = readRegular(ca, PEM_SIZE_MAX);
+  if (typeof octets === "string") return `${ca}: ${octets}`;
+  const blocks = Buffer.from(octets).toString("latin1").match(PEM_BLOCK) ?? [];
+  try {
+    const pinned = blocks.map((block) => new X509Certificate(block).fingerprint256);
+    if (pinned.length > 0) return { url, token, ca: blocks, pinned };
+  } catch {
+    // As a file without any.
+  }
+  return `${ca} has no PEM certificate`;
+}
+
+const PEM_BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides at a start which of the stored descriptors this server goes on with. The configuration may have
+ * changed in any way since they were stored, and what does not fit must be closed before anything is bound.
+ */
+
+import { closeSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
+import { measureRoom } from "../../../base/system/budget/room.ts";
+import type { OpenSocket } from "../../../runtime/dataplane/threads.ts";
+import { claimAddresses } from "../../../runtime/threads/claim.ts";
+import type { NodeConfig } from "../../../state/config/node.ts";
+import {
+  type DescriptorStore,
+  type Descriptors,
+  type Stored,
+  takeStored,
+} from "./descriptor-store.ts";
+
+/** systemd closes its copies a moment after it was asked to. Milliseconds. */
+const CLOSE_MS_MAX = 3000;
+const CLOSE_POLL_MS = 5;
+/** The other maps of XDP, and a server that has just started. */
+const OTHER_MEMORY_MIB = 160;
+
+/** Options stay with a socket, and some cannot be taken back. So other settings need new sockets. */
+export function describeTuning({ udp }: Pick<NodeConfig, "udp">, pump: string): string {
+  const { bufferKiB, spread, busyPollMicros } = udp;
+  return JSON.stringify({ pump, bufferKiB, spread, busyPollMicros });
+}
+
+/** Null if systemd has passed nothing. */
+export async function adoptStored(
+  node: NodeConfig,
+  tuning: string,
+  store: DescriptorStore,
+): Promise<Descriptors | null> {
+  const taken = takeStored(process.env);
+  if (taken === null) return null;
+
+  const { stored, unknown } = taken;
+  const sockets = stored.tuning === tuning ? selectSockets(stored.sockets, node) : [];
+  const links = hasMemoryForBoth(node) ? stored.links : [];
+  const kept: Stored = { sockets, links, tuning };
+  const unwanted = stored.sockets.filter((socket) => !sockets.includes(socket));
+  const dropped = [...unwanted, ...stored.links.filter((link) => !links.includes(link))];
+
+  await store.replace(kept);
+  for (const descriptor of unknown) closeSync(descriptor);
+  for (const { descriptor } of dropped) closeSync(descriptor);
+  await waitUntilClosed(unwanted);
+  return kept;
+}
+
+/** Those that are still configured for the same purpose. An address is taken with all its transports or none. */
+export function selectSockets(
+  sockets: readonly OpenSocket[],
+  { listen, tls, proxy }: Pick<NodeConfig, "listen" | "tls" | "proxy">,
+): OpenSocket[] {
+  const uses = {
+    udp: { entries: listen, twin: "tcp" },
+    tcp: { entries: listen, twin: "udp" },
+    tls: { entries: tls.listen, twin: "tls" },
+    https: { entries: tls.listenHttps, twin: "https" },
+    proxy: { entries: proxy.listen, twin: "proxy-udp" },
+    "proxy-udp": { entries: proxy.listen, twin: "proxy" },
+  };
+  const present = new Set(sockets.map(({ role, host, port }) => `${role} ${host} ${port}`));
+
+  return sockets.filter(({ role, host, port }) => {
+    // A later version may have stored another role.
+    const { entries = [], twin = "" } = uses[role] ?? {};
+    const isConfigured = entries.some(
+      (entry) =>
+        entry.port === port &&
+        (entry.every ? entry.family === findFamily(host) : entry.address === host),
+    );
+    return isConfigured && present.has(`${twin} ${host} ${port}`);
+  });
+}
+
+/** A link holds the maps of the previous server. They must not get each new server killed at its start. */
+function hasMemoryForBoth({ limits }: NodeConfig): boolean {
+  const tableMiB = 2 ** Math.ceil(Math.log2(limits.tableMiB));
+  return measureRoom() > (tableMiB + OTHER_MEMORY_MIB) * 2 ** 20;
+}
+
+/** If one stays open, the start reports it where it needs the address. */
+async function waitUntilClosed(sockets: readonly OpenSocket[]): Promise<void> {
+  const deadline = performance.now() + CLOSE_MS_MAX;
+  for (const socket of sockets) {
+    while ((await isBound(socket)) && performance.now() < deadline) await pause(CLOSE_POLL_MS);
+  }
+}
+
+function isBound({ role, host, port }: OpenSocket): Promise<boolean> {
+  const transport = role.endsWith("udp") ? "UDP" : "TCP";
+  return claimAddresses([{ host, port, family: findFamily(host) }], [transport]).then(
+    () => false,
+    ({ cause }: Error) => (cause as NodeJS.ErrnoException).code === "EADDRINUSE",
+  );
+}
+
+function findFamily(host: string): 4 | 6 {
+  return host.includes(":") ? 6 : 4;
+}

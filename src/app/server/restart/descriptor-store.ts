@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Has systemd keep the sockets and XDP links open while no server runs (FileDescriptorStoreMax= in
+ * systemd.service(5)). Queries then wait in the sockets for the next server instead of being lost.
+ *
+ * systemd promises no order of the descriptors, but the system numbers the sockets of an address, and
+ * node.udp.spread relies on these numbers. So a file in memory goes with them, and lists what each one is.
+ *
+ * Invariants
+ *   F1  The store has only sockets that a thread reads. Any other one would get its part of the queries
+ *       and never answer them.
+ *   F2  All descriptors have one name. So the unit can empty the store for a program that does not know
+ *       it, and could not bind its addresses otherwise (deploy/azimuth.service).
+ */
+import { closeSync, fstatSync, readFileSync, readSync, writeFileSync } from "node:fs";
+import { reasonOf } from "../../../base/common/reason.ts";
+import type { NativeAddon } from "../../../runtime/dataplane/native.ts";
+import type { OpenSocket, XdpLink } from "../../../runtime/dataplane/threads.ts";
+import { createNotifier, type Environment } from "../notify.ts";
+
+const NAME = "azimuth";
+/** sd_listen_fds(3). */
+const FIRST_DESCRIPTOR = 3;
+/** Linux takes 253 in one message. */
+const DESCRIPTORS_PER_MESSAGE = 250;
+
+/** What goes from one server to the next. */
+export interface Descriptors {
+  readonly sockets: readonly OpenSocket[];
+  readonly links: readonly XdpLink[];
+}
+
+export interface Stored extends Descriptors {
+  /** The settings that the sockets were opened with, as text. */
+  readonly tuning: string;
+}
+
+/** The content of the file. Another version may read it, so members are only ever added. */
+interface Manifest extends Stored {
+  /** By the numbers that the descriptors had in the writer. */
+  readonly identities: Readonly<Record<number, string>>;
+}
+
+export interface DescriptorStore {
+  /** Stores what `list` gives, now and at each `update`. */
+  follow(list: () => Stored): void;
+  update(): void;
+  /** Leaves the store as it is for the next server: the threads are about to close their copies. */
+  leave(): void;
+  /** Stores exactly these; null empties the store. Without the addon it is always emptied. */
+  replace(stored: Stored | null): Promise<void>;
+}
+
+/** Does nothing for a program that systemd has not started. */
+export function connectDescriptorStore(
+  env: Environment,
+  onError: (text: string) => void,
+  addon: Pick<NativeAddon, "sendNotice" | "createMemoryFile"> | null,
+): DescriptorStore {
+  const notify = createNotifier(env, onError, addon);
+  const replace = async (stored: Stored | null): Promise<void> => {
+    if (!env["NOTIFY_SOCKET"]) return;
+    const emptied = notify(["FDSTOREREMOVE=1", `FDNAME=${NAME}`]);
+    if (addon === null || stored === null) return emptied;
+
+    const file = addon.createMemoryFile();
+    try {
+      writeFileSync(file, JSON.stringify(describe(stored)));
+      const all = [file, ...listNumbers(stored)];
+      for (let at = 0; at < all.length; at += DESCRIPTORS_PER_MESSAGE) {
+        const part = all.slice(at, at + DESCRIPTORS_PER_MESSAGE);
+        void notify(["FDSTORE=1", `FDNAME=${NAME}`, "FDPOLL=0"], part);
+      }
+    } catch (error) {
+      onError(`systemd cannot keep the sockets for a restart: ${reasonOf(error)}`);
+    } finally {
+      if (file >= 0) closeSync(file);
+    }
+  };
+
+  let list: (() => Stored) | null = null;
+  const update = (): void => {
+    if (list !== null && addon !== null) void replace(list());
+  };
+  return {
+    replace,
+    update,
+    follow(given) {
+      list = given;
+      update();
+    },
+    leave() {
+      list = null;
+    },
+  };
+}
+
+/**
+ * What systemd has passed to this process, and the numbers of those that cannot be used. Null if there is
+ * nothing. The variables are removed, so that no other program takes them for its own.
+ */
+export function takeStored(
+  env: NodeJS.ProcessEnv,
+): { readonly stored: Stored; readonly unknown: readonly number[] } | null {
+  const names = env["LISTEN_PID"] === String(process.pid) ? (env["LISTEN_FDNAMES"] ?? "") : "";
+  for (const name of ["LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES"]) delete env[name];
+  const passed = names.split(":").flatMap((name, i) => (name === NAME ? FIRST_DESCRIPTOR + i : []));
+  if (passed.length === 0) return null;
+
+  const byIdentity = new Map(passed.map((descriptor) => [identify(descriptor), descriptor]));
+  const manifest = readManifest(byIdentity.get("file"));
+  const renumber = <T extends OpenSocket | XdpLink>(all: readonly T[] = []): T[] =>
+    all.flatMap((one) => {
+      const descriptor = byIdentity.get(manifest?.identities[one.descriptor] ?? "");
+      return descriptor === undefined ? [] : { ...one, descriptor };
+    });
+  const stored = {
+    sockets: renumber(manifest?.sockets),
+    links: renumber(manifest?.links),
+    tuning: manifest?.tuning ?? "",
+  };
+
+  const known = new Set(listNumbers(stored));
+  return { stored, unknown: passed.filter((descriptor) => !known.has(descriptor)) };
+}
+
+export function listNumbers({ sockets, links }: Descriptors): number[] {
+  return [...sockets, ...links].map(({ descriptor }) => descriptor);
+}
+
+function describe(stored: Stored): Manifest {
+  const identities = listNumbers(stored).map((descriptor) => [descriptor, identify(descriptor)]);
+  return { ...stored, identities: Object.fromEntries(identities) };
+}
+
+/** The same in every process that has it open. All BPF links share one inode. */
+function identify(descriptor: number): string {
+  const stats = fstatSync(descriptor);
+  if (stats.isSocket()) return `socket ${stats.ino}`;
+
+  const info = readFileSync(`/proc/self/fdinfo/${descriptor}`, "latin1");
+  const id = /^link_id:\s+(\d+)/m.exec(info)?.[1];
+  return id === undefined ? "file" : `link ${id}`;
+}
+
+function readManifest(descriptor: number | undefined): Manifest | null {
+  if (descriptor === undefined) return null;
+  try {
+    const octets = Buffer.alloc(fstatSync(descriptor).size);
+    // All processes share the position in the file, which is at its end.
+    readSync(descriptor, octets, 0, octets.length, 0);
+    return JSON.parse(octets.toString()) as Manifest;
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The lock of a running server on its state folder (M4 and M5 of supervisor.ts). */
+
+import { reasonOf, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
+import { findLedger } from "../../base/system/budget/ledger.ts";
+import { readRecord, writeRecord } from "../../base/system/budget/record.ts";
+import { hasSavedTable } from "../../runtime/dataplane/saved/saved-name.ts";
+import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { claimFolder, Unwritable } from "../../runtime/threads/claim.ts";
+import type { DaemonOptions } from "./options.ts";
+
+/** The state folder, as long as it is this server's. */
+export interface Claim {
+  isTaken(): boolean;
+  take(): Promise<void>;
+  giveBack(): void;
+}
+
+/**
+ * A folder that cannot be written is no reason to keep a saved table from clients: it is served
+ * unclaimed, and the addresses are what keeps a second server out. It is claimed as soon as that
+ * is possible, since an upgrade needs the claim.
+ */
+export function createClaim({ node: { stateFolder }, log }: DaemonOptions): Claim {
+  let release: (() => void) | null = null;
+  let retry: NodeJS.Timeout | undefined;
+  const markRunning = createRunningMark(stateFolder, log);
+  const takeLater = (): void => {
+    const again = async (): Promise<void> => {
+      release = await claimFolder(stateFolder, null);
+      markRunning(true);
+      log.info("the state folder can be written again");
+      if (retry === undefined) giveBack();
+    };
+    const failed = (): void => void (retry !== undefined && takeLater());
+    retry = setTimeout(() => void again().catch(failed), TRANSIENT_RETRY_MS).unref();
+  };
+  const giveBack = (): void => {
+    clearTimeout(retry);
+    retry = undefined;
+    if (release !== null) markRunning(false);
+    release?.();
+    release = null;
+  };
+  return {
+    isTaken: () => release !== null,
+    async take() {
+      try {
+        release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
+        markRunning(true);
+      } catch (error) {
+        if (!(error instanceof Unwritable && hasSavedTable(stateFolder))) throw error;
+        log.error(`${error.message}; the saved table is served, and changes will not be saved`);
+        takeLater();
+      }
+    },
+    giveBack,
+  };
+}
+
+/** Returns a function that notes in the state folder whether this server runs. Its first call reads the last note. */
+function createRunningMark(stateFolder: string, log: Log): (isRunning: boolean) => void {
+  const ledger = findLedger();
+  let hasRead = false;
+
+  return (isRunning) => {
+    if (ledger === null) return;
+    const incident = hasRead ? null : readRecord(ledger, stateFolder);
+    hasRead = true;
+    if (incident !== null)
+      log.warn({ running: incident.running }, "the last server did not stop cleanly");
+
+    try {
+      writeRecord(ledger, stateFolder, isRunning);
+    } catch (error) {
+      log.warn({ reason: reasonOf(error) }, "the record of running work cannot be written");
+    }
+  };
+}

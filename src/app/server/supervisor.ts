@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The main thread: owns the shared memories, starts and restarts the other threads, and passes
+ * signals on.
+ *
+ * Invariants
+ *   M1  The threads that answer start first, from the saved table if there is one, before any zone
+ *       is read and before that table is verified. The control thread starts only when it is
+ *       verified.
+ *   M2  A thread that ends unexpectedly is started again, at once the first time, and then after
+ *       longer and longer pauses. The others go on. A dead reader is marked offline, so that it
+ *       keeps no memory from being reused (publish.ts P4).
+ *   M3  What fails at the first start, such as an address in use, ends the process with the reason.
+ *       Only what has worked before is tried again.
+ *   M4  Nothing is bound before the state folder is locked: otherwise two servers with one folder
+ *       would replace each other's control socket and saved table.
+ *   M5  With a saved table a start is no stricter than a reload: errors of the configuration, and a
+ *       state folder that cannot be written, are reported and do not end the start.
+ *   M6  While the XDP program of the previous server answers, the control thread waits until that of
+ *       this server is loaded. Otherwise changes would be confirmed that XDP does not serve.
+ */
+
+import type { Worker } from "node:worker_threads";
+import { reasonOf } from "../../base/common/reason.ts";
+import { CONTROL_BLOCK_STOP } from "../../base/layout/gen/control.ts";
+import type { BoundAddress } from "../../base/system/address.ts";
+import { monotonicMs } from "../../base/system/clock.ts";
+import { setKeepPriorities } from "../../base/system/priority.ts";
+import { sweepScratchFolders } from "../../base/system/scratch.ts";
+import { version } from "../../base/system/version.ts";
+import { isFirstStart } from "../../reconciler/reload/first-start.ts";
+import type { Memory } from "../../runtime/dataplane/memory.ts";
+import { loadCurrentNative } from "../../runtime/dataplane/native-sources.ts";
+import { sweepSaved } from "../../runtime/dataplane/saved/saved.ts";
+import { needsTransfer } from "../../runtime/dataplane/transfer-link.ts";
+import { BUCKET_SWEEP_MS, sweepBuckets } from "../../serving/answer/limit.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import { checkpointStore } from "../../state/store/database.ts";
+import { chooseDataPlane } from "./data-plane.ts";
+import { openListeners } from "./listeners.ts";
+import type { DaemonOptions } from "./options.ts";
+import { adoptStored, describeTuning } from "./restart/adopt.ts";
+import { connectDescriptorStore } from "./restart/descriptor-store.ts";
+import { createClaim } from "./state-claim.ts";
+import { startReaders } from "./threads/start-readers.ts";
+import type { Predecessor } from "./upgrade/handover.ts";
+import { createInheritance, type Inheritance } from "./upgrade/inheritance.ts";
+import type { Upgrader } from "./upgrade/upgrade.ts";
+import { refuseSystem } from "./usable.ts";
+import { type Wiring, wireServer } from "./wiring.ts";
+
+export interface Daemon {
+  /** Bound addresses: those asked for, with ports that the system chose. */
+  readonly udp: readonly BoundAddress[];
+  readonly tcp: readonly BoundAddress[];
+  /** DNS over TLS, over HTTPS, and behind balancers. */
+  readonly tls: readonly BoundAddress[];
+  readonly https: readonly BoundAddress[];
+  readonly proxy: readonly BoundAddress[];
+  readonly api: readonly string[];
+  readonly memory: Memory;
+  /** The threads, by name; for tests that kill them, and for people with a debugger. */
+  readonly threads: ReadonlyMap<string, Worker>;
+  /** Resolves when a table is in force. */
+  readonly serving: Promise<void>;
+  /** Hands over to another program; there is none before a table is in force. */
+  readonly upgrader: Promise<Upgrader>;
+  reload(): void;
+  /** Stops everything; resolves when the table is saved and all threads have ended. */
+  stop(): Promise<void>;
+}
+
+type Bound = Pick<Daemon, "udp" | "tcp" | "tls" | "https" | "proxy">;
+
+/** Starts everything; resolves when all sockets are bound and the API answers. */
+export async function startDaemon(given: DaemonOptions): Promise<Daemon> {
+  refuseSystem(process.platform);
+  setKeepPriorities(given.node.keepPriorities ?? false);
+  const handed = await takeOver(given);
+  const options = { ...given, node: withApiPort(given.node, given.predecessor) };
+  const { node, log } = options;
+  const claim = createClaim(options);
+  await claim.take();
+  try {
+    const native = loadCurrentNative();
+    const choice = chooseDataPlane(node, native, process.env);
+    const tuning = describeTuning(node, choice.dataPlane.pump);
+    const store = connectDescriptorStore(process.env, (text) => log.warn(text), native.addon);
+    const stored = await adoptStored(node, tuning, store);
+    const inheritance = handed ?? (stored && createInheritance(stored.sockets, null));
+    const inheritedLinks = (given.predecessor?.offer ?? stored)?.links ?? [];
+
+    const isFirst = isFirstStart(node.stateFolder);
+    const listeners = await openListeners({ node, isFirst, inheritance });
+    sweepSaved(node.stateFolder);
+    // The server that hands over may still be using its own.
+    if (handed === null) sweepScratchFolders(node.stateFolder);
+
+    const ground = { claim, listeners, inheritance, inheritedLinks, store, tuning, native, choice };
+    const server = wireServer(options, ground);
+    return daemonOf(options, server, await startThreads(options, server));
+  } catch (error) {
+    claim.giveBack();
+    throw error;
+  }
+}
+
+/** The order of M1. If a thread cannot start, all are ended. */
+async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bound> {
+  const { node, lastGood, early } = options;
+  const { threads, listeners, loading, inheritance } = server;
+  const { control, raft, readers, supervised, transfer, xdp, links } = threads;
+  const isRelief = inheritance?.isRelief ?? false;
+  try {
+    const { udp, others } = await startReaders(options, listeners, loading, threads, isRelief);
+    const transferReader = readers.reserve("transfer");
+    const xdpReader = node.xdp.interfaces.length === 0 ? null : readers.reserve("xdp");
+    // In an upgrade the store belongs to the previous server until this one answers.
+    if (!isRelief) void readers.receiving().then(server.storeDescriptors);
+
+    const isXdpAnswering = xdpReader !== null && links.list().length > 0;
+    if (isXdpAnswering) await xdp.start(xdpReader, udp);
+
+    // These start side by side, but no transfer begins before TCP listens.
+    if (needsTransfer(lastGood?.state.zones ?? [])) transfer.need();
+    transfer.begin(transferReader, others);
+    const data = { ...controlData(options, server), transferReader, xdpReader };
+    const controlling = control.start(data, lastGood, early?.spare("control"));
+    const [apiAddresses, streams] = await Promise.all([controlling, others]);
+    // At a first start only the control thread knows whether it is needed.
+    await transfer.started();
+    server.api.addresses = apiAddresses;
+    inheritance?.closeRest();
+
+    // XDP passes some queries on to the sockets, so it starts after them.
+    if (xdpReader !== null && !isXdpAnswering) void xdp.start(xdpReader, udp);
+    raft.start();
+    server.watch.start(readers, () => {
+      server.sendAddresses();
+      xdp.setAddresses(listeners.addresses().udp);
+    });
+    return { udp, ...streams };
+  } catch (error) {
+    await Promise.all([loading.reader.terminate(), supervised.terminate()]);
+    throw error;
+  }
+}
+
+/** The threads that answer are the last to end. */
+async function stopThreads({ threads, memory, watch, upgrader, store }: Wiring): Promise<void> {
+  // The unit may have got its store since the start.
+  store.update();
+  store.leave();
+  watch.close();
+  void upgrader.then(({ close }) => close());
+  threads.control.close();
+  // Its requests under way need the others: an update is confirmed when it is served.
+  await threads.supervised.stopFirst("transfer");
+  Atomics.store(memory.control, CONTROL_BLOCK_STOP >> 2, 1);
+  // The XDP program goes on reading the table, so its thread ends when nothing is published any more.
+  await threads.supervised.stop(["raft", "control"]);
+  threads.links.close();
+}
+
+/** After a handover the store belongs to the next program. */
+function releaseFolder({ node, log }: DaemonOptions, { claim }: Wiring): void {
+  try {
+    if (claim.isTaken()) checkpointStore(node.stateFolder);
+  } catch (error) {
+    log.warn(
+      { reason: reasonOf(error) },
+      "the checkpoint of the store failed; recent changes stay in store.db-wal, so do not remove that file",
+    );
+  }
+  claim.giveBack();
+}
+
+function daemonOf(options: DaemonOptions, server: Wiring, bound: Bound): Daemon {
+  const { control, serving, supervised } = server.threads;
+  let ended: Promise<void> | null = null;
+  const sweep = (): void => sweepBuckets(server.memory.limits, monotonicMs());
+  const sweeper = setInterval(sweep, BUCKET_SWEEP_MS).unref();
+  return {
+    ...bound,
+    api: server.api.addresses,
+    memory: server.memory,
+    threads: supervised.threads,
+    serving,
+    upgrader: server.upgrader,
+    reload: () => control.send({ kind: "reload" }),
+    stop() {
+      clearInterval(sweeper);
+      ended ??= stopThreads(server).finally(() => releaseFolder(options, server));
+      return ended;
+    },
+  };
+}
+
+function controlData({ configFile, node }: DaemonOptions, server: Wiring) {
+  return {
+    configFile,
+    node,
+    startedAtMs: server.startedAtMs,
+    dataPlane: server.threads.dataPlane,
+    cookieSecret: server.cookieSecret,
+    ...server.watch.report(),
+    memory: server.memory.shared,
+    isClaimed: server.claim.isTaken(),
+    readers: server.threads.readers.infos,
+  };
+}
+
+/** Waits until the previous server has released state folder and ports; null if there is none. */
+async function takeOver({ predecessor = null, node }: DaemonOptions): Promise<Inheritance | null> {
+  if (predecessor === null) return null;
+  const { sockets, stateFolder } = predecessor.offer;
+  if (stateFolder !== node.stateFolder) {
+    throw new Error("node.state has changed; restart the server to use another state folder");
+  }
+  return createInheritance(sockets, await predecessor.take(version));
+}
+
+/** A port that the system has chosen for the API stays the same. */
+function withApiPort(node: NodeConfig, predecessor: Predecessor | null = null): NodeConfig {
+  if (predecessor === null || node.api?.port !== 0) return node;
+  return { ...node, api: { ...node.api, port: predecessor.offer.apiPort } };
+}

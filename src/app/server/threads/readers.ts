@@ -1,0 +1,293 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Starts the threads that answer, one after the other. Each has its own words in the control block.
+ *
+ * The order matters: the first thread learns which port the system has chosen, and the system
+ * numbers the sockets of a group in the order in which they join. Starting a thread and importing
+ * its program takes far longer than binding its sockets, so a thread may be started in advance
+ * (`spare`), and waits for its data.
+ */
+
+import { randomBytes } from "node:crypto";
+import { Worker } from "node:worker_threads";
+import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../../base/layout/gen/control.ts";
+import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../../../base/layout/gen/enums.ts";
+import type { ListenAddress } from "../../../base/system/address.ts";
+import { includesAddress } from "../../../base/system/address.ts";
+import { sizeHeap } from "../../../base/system/heap.ts";
+import { version } from "../../../base/system/version.ts";
+import { otlpOf } from "../../../reconciler/service-host/node-settings.ts";
+import { counterBlock, type Memory } from "../../../runtime/dataplane/memory.ts";
+import { createAdmitted } from "../../../runtime/dataplane/stream/admission.ts";
+import type {
+  DataPlane,
+  OpenSocket,
+  ReaderData,
+  ReaderInfo,
+  ReaderMessage,
+  ReaderOrder,
+  ReaderReady,
+  ReadReply,
+  StreamSettings,
+  TlsReport,
+} from "../../../runtime/dataplane/threads.ts";
+import { TICKET_KEYS_SIZE } from "../../../runtime/dataplane/threads.ts";
+import { isAlive } from "../../../runtime/threads/entries.ts";
+import {
+  firstMessage,
+  type SupervisedThreads,
+} from "../../../runtime/threads/supervised-threads.ts";
+import { goOffline } from "../../../serving/table/publish.ts";
+import type { NodeConfig } from "../../../state/config/node.ts";
+import type { Inheritance } from "../upgrade/inheritance.ts";
+import type { TransferThread } from "./transfer.ts";
+
+/** By the role of the UDP sockets, where a role has both transports. */
+export type Wanted = Readonly<Record<"udp" | "tls" | "https" | "proxy", readonly ListenAddress[]>>;
+
+export interface ReaderThreads {
+  readonly infos: readonly ReaderInfo[];
+  /** Those and the others that have counters. */
+  readonly counting: readonly ReaderInfo[];
+  /** Gives these readers their numbers before they are started. */
+  expect(names: readonly string[]): void;
+  /** Gives a thread that is started elsewhere the next number of a reader. */
+  reserve(name: string): number;
+  /**
+   * Starts the next reader; resolves with what it bound, or rejects with why it did not. `listen` is
+   * asked at each start; `stream` is the number of a TCP thread, `streams` what it serves beside TCP; `spare` is a thread without data (entries.ts).
+   */
+  start(
+    name: string,
+    entry: URL,
+    listen: () => readonly ListenAddress[],
+    options?: {
+      readonly stream?: number;
+      readonly spare?: Worker | null;
+      readonly streams?: () => StreamSettings;
+    },
+  ): Promise<ReaderReady>;
+  /** Has each running thread bind those of the addresses that it lacks. */
+  listen(addresses: Wanted, streams: () => StreamSettings): void;
+  /** Certificate and key are to be read again. */
+  reloadTls(): void;
+  /** Those that clients send to, for a process that takes over. */
+  sockets(): readonly OpenSocket[];
+  /** Resolves when every reader receives. */
+  receiving(): Promise<void>;
+  /** Has a thread add what another process has counted in its place. */
+  count(thread: string, words: Float64Array): void;
+}
+
+export function createReaderThreads(
+  node: NodeConfig,
+  memory: Memory,
+  dataPlane: DataPlane,
+  supervised: SupervisedThreads,
+  transfer: Pick<TransferThread, "need" | "readerIsUp"> | null = null,
+  onTls: (thread: string, report: TlsReport) => void = () => {},
+  inheritance: Inheritance | null = null,
+  onSockets: () => void = () => {},
+): ReaderThreads {
+  const books = createSocketBooks(onSockets);
+  const admitted = createAdmitted(node.limits.tcpConnections, node.streamWorkers);
+  let ticketKeys = newTicketKeys();
+  const { infos, counting, reserve, numberOf } = createNumbers(memory, inheritance);
+  const sendTo = (name: string, order: ReaderOrder): void =>
+    supervised.threads.get(name)?.postMessage(order);
+  return {
+    infos,
+    counting,
+    reserve,
+    expect: (names) => names.forEach(numberOf),
+    sockets: books.sockets,
+    receiving: books.receiving,
+    listen(wanted, streams) {
+      for (const { name } of infos.filter((one) => lacksSocket(books.of(one.name), wanted))) {
+        sendTo(name, { kind: "listen", listen: wanted.udp, streams: streams() });
+      }
+    },
+    reloadTls() {
+      ticketKeys = newTicketKeys();
+      for (const { name } of infos) sendTo(name, { kind: "tls", ticketKeys });
+    },
+    count(thread, words) {
+      if (infos.some(({ name }) => name === thread)) sendTo(thread, { kind: "count", words });
+    },
+    start(name, entry, listen, { stream = 0, spare = null, streams = () => NO_STREAMS } = {}) {
+      const reader = numberOf(name);
+      const book = books.open(name);
+      let waiting = spare !== null && isAlive(spare) ? spare : null;
+      const start = (): Worker => {
+        setState(memory, reader, READER_STATE_STARTING);
+        const data: ReaderData = {
+          ...readerData(node, memory),
+          admitted: { ...admitted, thread: stream % node.streamWorkers },
+          ticketKeys,
+          dataPlane,
+          reader,
+          ...shared(node, inheritance, name, stream, listen(), streams()),
+        };
+        const worker =
+          waiting ??
+          new Worker(entry, { workerData: data, name, resourceLimits: sizeHeap("light") });
+        if (waiting !== null) worker.postMessage(data);
+        waiting = null;
+        worker.ref();
+        worker.on("message", (message: ReaderMessage | ReadReply) => {
+          if (message.kind === "tls") onTls(name, message);
+          if (message.kind === "slow") transfer?.need();
+          if (message.kind === "sockets") book.write(message.sockets);
+          if (message.kind !== "ready") return;
+          supervised.running(post);
+          transfer?.readerIsUp(name);
+        });
+        return worker;
+      };
+      const post = supervised.add(name, start, () => {
+        book.write([]);
+        goOffline(memory.control, reader);
+        setState(memory, reader, READER_STATE_ABSENT);
+      });
+      return firstMessage(supervised.run(post), (message) => {
+        const ready = message as ReaderMessage | ReadReply;
+        return ready.kind === "ready" ? ready : null;
+      });
+    },
+  };
+}
+
+/** Gives readers their numbers, which are those of their counters. */
+function createNumbers(
+  memory: Memory,
+  inheritance: Inheritance | null,
+): Pick<ReaderThreads, "infos" | "counting" | "reserve"> & { numberOf(name: string): number } {
+  const counting: ReaderInfo[] = [];
+  const infos: ReaderInfo[] = [];
+  const reserve = (name: string): number => {
+    const reader = counting.length;
+    counting.push({ name, reader });
+    inheritance?.count(name, counterBlock(memory.shared, reader));
+    return reader;
+  };
+  return {
+    counting,
+    infos,
+    reserve,
+    numberOf(name) {
+      const known = infos.find((one) => one.name === name);
+      if (known !== undefined) return known.reader;
+      const reader = reserve(name);
+      infos.push({ name, reader });
+      return reader;
+    },
+  };
+}
+
+interface SocketBook {
+  /** The thread has opened these; none when it has ended. */
+  write(sockets: readonly OpenSocket[]): void;
+}
+
+/** The sockets of each thread. */
+function createSocketBooks(onChange: () => void): Pick<ReaderThreads, "sockets" | "receiving"> & {
+  open(thread: string): SocketBook;
+  of(thread: string): readonly OpenSocket[];
+} {
+  const opened = new Map<string, readonly OpenSocket[]>();
+  const receiving: Promise<void>[] = [];
+  return {
+    sockets: () => [...opened.values()].flat().filter(({ descriptor }) => descriptor >= 0),
+    receiving: async () => void (await Promise.all(receiving)),
+    of: (thread) => opened.get(thread) ?? [],
+    open(thread) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      receiving.push(promise);
+      return {
+        write(sockets) {
+          opened.set(thread, sockets);
+          if (sockets.length > 0) resolve();
+          onChange();
+        },
+      };
+    },
+  };
+}
+
+/** False for a thread that does not receive yet. */
+function lacksSocket(sockets: readonly OpenSocket[], { udp, tls, https, proxy }: Wanted): boolean {
+  if (sockets.length === 0) return false;
+  const isUdp = sockets[0]!.role === "udp";
+  const wanted = isUdp ? { udp } : { tcp: udp, tls, https, proxy, "proxy-udp": proxy };
+  return Object.entries<readonly ListenAddress[] | undefined>(wanted).some(
+    ([role, addresses = []]) => {
+      const own = sockets.filter((socket) => socket.role === role);
+      return addresses.some((address) => !includesAddress(own, address));
+    },
+  );
+}
+
+/** What a thread listens on, with its part of the sockets of the server before. */
+function shared(
+  { workers, streamWorkers }: NodeConfig,
+  inheritance: Inheritance | null,
+  name: string,
+  index: number,
+  listen: readonly ListenAddress[],
+  streams: StreamSettings,
+): Pick<ReaderData, "listen" | "streams" | "isRelief"> {
+  if (inheritance === null) return { listen, streams };
+  const isUdp = name.startsWith("udp");
+  const [role, count] = isUdp ? (["udp", workers] as const) : (["tcp", streamWorkers] as const);
+  return {
+    listen: inheritance.share(role, listen, index, count),
+    streams: isUdp ? streams : inheritance.shareStreams(streams, index, count),
+    isRelief: inheritance.isRelief,
+  };
+}
+
+function setState(memory: Memory, reader: number, state: number): void {
+  const at = (CONTROL_BLOCK_SIZE + reader * READER_SIZE + READER_STATE) >> 2;
+  Atomics.store(memory.control, at, state);
+}
+
+function readerData(
+  node: NodeConfig,
+  memory: Memory,
+): Omit<ReaderData, "reader" | "listen" | "dataPlane" | "streams" | "admitted" | "ticketKeys"> {
+  const { limits, workers } = node;
+  const { bufferKiB, ...udp } = node.udp;
+  return {
+    memory: memory.shared,
+    udpSizeMax: node.udpPayloadSizeMax,
+    otlp: otlpOf(node),
+    logsWarnings: !["silent", "fatal", "error"].includes(node.logLevel),
+    dnstap: node.dnstap ? { ...node.dnstap, identity: node.name, version } : null,
+    udp: { ...udp, workers, bufferOctets: bufferKiB * 1024 },
+    tcp: {
+      connectionsMax: limits.tcpConnections,
+      connectionsPerClientMax: limits.tcpConnectionsPerClient,
+      connectionsPerPrefixMax: limits.tcpConnectionsPerPrefix,
+      prefixV4: limits.tcpPrefixV4,
+      prefixV6: limits.tcpPrefixV6,
+      idleMs: limits.tcpIdleSecs * 1000,
+      totalMs: limits.tcpTotalSecs * 1000,
+      queuedOctetsMax: limits.tcpQueueKiB * 1024,
+      inFlightMax: limits.tcpInFlight,
+    },
+  };
+}
+
+function newTicketKeys(): Uint8Array {
+  return new Uint8Array(randomBytes(TICKET_KEYS_SIZE));
+}
+
+/** Of a thread that has no streams. */
+const NO_STREAMS: StreamSettings = {
+  tls: null,
+  listenTls: [],
+  listenHttps: [],
+  httpsPath: "",
+  listenProxy: [],
+  proxyAllow: [],
+};

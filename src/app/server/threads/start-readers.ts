@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The order in which the threads that answer start (M1 of supervisor.ts).
+ *
+ * The first TCP thread binds before the first UDP thread: a client that gets a truncated answer, or a
+ * secondary that has read the serial, connects at once and must not be refused.
+ */
+import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
+import type { Worker } from "node:worker_threads";
+import type { BoundAddress } from "../../../base/system/address.ts";
+import { engineGivesWay } from "../../../base/system/priority.ts";
+import { reservePorts } from "../../../runtime/dataplane/reserve.ts";
+import { publishTable, type TableRead } from "../../../runtime/dataplane/saved/saved.ts";
+import { spareThread } from "../../../runtime/threads/entries.ts";
+import type { SupervisedThreads } from "../../../runtime/threads/supervised-threads.ts";
+import type { Listeners } from "../listeners.ts";
+import { type Loading, verify, withdraw } from "../loading.ts";
+import type { DaemonOptions } from "../options.ts";
+import type { ReaderThreads } from "./readers.ts";
+
+/**
+ * Without a saved table there is nothing to answer at first, and to start all threads would take the
+ * processors from the one that makes the first table. They wait for it, but no longer than this.
+ * Milliseconds.
+ */
+const OTHERS_AFTER_MS = 1000;
+
+interface Threads {
+  readonly readers: ReaderThreads;
+  readonly supervised: SupervisedThreads;
+  /** Resolves when a table is in force. */
+  readonly serving: Promise<void>;
+}
+
+export interface StartedReaders {
+  readonly udp: readonly BoundAddress[];
+  /** What the others have bound, when they are up. */
+  readonly others: Promise<Record<"tcp" | "tls" | "https" | "proxy", readonly BoundAddress[]>>;
+}
+
+/**
+ * Starts the data plane, from the saved table if there is one. Resolves when the first thread answers, and
+ * that table is verified or out of force; without one as soon as the ports are known. `isRelief`: another
+ * program answers meanwhile.
+ */
+export async function startReaders(
+  options: DaemonOptions,
+  listeners: Listeners,
+  loading: Loading,
+  { readers, serving, supervised }: Threads,
+  isRelief: boolean,
+): Promise<StartedReaders> {
+  const { workers, streamWorkers } = options.node;
+  const names = [...namesOf("udp", workers), ...namesOf("stream", streamWorkers)];
+  readers.expect(names);
+  const start = createStarter(options, listeners, readers);
+  // Chosen for all threads, and for those that are started again.
+  const reserved = isRelief ? null : await reservePorts(listeners.addresses().udp);
+  if (reserved !== null) listeners.usePorts("udp", reserved.addresses);
+  const firstStream = spareOf(options, "stream-0");
+  const read = await loading.read;
+  if (read.header !== null) publishTable(loading.memory, read.header);
+  // While another program answers, there is time to verify the table first.
+  if (isRelief) await settle(loading, read, options);
+  const first = start("stream-0", firstStream)
+    .finally(reserved?.releaseTcp)
+    .then(supervised.throwIfStopping)
+    .then(() => start("udp-0", loading.reader))
+    .finally(reserved?.releaseUdp);
+  const isNew = read.header === null && !isRelief;
+  if (!isNew) await first.then(engineGivesWay);
+  const settled = isRelief ? Promise.resolve() : settle(loading, read, options);
+  const turn = isNew
+    ? first.then(() => Promise.race([serving, pause(OTHERS_AFTER_MS)]))
+    : nextTurn();
+  const bound = (role: keyof ReturnType<Listeners["addresses"]>): readonly BoundAddress[] =>
+    listeners.addresses()[role].map(({ host, port }) => ({ host, port }));
+  const others = turn.then(supervised.throwIfStopping).then(async () => {
+    await startOthers(
+      options,
+      names.filter((name) => !name.endsWith("-0")),
+      start,
+    );
+    return { tcp: bound("udp"), tls: bound("tls"), https: bound("https"), proxy: bound("proxy") };
+  });
+  // The caller gets their failure when it awaits them, which may be later.
+  others.catch(() => {});
+  await settled;
+  return { udp: bound("udp"), others };
+}
+
+type Start = (name: string, spare: Worker) => Promise<void>;
+
+/** Gives a thread its work, and records the ports that it has bound: the next ones share them. */
+function createStarter(
+  { entries }: DaemonOptions,
+  listeners: Listeners,
+  readers: ReaderThreads,
+): Start {
+  const listen = () => listeners.addresses().udp;
+  return async (name, spare) => {
+    const stream = Number(name.split("-")[1]);
+    const { addresses, streams } = name.startsWith("udp")
+      ? await readers.start(name, entries.udp, listen, { stream, spare })
+      : await readers.start(name, entries.stream, listen, {
+          stream,
+          spare,
+          streams: listeners.streams,
+        });
+    listeners.usePorts("udp", addresses);
+    for (const role of ["tls", "https", "proxy"] as const)
+      listeners.usePorts(role, streams?.[role] ?? []);
+  };
+}
+
+/** They come up side by side, and are given their work in turn. */
+async function startOthers(
+  options: DaemonOptions,
+  names: readonly string[],
+  start: Start,
+): Promise<void> {
+  const spares = names.map((name) => spareOf(options, name));
+  try {
+    for (const [i, name] of names.entries()) await start(name, spares[i]!);
+  } catch (error) {
+    for (const worker of spares) void worker.terminate();
+    throw error;
+  }
+}
+
+/** A thread that answers, without data: started in advance, or now. */
+export function spareOf({ entries, early = null }: DaemonOptions, name: string): Worker {
+  return (
+    early?.spare(name) ?? spareThread(name.startsWith("udp") ? entries.udp : entries.stream, name)
+  );
+}
+
+function namesOf(kind: string, count: number): readonly string[] {
+  return Array.from({ length: count }, (_, i) => `${kind}-${i}`);
+}
+
+/** Waits until the table that is in force is verified, or is so no more; logs the result. */
+async function settle(
+  loading: Loading,
+  read: TableRead,
+  { entries, log }: DaemonOptions,
+): Promise<void> {
+  const { header } = read;
+  const faults = header === null ? read.faults : await verify(loading, header, entries.verifier);
+  for (const { detail } of faults) log.warn(`the saved table is not used: ${detail}`);
+  if (header === null) return;
+  if (faults.length > 0) return withdraw(loading, header);
+  const { savedAtSecs } = header;
+  const text = "serving the saved table until the configuration has been compiled";
+  log.info({ savedAtSecs, octets: read.octets }, text);
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Starts the transfer thread for the main thread, and creates its channels to the readers and to
+ * the control thread. A channel is created again whenever the thread at one of its ends restarts.
+ *
+ * The ends are passed on only when both threads run, so a channel always has a thread at the other
+ * end. When a thread ends, its ports close, which the other thread notices.
+ *
+ * The thread starts only when it is needed (src/runtime/dataplane/transfer-link.ts).
+ */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
+import { sizeHeap } from "../../../base/system/heap.ts";
+import { NICE_TRANSFER, startGivingWay } from "../../../base/system/priority.ts";
+import type { Memory } from "../../../runtime/dataplane/memory.ts";
+import type { ReaderOrder } from "../../../runtime/dataplane/threads.ts";
+import { JOURNAL_FOLDER } from "../../../runtime/dataplane/transfer-link.ts";
+import type {
+  TransferCommand,
+  TransferData,
+  TransferMessage,
+} from "../../../runtime/threads/messages.ts";
+import {
+  firstMessage,
+  type SupervisedThread,
+  type SupervisedThreads,
+} from "../../../runtime/threads/supervised-threads.ts";
+import { clearEntries } from "../../../serving/table/cache-entries.ts";
+import { goOffline } from "../../../serving/table/publish.ts";
+import type { NodeConfig } from "../../../state/config/node.ts";
+
+export interface TransferThread {
+  /**
+   * From now on the thread may be started; `reader` is its number among the readers. It gets its
+   * zones after `listening`, because its first NOTIFY makes secondaries connect.
+   */
+  begin(reader: number, listening?: Promise<unknown>): void;
+  /** If it has been needed so far, resolves when it takes requests, and rejects if it cannot start. */
+  started(): Promise<unknown>;
+  /** Starts the thread if there is none yet. */
+  need(): void;
+  /** The reader of that name takes messages now. */
+  readerIsUp(name: string): void;
+  /** The control thread takes messages now; `send` speaks to it. */
+  controlIsUp(send: (port: MessagePort) => void): void;
+}
+
+export function createTransferThread(
+  entry: URL,
+  node: NodeConfig,
+  memory: Memory,
+  supervised: SupervisedThreads,
+): TransferThread {
+  let post: SupervisedThread | null = null;
+  let up = false;
+  let needed = false;
+  let listens: Promise<unknown> = Promise.resolve();
+  const channels = createChannels(supervised, () => (up ? (post?.worker ?? null) : null));
+
+  /** Null before `begin` and after the thread was started. */
+  let run: (() => Worker) | null = null;
+  let started: Promise<unknown> = Promise.resolve();
+  const start = (): void => {
+    if (run === null || supervised.isStopping) return;
+    started = firstMessage(run(), (message) =>
+      (message as TransferMessage).kind === "ready" ? true : null,
+    );
+    // Only the start of the server waits for it; later failures lead to a restart of the thread.
+    started.catch(() => {});
+    run = null;
+  };
+
+  return {
+    begin(reader, listening) {
+      listens = listening ?? listens;
+      const data: TransferData = {
+        memory: memory.shared,
+        reader,
+        stateFolder: node.stateFolder,
+        logLevel: node.logLevel,
+        udpSizeMax: node.udpPayloadSizeMax,
+        listen: node.listen,
+        name: node.name,
+        hasCluster: Boolean(node.cluster),
+        isFollower: "follow" in (node.cluster ?? {}),
+      };
+      const create = (): Worker => {
+        const worker = createWorker(entry, data);
+        worker.on("message", ({ kind }: TransferMessage) => {
+          if (kind !== "ready") return;
+          up = true;
+          if (post !== null) supervised.running(post);
+          channels.connect();
+        });
+        return worker;
+      };
+      run = () => {
+        post = supervised.add("transfer", create, () => {
+          up = false;
+          releaseMemory(memory, reader);
+        });
+        return supervised.run(post);
+      };
+      if (needed || hasJournals(node.stateFolder)) start();
+    },
+    started: () => started,
+    need() {
+      needed = true;
+      // Another process gets the state folder, and its own thread for it.
+      if (!supervised.isHolding) start();
+    },
+    readerIsUp: channels.readerIsUp,
+    // A failure to listen ends the start, and is reported there.
+    controlIsUp: (send) =>
+      void Promise.allSettled([listens]).then(() => channels.controlIsUp(send)),
+  };
+}
+
+function createWorker(entry: URL, workerData: TransferData): Worker {
+  return startGivingWay(
+    NICE_TRANSFER,
+    () => new Worker(entry, { workerData, name: "transfer", resourceLimits: sizeHeap("control") }),
+  );
+}
+
+/** After the end of the thread. */
+function releaseMemory({ control, forwarded }: Memory, reader: number): void {
+  // A dead reader holds nothing back (publish.ts P4).
+  goOffline(control, reader);
+  // Nobody would remove the access lists of forwarded zones after a reload.
+  clearEntries(forwarded);
+}
+
+/** The channels between `transfer`, null while it takes none, and the others. */
+function createChannels(
+  { threads }: SupervisedThreads,
+  transfer: () => Worker | null,
+): Pick<TransferThread, "readerIsUp" | "controlIsUp"> & { connect(): void } {
+  const readers = new Set<string>();
+  let toControl: ((port: MessagePort) => void) | null = null;
+
+  const linkReader = (name: string): void => {
+    const [worker, other] = [threads.get(name), transfer()];
+    if (other === null || worker === undefined) return;
+    const { port1, port2 } = new MessageChannel();
+    const link: ReaderOrder = { kind: "slow", port: port1 };
+    worker.postMessage(link, [port1]);
+    other.postMessage({ kind: "slow", name, port: port2 } satisfies TransferCommand, [port2]);
+  };
+
+  const linkControl = (): void => {
+    const other = transfer();
+    if (other === null || toControl === null) return;
+    const { port1, port2 } = new MessageChannel();
+    toControl(port1);
+    other.postMessage({ kind: "control", port: port2 } satisfies TransferCommand, [port2]);
+  };
+
+  return {
+    readerIsUp(name) {
+      readers.add(name);
+      linkReader(name);
+    },
+    controlIsUp(send) {
+      toControl = send;
+      linkControl();
+    },
+    connect() {
+      for (const name of readers) linkReader(name);
+      linkControl();
+    },
+  };
+}
+
+/** Of zones that may be transferred no more: the thread removes them. */
+function hasJournals(stateFolder: string): boolean {
+  try {
+    return readdirSync(join(stateFolder, JOURNAL_FOLDER)).length > 0;
+  } catch {
+    return false;
+  }
+}

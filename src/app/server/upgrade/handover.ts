@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * How one server hands over to the next one: the messages between the two processes.
+ *
+ *   old ── starts the new program with its sockets ──► new
+ *   old ── offer ──► new      sockets, XDP links, and secrets that clients know
+ *   old ◄── prepared ── new   the program runs and can serve the configuration; its abilities
+ *   old ── yours ──► new      state folder, control socket and port of the API are free
+ *   old ◄── serving ── new    it answers from a table, and its API listens
+ *   old ── ended ──► new      the old threads have sent their last answers
+ *
+ * Until "serving" the old server answers. If the new one ends before, or takes too long, the old one
+ * takes its state folder back and goes on. Lines of JSON over one socket: the two programs may be of
+ * different versions, so members are only ever added, and unknown messages are ignored.
+ */
+import { Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { TABLE_FINGERPRINT } from "../../../base/layout/gen/enums.ts";
+import { currentAddon } from "../../../runtime/dataplane/native-sources.ts";
+import type { OpenSocket, XdpLink } from "../../../runtime/dataplane/threads.ts";
+import { ABILITIES } from "../../../runtime/threads/abilities.ts";
+import { EARLIER_LAYOUTS } from "../../../serving/table/migrate.ts";
+
+/**
+ * In the environment of the new program: how many descriptors it gets, from LINK_DESCRIPTOR on.
+ * bin/azimuth.mjs hands them on as well.
+ */
+export const HANDOVER_VARIABLE = "AZIMUTH_HANDOVER";
+/** The socket between the two programs; those of clients follow, then the XDP links. */
+export const LINK_DESCRIPTOR = 3;
+
+/** Counters by the name of the thread, then by their own. */
+export type Counts = Readonly<Record<string, Readonly<Record<string, number>>>>;
+
+export interface Offer {
+  readonly kind: "offer";
+  /** Of this upgrade. */
+  readonly id: string;
+  readonly version: string;
+  readonly stateFolder: string;
+  readonly sockets: readonly OpenSocket[];
+  /** Not given up to release 0.5.0. */
+  readonly links?: readonly XdpLink[];
+  /** Port that the API listens on; 0 without one. */
+  readonly apiPort: number;
+  /** Hexadecimal; makes the cookies of a configuration without a secret. */
+  readonly cookieSecret: string;
+}
+
+export type ToSuccessor =
+  | Offer
+  | { readonly kind: "yours"; readonly counts: Counts }
+  /** What was counted since. */
+  | { readonly kind: "ended"; readonly counts: Counts };
+
+export interface Prepared {
+  readonly kind: "prepared";
+  readonly version: string;
+  /** Release 0.3.0 hands signed zones over only with this. */
+  readonly canSign?: boolean;
+  /** See src/runtime/threads/abilities.ts. Not given up to release 0.3.0. */
+  readonly abilities?: readonly string[];
+  /** Fingerprints of the saved tables that it reads. Not given up to release 0.3.0. */
+  readonly layouts?: readonly number[];
+  /** It reads a table in which several policies have the same rows. Not given up to release 0.4.0. */
+  readonly readsSharedRows?: true;
+  /** It takes over the XDP links, and the descriptors that systemd keeps. Not given up to release 0.5.0. */
+  readonly keepsDescriptors?: boolean;
+}
+
+export type ToPredecessor =
+  | Prepared
+  | { readonly kind: "serving" }
+  | { readonly kind: "failed"; readonly reason: string };
+
+export interface Link<Out, In> {
+  /** Resolves when the message has left. */
+  send(message: Out): Promise<void>;
+  /** The next message of that kind; null if the other process ends before. */
+  next<K extends In extends { readonly kind: infer Kind } ? Kind : never>(
+    kind: K,
+  ): Promise<Extract<In, { readonly kind: K }> | null>;
+  /** Resolves when the other process has ended, or this end was closed. */
+  readonly ended: Promise<void>;
+  close(): void;
+}
+
+/** Speaks over `stream`, which is this link's alone. */
+export function createLink<Out extends object, In extends { readonly kind: string }>(
+  stream: Duplex,
+): Link<Out, In> {
+  const received = new Map<string, In>();
+  const waiting = new Map<string, (message: In | null) => void>();
+  const { promise: whenEnded, resolve: resolveEnded } = Promise.withResolvers<void>();
+  let [text, ended] = ["", false];
+  const take = (line: string): void => {
+    const message = JSON.parse(line) as In;
+    const deliver = waiting.get(message.kind);
+    waiting.delete(message.kind);
+    if (deliver === undefined) received.set(message.kind, message);
+    else deliver(message);
+  };
+  const end = (): void => {
+    ended = true;
+    resolveEnded();
+    for (const deliver of waiting.values()) deliver(null);
+    waiting.clear();
+  };
+  stream.setEncoding("utf8");
+  stream.on("data", (part: string) => {
+    const lines = (text + part).split("\n");
+    text = lines.pop()!;
+    lines.forEach(take);
+  });
+  // A process that is killed resets it.
+  stream.on("error", end);
+  stream.on("close", end);
+  return {
+    ended: whenEnded,
+    send: (message) =>
+      new Promise((resolve) => {
+        if (ended) return resolve();
+        stream.write(`${JSON.stringify(message)}\n`, () => resolve());
+      }),
+    next: (kind) =>
+      new Promise((resolve) => {
+        const arrived = received.get(kind) ?? null;
+        received.delete(kind);
+        if (arrived !== null || ended) resolve(arrived as never);
+        else waiting.set(kind, resolve as (message: In | null) => void);
+      }),
+    close: () => stream.destroy(),
+  };
+}
+
+/** What a server that is started by another one knows of it. */
+export interface Predecessor {
+  readonly offer: Offer;
+  /** This program can serve; resolves with what was counted when state folder and ports are free. */
+  take(version: string): Promise<Counts>;
+  /** This program answers; resolves with what was counted since, when the other one has ended. */
+  relieve(): Promise<Counts>;
+  /** This program cannot serve, for a reason in words. */
+  refuse(reason: string): Promise<void>;
+}
+
+/** The server that has started this program to take over: HANDOVER_VARIABLE is set then. */
+export async function meetPredecessor(env: NodeJS.ProcessEnv): Promise<Predecessor> {
+  // Not for whatever is started from here.
+  delete env[HANDOVER_VARIABLE];
+  const socket = new Socket({ fd: LINK_DESCRIPTOR, readable: true, writable: true });
+  const link = createLink<ToPredecessor, ToSuccessor>(socket);
+  const offer = await link.next("offer");
+  if (offer === null) throw new Error("the server that started this program has ended");
+  // If it ends from here on, this process is the only one left and must go on.
+  return {
+    offer,
+    async take(version) {
+      const layouts = [TABLE_FINGERPRINT, ...EARLIER_LAYOUTS];
+      await link.send({
+        kind: "prepared",
+        version,
+        canSign: true,
+        abilities: ABILITIES,
+        layouts,
+        readsSharedRows: true,
+        keepsDescriptors: currentAddon() !== null,
+      });
+      return (await link.next("yours"))?.counts ?? {};
+    },
+    async relieve() {
+      await link.send({ kind: "serving" });
+      const counts = (await link.next("ended"))?.counts ?? {};
+      link.close();
+      return counts;
+    },
+    async refuse(reason) {
+      await link.send({ kind: "failed", reason });
+      link.close();
+    },
+  };
+}

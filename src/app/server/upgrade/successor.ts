@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Starts and controls the new program in an upgrade, from the old one, until it has taken over. */
+import { spawn } from "node:child_process";
+import { accessSync, constants, existsSync, realpathSync } from "node:fs";
+import { Socket } from "node:net";
+import { dirname, join, resolve } from "node:path";
+import type { Duplex } from "node:stream";
+import { getSystemErrorName } from "node:util";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { loadNative } from "../../../runtime/dataplane/native.ts";
+import type { OpenSocket, XdpLink } from "../../../runtime/dataplane/threads.ts";
+import type { UpgradeRequest } from "../../../state/documents/documents.ts";
+import type { Descriptors } from "../restart/descriptor-store.ts";
+import { compileForTrial } from "./fitness.ts";
+import {
+  createLink,
+  HANDOVER_VARIABLE,
+  LINK_DESCRIPTOR,
+  type Link,
+  type ToPredecessor,
+  type ToSuccessor,
+} from "./handover.ts";
+
+/** Descriptors as the new program has them: behind the link, in their order. */
+export function renumber({ sockets, links }: Descriptors): Descriptors {
+  let last = LINK_DESCRIPTOR;
+  const move = <T extends OpenSocket | XdpLink>(one: T): T => ({ ...one, descriptor: ++last });
+  return { sockets: sockets.map(move), links: links.map(move) };
+}
+
+export interface Successor {
+  readonly link: Link<ToSuccessor, ToPredecessor>;
+  /** Its next message of that kind; rejects if it gives up, ends or takes too long. */
+  receive<K extends "prepared" | "serving">(
+    kind: K,
+  ): Promise<Extract<ToPredecessor, { readonly kind: K }>>;
+  /** Has another process of the program compile the files; gives what it would lose of them. */
+  tryFiles(stateFolder: string): Promise<readonly string[]>;
+  kill(): void;
+  /** Kills it; resolves when it has ended. */
+  end(): Promise<void>;
+}
+
+/**
+ * Starts a program and ends, so that it belongs to process 1 at once. systemd follows the main process of
+ * a service only if that is its own child: otherwise it would kill it at a stop, and not ask it to end.
+ */
+const ORPHAN = '"$0" "$@" &';
+
+/** Starts the program that is requested, with these descriptors of this one. */
+export function startSuccessor(
+  configFile: string,
+  { program, node, waitMs }: UpgradeRequest,
+  descriptors: readonly number[],
+): Successor {
+  const env: NodeJS.ProcessEnv = { ...process.env };
+  // It stands for this process there, and would keep the new one from feeding the watchdog.
+  delete env["WATCHDOG_PID"];
+  // What the launcher keeps beside this program (bin/azimuth.mjs); another one has a place of its own.
+  const root = dirname(dirname(resolve(process.argv[1]!)));
+  if (env["NODE_COMPILE_CACHE"]?.startsWith(`${root}/dist`)) delete env["NODE_COMPILE_CACHE"];
+  const script = program ?? process.argv[1]!;
+  const words = [nodeOf(script, node), ...process.execArgv, script];
+  const command = ["/bin/sh", "-c", ORPHAN, ...words, "serve", configFile];
+  const { pid, stream, failure } = launch(
+    command,
+    { ...env, [HANDOVER_VARIABLE]: String(1 + descriptors.length) },
+    descriptors,
+  );
+  const link = createLink<ToSuccessor, ToPredecessor>(stream);
+  // Runs while something is expected of the new program, and not while this one saves its table.
+  let leftMs = waitMs;
+  const killing = new AbortController();
+  const kill = (): void => {
+    killing.abort();
+    try {
+      // Of the whole group: the first process has ended, and the launcher may have started another.
+      process.kill(-pid, "SIGKILL");
+    } catch {
+      // It has ended, or was never there.
+    }
+  };
+  return {
+    link,
+    async receive(kind) {
+      const { promise: late, reject } = Promise.withResolvers<never>();
+      const text = `the new program was not ready within ${Math.round(waitMs / 1000)} s`;
+      const since = performance.now();
+      const timer = setTimeout(() => reject(new Error(text)), leftMs);
+      const failed = link.next("failed").then((message) => {
+        // Without a message it has ended: that is reported below.
+        if (message === null) return new Promise<never>(() => {});
+        throw new Error(`the new program cannot take over: ${message.reason}`);
+      });
+      try {
+        const received = await Promise.race([link.next(kind), failed, late]);
+        if (received !== null) return received as never;
+        throw new Error(failure());
+      } finally {
+        clearTimeout(timer);
+        leftMs = Math.max(1, leftMs - (performance.now() - since));
+      }
+    },
+    tryFiles: (stateFolder) =>
+      compileForTrial({
+        program: words,
+        env,
+        configFile,
+        stateFolder,
+        waitMs,
+        signal: killing.signal,
+      }),
+    kill,
+    async end() {
+      kill();
+      // Its end of the link closes with it.
+      await link.ended;
+      link.close();
+    },
+  };
+}
+
+interface Launched {
+  /** Of the first process, and of its group; NaN if there is none. */
+  readonly pid: number;
+  /** Ends when all processes have ended. */
+  readonly stream: Duplex;
+  /** Why it has ended, in words. */
+  readonly failure: () => string;
+}
+
+/** In a group of its own: what a terminal sends to this process ends this one alone. */
+function launch(
+  command: readonly string[],
+  env: NodeJS.ProcessEnv,
+  descriptors: readonly number[],
+): Launched {
+  let failure = "the new program ended; the log has its reason";
+  const { addon } = loadNative();
+  if (addon !== null) {
+    const words = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+    const started = addon.startProgram(command, words, Int32Array.from(descriptors));
+    if (typeof started === "number")
+      throw new Error(`cannot start it: ${getSystemErrorName(-started)}`);
+    const [pid, fd] = started;
+    return {
+      pid,
+      stream: new Socket({ fd, readable: true, writable: true }),
+      failure: () => failure,
+    };
+  }
+  const child = spawn(command[0]!, command.slice(1), {
+    stdio: ["inherit", "inherit", "inherit", "pipe", ...descriptors],
+    env,
+    detached: true,
+  });
+  child.once("error", (error) => {
+    failure = `the new program cannot be started: ${reasonOf(error)}`;
+  });
+  const stream = child.stdio[LINK_DESCRIPTOR] as Duplex;
+  return { pid: child.pid ?? Number.NaN, stream, failure: () => failure };
+}
+
+/**
+ * The Node.js for a program: its own, else the one that is requested, else that of this process. Any of
+ * them may have been removed, or belong to another user.
+ */
+function nodeOf(script: string, requested: string | null): string {
+  const own = join(dirname(dirname(realpathOr(script))), "node_modules/node/bin/node");
+  return [own, requested ?? "", process.execPath].find(isExecutable) ?? "node";
+}
+
+function realpathOr(path: string): string {
+  return existsSync(path) ? realpathSync(path) : path;
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}

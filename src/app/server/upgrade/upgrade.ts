@@ -1,0 +1,325 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * An upgrade in the running server, which hands over, and in the new one (handover.ts).
+ *
+ * Invariants
+ *   U1  Queries are answered all the time: the old threads stop when the new program answers.
+ *   U2  Only one program at a time writes into the state folder. The threads that write there end,
+ *       and save everything, before the new program begins. So an UPDATE is accepted by one of the
+ *       two. The transfer thread may go on with forwarded queries and running transfers, which write
+ *       nothing.
+ *   U3  If anything fails before the new program answers, it is ended, and the old one goes on.
+ *   U4  With a full or read-only state folder no thread is ended: it would forget what it cannot save.
+ *   U5  Nothing is handed to a program that would serve less (fitness.ts). That is asked before any thread
+ *       is ended, and once more when nothing can change any more.
+ *   U6  A program that does not take over XDP links and stored descriptors finds none: they would keep it
+ *       from its interfaces, and after a restart from its addresses.
+ */
+
+import { randomUUID } from "node:crypto";
+import { join } from "node:path";
+import { reasonOf } from "../../../base/common/reason.ts";
+import { COUNTER_BLOCK_WORDS } from "../../../base/layout/gen/counters.ts";
+import { estimateSuccessor } from "../../../base/system/budget/estimates.ts";
+import { withWork } from "../../../base/system/budget/work.ts";
+import { sizeOf } from "../../../base/system/file.ts";
+import { findVersion, version } from "../../../base/system/version.ts";
+import { isUnexplainedRefusal } from "../../../cluster/fixed-texts.ts";
+import { addCounters, readCounters } from "../../../runtime/dataplane/counter-values.ts";
+import { counterBlock, type Memory } from "../../../runtime/dataplane/memory.ts";
+import { SAVED_TABLE_NAME } from "../../../runtime/dataplane/saved/saved-name.ts";
+import type { Ability } from "../../../runtime/threads/abilities.ts";
+import { requireRoom, serverIn, untilReleased } from "../../../runtime/threads/claim.ts";
+import type { UpgradeOrder } from "../../../runtime/threads/messages.ts";
+import type { SupervisedThreads } from "../../../runtime/threads/supervised-threads.ts";
+import {
+  noUpgrade,
+  UPGRADE_WAIT_SECS,
+  type UpgradeStatus,
+} from "../../../state/documents/documents.ts";
+import type { DaemonOptions } from "../options.ts";
+import {
+  type DescriptorStore,
+  type Descriptors,
+  listNumbers,
+} from "../restart/descriptor-store.ts";
+import type { Claim } from "../state-claim.ts";
+import type { ControlThread } from "../threads/control.ts";
+import type { ReaderThreads } from "../threads/readers.ts";
+import type { XdpThread } from "../threads/xdp.ts";
+import type { XdpLinks } from "../threads/xdp-links.ts";
+import { missingAbilities, readsTable, refuseLosses } from "./fitness.ts";
+import type { Counts, Offer, Prepared } from "./handover.ts";
+import { renumber, type Successor, startSuccessor } from "./successor.ts";
+
+/** Threads that write into the state folder, or need what does, in the order in which they end. */
+const WRITERS = ["transfer", "raft", "control", "failover", "prober"] as const;
+/** The old program takes requests on open connections that long. Milliseconds. */
+const DRAIN_MS_MAX = 10_000;
+/** A program that was killed has ended by then, on a busy machine too. Milliseconds. */
+const END_MS_MAX = 10_000;
+
+const FIRST_PROCESS =
+  "this server is process 1 of a container, which would end with it; replace the container";
+
+/** What a server hands over. */
+export interface Estate {
+  readonly supervised: SupervisedThreads;
+  readonly control: ControlThread;
+  readonly readers: ReaderThreads;
+  readonly xdp: XdpThread;
+  readonly links: XdpLinks;
+  readonly store: DescriptorStore;
+  /** Has the store follow the sockets and links of this server. */
+  readonly storeDescriptors: () => void;
+  readonly memory: Memory;
+  readonly claim: Claim;
+  readonly cookieSecret: Uint8Array;
+  /** Addresses of the API. */
+  readonly api: () => readonly string[];
+}
+
+export interface Upgrader {
+  /**
+   * Has another program take over, the installed one unless the order names another one. Resolves when it
+   * is over; never rejects. Another one that is asked for meanwhile is ignored.
+   */
+  upgrade(order?: UpgradeOrder): Promise<void>;
+  /** Notifies the previous server, if there is one, that this one answers. Resolves when it has ended. */
+  relieve(): Promise<void>;
+  /** Resolves when another program has taken over, and this one has nothing left to do. */
+  readonly handedOver: Promise<void>;
+  /** The control thread takes messages now. */
+  controlIsUp(): void;
+  /** The control thread has listed what the new program would not serve. */
+  takeLosses(losses: readonly string[]): void;
+  /** This server is stopped: a program that has not taken over yet ends with it. */
+  close(): void;
+}
+
+export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader {
+  const { log, configFile, onUpgrade, predecessor = null } = options;
+  const { promise: handedOver, resolve: isHandedOver } = Promise.withResolvers<void>();
+  const { control, readers } = estate;
+  let status = noUpgrade;
+  let successor: Successor | null = null;
+  let isOnTrial = predecessor !== null;
+  const sendStatus = (): void =>
+    control.send({ kind: "upgrade", status, isOnTrial, missing: losses.missing() });
+  const losses = createLosses(sendStatus);
+  const setStatus = (next: Partial<UpgradeStatus>): void => {
+    status = { ...status, ...next };
+    sendStatus();
+    onUpgrade?.(status);
+  };
+  return {
+    handedOver,
+    controlIsUp: sendStatus,
+    takeLosses: losses.take,
+    close() {
+      if (status.state === "running") successor?.kill();
+    },
+    async relieve() {
+      if (predecessor === null) return;
+      await readers.receiving();
+      const { id, version: from } = predecessor.offer;
+      const ended = predecessor.relieve();
+      estate.storeDescriptors();
+      isOnTrial = false;
+      status = { state: "done", id, from, to: version, reason: "" };
+      sendStatus();
+      addLastCounts(estate, await ended);
+      // Until its end the previous server could hold an interface, or put its own program back.
+      estate.xdp.retry();
+    },
+    async upgrade(order = usualOrder()) {
+      if (successor !== null || status.state === "running") return;
+      setStatus({ state: "running", id: order.id, from: version, to: "", reason: "" });
+      log.info({ program: order.program }, "upgrade: starting the new program");
+      const handed = { sockets: readers.sockets(), links: estate.links.list() };
+      const offer = offerOf(options, estate, order.id, handed);
+      const counts = createCounting(estate);
+      try {
+        if (process.pid === 1) throw new Error(FIRST_PROCESS);
+        await requireMemory(offer.stateFolder, order);
+        successor = startSuccessor(configFile, order, listNumbers(handed));
+        const prepared = await prepare(successor, offer);
+        setStatus({ to: prepared.version });
+        const found = await Promise.all([
+          losses.ask(missingAbilities(prepared), order.waitMs),
+          readsTable(prepared, estate.memory) ? [] : successor.tryFiles(offer.stateFolder),
+        ]);
+        refuseLosses(found.flat());
+        await handOver(successor, prepared, offer, estate, counts, losses);
+      } catch (error) {
+        losses.forget();
+        await successor?.end();
+        successor = null;
+        await goOn(options, estate);
+        const reason = reasonOf(error);
+        log.error({ reason }, "the upgrade failed, and this program keeps running");
+        setStatus({ state: "failed", reason });
+        return;
+      }
+      log.info({ to: status.to }, "upgrade: the new program answers");
+      status = { ...status, state: "done" };
+      onUpgrade?.(status);
+      const finishMs = options.node.limits.tcpTotalSecs * 1000;
+      const drain = { kind: "drain", ms: DRAIN_MS_MAX, finishMs };
+      await estate.supervised.finish(drain, DRAIN_MS_MAX + finishMs + 2000);
+      await successor.link.send({ kind: "ended", counts: counts() });
+      successor.link.close();
+      isHandedOver();
+    },
+  };
+}
+
+function usualOrder(): UpgradeOrder {
+  return { id: randomUUID(), program: null, node: null, waitMs: UPGRADE_WAIT_SECS * 1000 };
+}
+
+/** Without room for both programs the kernel would kill the larger one, which answers. */
+async function requireMemory(stateFolder: string, { waitMs }: UpgradeOrder): Promise<void> {
+  const need = estimateSuccessor(sizeOf(join(stateFolder, SAVED_TABLE_NAME)));
+  try {
+    await withWork({ stage: "change", need, waitMsMax: waitMs }, async () => {});
+  } catch (error) {
+    throw new Error(`the new program cannot start beside this one: ${reasonOf(error)}`);
+  }
+}
+
+/** The control thread's list of what the new program would not serve. */
+interface Losses {
+  missing(): readonly Ability[];
+  /** Rejects if the control thread does not answer in time. */
+  ask(missing: readonly Ability[], waitMs: number): Promise<readonly string[]>;
+  take(losses: readonly string[]): void;
+  latest(): readonly string[];
+  forget(): void;
+}
+
+/** `send` passes `missing` to the control thread. */
+function createLosses(send: () => void): Losses {
+  let missing: readonly Ability[] = [];
+  let latest: readonly string[] = [];
+  let onTaken = (): void => {};
+  return {
+    missing: () => missing,
+    latest: () => latest,
+    take(losses) {
+      latest = losses;
+      onTaken();
+    },
+    forget: () => void (missing = []),
+    ask(lacked, waitMs) {
+      [missing, latest] = [lacked, []];
+      if (missing.length === 0) return Promise.resolve([]);
+      return new Promise((resolve, reject) => {
+        const late = new Error(
+          "this server could not list in time what the new program would lose",
+        );
+        setTimeout(reject, waitMs, late).unref();
+        onTaken = () => resolve(latest);
+        send();
+      });
+    },
+  };
+}
+
+/** Resolves when the new program is ready to take over; rejects with a reason. */
+async function prepare({ link, receive, tryFiles }: Successor, offer: Offer): Promise<Prepared> {
+  await link.send(offer);
+  try {
+    return await receive("prepared");
+  } catch (error) {
+    // Release 0.3.0 does not name the errors.
+    if (isUnexplainedRefusal(reasonOf(error))) refuseLosses(await tryFiles(offer.stateFolder));
+    throw error;
+  }
+}
+
+/** Resolves when the new program answers; rejects with a reason. */
+async function handOver(
+  { link, receive }: Successor,
+  { keepsDescriptors = false }: Prepared,
+  offer: Offer,
+  { supervised, control, claim, links, store }: Estate,
+  counts: () => Counts,
+  losses: Losses,
+): Promise<void> {
+  if (!claim.isTaken()) throw new Error("the state folder cannot be written");
+  // U4
+  requireRoom(offer.stateFolder);
+  await supervised.hold(keepsDescriptors ? WRITERS : [...WRITERS, "xdp"]);
+  store.leave();
+  if (!keepsDescriptors) {
+    // U6
+    links.keepOnly([]);
+    await store.replace(null);
+  }
+
+  const unsaved = control.unsaved();
+  if (unsaved !== null) throw new Error(`the table cannot be handed over: ${unsaved}`);
+  refuseLosses(losses.latest());
+  claim.giveBack();
+  await link.send({ kind: "yours", counts: counts() });
+  await receive("serving");
+}
+
+/** Takes the state folder back, and starts what was ended for the new program. */
+async function goOn({ node, log }: DaemonOptions, estate: Estate): Promise<void> {
+  const { claim, supervised } = estate;
+  if (!supervised.isHolding) return;
+  if (!supervised.isStopping) estate.storeDescriptors();
+  try {
+    // The new program closes its end of the link a moment before the system has ended it.
+    const isHeld = !claim.isTaken() && serverIn(node.stateFolder) !== null;
+    if (isHeld) await untilReleased(node.stateFolder, END_MS_MAX);
+    if (!claim.isTaken()) await claim.take();
+    // Threads of another version would read other things in the same memory.
+    if (findVersion() !== version) throw new Error("another version was installed over this one");
+    supervised.release();
+    // The new program may have put its own XDP program into the links.
+    estate.xdp.retry();
+  } catch (error) {
+    log.error(
+      { reason: reasonOf(error) },
+      "after the failed upgrade this server still answers queries, but cannot load changes: restart it",
+    );
+  }
+}
+
+function offerOf({ node }: DaemonOptions, estate: Estate, id: string, handed: Descriptors): Offer {
+  const url = estate.api().find((address) => /^https?:/.test(address));
+  return {
+    kind: "offer",
+    id,
+    version,
+    stateFolder: node.stateFolder,
+    ...renumber(handed),
+    apiPort: url === undefined ? 0 : Number(new URL(url).port) || 443,
+    cookieSecret: Buffer.from(estate.cookieSecret).toString("hex"),
+  };
+}
+
+function addLastCounts({ readers, xdp }: Estate, last: Counts): void {
+  for (const [thread, counts] of Object.entries(last)) {
+    const words = new Float64Array(COUNTER_BLOCK_WORDS);
+    addCounters(words, counts);
+    if (thread === "xdp") xdp.count(words);
+    else readers.count(thread, words);
+  }
+}
+
+/** Gives what was counted since the last call, by thread. */
+function createCounting({ readers, memory }: Estate): () => Counts {
+  let before: Counts = {};
+  return () => {
+    const blocks = readers.counting.map(
+      ({ name, reader }) => [name, counterBlock(memory.shared, reader)] as const,
+    );
+    const since = blocks.map(([name, words]) => [name, readCounters(words, before[name])]);
+    before = Object.fromEntries(blocks.map(([name, words]) => [name, readCounters(words)]));
+    return Object.fromEntries(since) as Counts;
+  };
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Creates the memories and the threads of a server, and connects the threads with each other.
+ * supervisor.ts starts them.
+ */
+
+import { engineGivesWay } from "../../base/system/priority.ts";
+import { chanceSecret, createNodeSettings } from "../../reconciler/service-host/node-settings.ts";
+import { type Memory, withReaders } from "../../runtime/dataplane/memory.ts";
+import type { LoadedNative } from "../../runtime/dataplane/native.ts";
+import type { TlsReport, XdpLink } from "../../runtime/dataplane/threads.ts";
+import { createSupervisedThreads } from "../../runtime/threads/supervised-threads.ts";
+import type { Choice } from "./data-plane.ts";
+import { connectionsWithin, descriptorLimit } from "./descriptor-limit.ts";
+import { createListenerWatch } from "./listener-watch.ts";
+import type { Listeners } from "./listeners.ts";
+import { beginLoading } from "./loading.ts";
+import { guardThreads } from "./memory-guard.ts";
+import type { DaemonOptions } from "./options.ts";
+import type { DescriptorStore } from "./restart/descriptor-store.ts";
+import type { Claim } from "./state-claim.ts";
+import { createRaftThread } from "./threads/cluster.ts";
+import { type ControlThread, createControlThread } from "./threads/control.ts";
+import { createReaderThreads } from "./threads/readers.ts";
+import { spareOf } from "./threads/start-readers.ts";
+import { createTransferThread } from "./threads/transfer.ts";
+import { createXdpThread, prepareXdp, type XdpGround } from "./threads/xdp.ts";
+import { createXdpLinks } from "./threads/xdp-links.ts";
+import type { Predecessor } from "./upgrade/handover.ts";
+import type { Inheritance } from "./upgrade/inheritance.ts";
+import type { Upgrader } from "./upgrade/upgrade.ts";
+
+/** What exists before the first thread runs. */
+export interface Ground {
+  readonly claim: Claim;
+  readonly listeners: Listeners;
+  /** Null without a previous server that has left its sockets. */
+  readonly inheritance: Inheritance | null;
+  readonly inheritedLinks: readonly XdpLink[];
+  readonly store: DescriptorStore;
+  /** Of the sockets, for the store. */
+  readonly tuning: string;
+  readonly native: LoadedNative;
+  readonly choice: Choice;
+}
+
+export type Wiring = ReturnType<typeof wireServer>;
+
+/** Only the reading of the saved table begins here. */
+export function wireServer(options: DaemonOptions, ground: Ground) {
+  const { node, log, early = null, predecessor = null } = options;
+  const { claim, listeners, native, store, tuning } = ground;
+  const { stateFolder, limits } = node;
+  const startedAtMs = Date.now();
+  const xdpGround = prepareXdp(node, native);
+  const loading =
+    early?.take(stateFolder, limits.tableMiB) ??
+    beginLoading(stateFolder, limits.tableMiB, spareOf(options, "udp-0"), xdpGround.seen);
+  // The transfer thread and XDP are readers too.
+  const memory = withReaders(loading.memory, node.workers + node.streamWorkers + 2);
+  const cookieSecret = secretOf(predecessor) ?? chanceSecret();
+  const refusal = createNodeSettings(memory.settings, cookieSecret).apply(node);
+  if (refusal !== null) log.error(refusal);
+  const watch = createListenerWatch(listeners, log);
+  const sendAddresses = (): void => threads.control.send({ kind: "listening", ...watch.report() });
+  const limited = withinDescriptors(options, listeners);
+  const later = { upgrader: (): Promise<Upgrader> => upgrader, sendAddresses };
+  const threads = createThreads(limited, memory, ground, xdpGround, later);
+  const storeDescriptors = (): void =>
+    store.follow(() => ({
+      sockets: threads.readers.sockets(),
+      links: threads.links.list(),
+      tuning,
+    }));
+  /** Known once the control thread listens. */
+  const api = { addresses: [] as readonly string[] };
+  // Imported after the start, which it would delay, but before an upgrade replaces the files.
+  const upgrader = threads.serving.then(async () => {
+    const { createUpgrader } = await import("./upgrade/upgrade.ts");
+    const estate = { ...threads, memory, claim, cookieSecret, store, storeDescriptors };
+    return createUpgrader(options, { ...estate, api: () => api.addresses });
+  });
+  return {
+    ...ground,
+    threads,
+    loading,
+    memory,
+    cookieSecret,
+    startedAtMs,
+    watch,
+    sendAddresses,
+    storeDescriptors,
+    api,
+    upgrader,
+  };
+}
+
+function createThreads(
+  { node, entries, log }: DaemonOptions,
+  memory: Memory,
+  { native, choice, inheritance, inheritedLinks, store }: Ground,
+  ground: XdpGround,
+  { upgrader, sendAddresses }: { upgrader(): Promise<Upgrader>; sendAddresses(): void },
+) {
+  const { dataPlane, notes } = choice;
+  for (const { level, text } of notes) log[level](text);
+  const { promise: serving, resolve: onServing } = Promise.withResolvers<void>();
+  // The start needs every thread, unless another program answers meanwhile.
+  void (inheritance?.isRelief ? Promise.resolve() : serving).then(engineGivesWay);
+  const supervised = createSupervisedThreads(log, (threads) =>
+    control.send({ kind: "threads", threads }),
+  );
+  guardThreads(supervised.threads, log);
+  const transfer = createTransferThread(entries.transfer, node, memory, supervised);
+  const control: ControlThread = createControlThread(entries, supervised, log, {
+    onServing,
+    onTakesTransfers: () =>
+      transfer.controlIsUp((port) => control.send({ kind: "transfer", port }, [port])),
+    onUp: () => {
+      xdp.controlIsUp();
+      raft.controlIsUp();
+      sendAddresses();
+      void upgrader().then(({ controlIsUp }) => controlIsUp());
+    },
+    onConfigured: () => readers.reloadTls(),
+    onReload() {
+      xdp.retry();
+      // The unit may have got its store since the start.
+      store.update();
+    },
+    onTransfers: transfer.need,
+    toCluster: (report) => raft.send(report),
+    onUpgrade: (order) => void upgrader().then(({ upgrade }) => upgrade(order)),
+    onLosses: (losses) => void upgrader().then(({ takeLosses }) => takeLosses(losses)),
+  });
+  const raft = createRaftThread(entries, node, supervised, control.send);
+  const links = createXdpLinks(inheritedLinks, native.addon, store.update);
+  const xdp = createXdpThread(entries.xdp, node, memory, supervised, log, ground, links, (status) =>
+    control.send({ kind: "xdp", status }),
+  );
+  const onTls = (thread: string, { fingerprint, refusal }: TlsReport): void => {
+    if (refusal === null) log.info({ thread, fingerprint }, "a new certificate is in use");
+    else log.error({ thread, fingerprint }, `the previous certificate stays in use: ${refusal}`);
+  };
+  const given = [node, memory, dataPlane, supervised, transfer, onTls, inheritance] as const;
+  const readers = createReaderThreads(...given, store.update);
+  return { supervised, control, readers, transfer, raft, xdp, links, serving, dataPlane };
+}
+
+/** Lowers the number of TCP connections to what the limit of open files allows. */
+function withinDescriptors(options: DaemonOptions, listeners: Listeners): DaemonOptions {
+  const { node, log } = options;
+  const limit = descriptorLimit();
+  const addresses = Object.values(listeners.addresses()).flat().length;
+  const tcpConnections = connectionsWithin(limit, node, addresses);
+  if (tcpConnections === node.limits.tcpConnections) return options;
+  log.warn(
+    `the limit of ${limit} open files allows only ${tcpConnections} TCP connections, and not ${node.limits.tcpConnections} (node.limits.tcpConnections); raise it with ulimit -n or LimitNOFILE`,
+  );
+  return { ...options, node: { ...node, limits: { ...node.limits, tcpConnections } } };
+}
+
+/** Clients have cookies that were made with it. */
+function secretOf(predecessor: Predecessor | null): Uint8Array | null {
+  return predecessor && Uint8Array.from(Buffer.from(predecessor.offer.cookieSecret, "hex"));
+}

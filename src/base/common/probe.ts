@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The kinds and the settings of probes. They are here because src/steering/resource decodes them and src/steering/health
+ * uses them, and neither folder imports the other.
+ */
+
+export const probeKinds = [
+  "http",
+  "https",
+  "tcp",
+  "grpc",
+  "grpcs",
+  "tls",
+  "udp",
+  "dns",
+  "icmp",
+  "push",
+  "file",
+  "command",
+] as const;
+export type ProbeKind = (typeof probeKinds)[number];
+
+export type OutsideKind = "push" | "file" | "command";
+
+/** Whether the verdict comes from outside, so that the server itself sends nothing. */
+export function isOutside(kind: ProbeKind): kind is OutsideKind {
+  return kind === "push" || kind === "file" || kind === "command";
+}
+
+/** A file name without a folder: a revision of a cluster must not reach other programs. */
+export const PROGRAM_NAME = /^\w[\w.+-]{0,254}$/;
+
+/** Whether the probe speaks TLS. */
+export function hasTls(kind: ProbeKind): boolean {
+  return kind === "https" || kind === "grpcs" || kind === "tls";
+}
+
+/** Whether the probe sends requests with headers. */
+export function hasHeaders(kind: ProbeKind): boolean {
+  return kind === "http" || kind === "https" || kind === "grpc" || kind === "grpcs";
+}
+
+/** Rounds in a row that turn a track up (`rise`) or down (`fall`). */
+export interface Thresholds {
+  readonly rise: number;
+  readonly fall: number;
+}
+
+/** How to ask. An optional setting is present only if it was written. */
+export interface ProbeSettings extends Thresholds {
+  readonly kind: ProbeKind;
+  /** 0 for ICMP. */
+  readonly port: number;
+  /** HTTP only, as are path, statuses and json. */
+  readonly method: "HEAD" | "GET";
+  readonly path: string;
+  /** Host header or authority, and with TLS the name of the certificate; "" for the address. */
+  readonly host: string;
+  /** TLS: the server name and the name of the certificate, instead of `host`. */
+  readonly sni?: string;
+  /** `host` and `sni` also apply to endpoints that have a name. */
+  readonly forceHost?: boolean;
+  /** By name in lower case, sorted. */
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly secrets?: readonly SecretHeader[];
+  /** Names of endpoints that get `secrets`, without final dot. `*.` stands for one or more labels. */
+  readonly trustedHosts?: readonly string[];
+  /** Of one target: the probe has secrets, and this endpoint does not get them. */
+  readonly withholdsSecrets?: true;
+  /** Accepted status codes, inclusive ranges. */
+  readonly statuses: readonly (readonly [number, number])[];
+  /** Text that the answer must contain; "" for any answer. */
+  readonly expect: string;
+  /** TCP, TLS and UDP: octets instead of `expect`, in lower-case hex. */
+  readonly expectHex?: string;
+  /** TCP, TLS and UDP: the request in the same form, also if it was written as text. */
+  readonly sendHex?: string;
+  readonly json?: JsonCheck;
+  readonly query?: DnsQuery;
+  /** gRPC: the service that is asked about; "" for the server as a whole. */
+  readonly service: string;
+  /** TLS: whether the certificate must be right. */
+  readonly verify: boolean;
+  /** TLS: absolute path of the certificates that may sign it; "" for those of the system. */
+  readonly ca: string;
+  /** A connection is closed after so many requests; 1 opens a new one each time. */
+  readonly requestsPerConnection: number;
+  readonly intervalMs: number;
+  /** One deadline for connect and answer of each attempt. */
+  readonly timeoutMs: number;
+  /** Further attempts in the same round after a failed one. */
+  readonly retries: number;
+  /** The file of verdicts. Unlike `path`, `written` is the same on all servers of a cluster. */
+  readonly file?: { readonly path: string; readonly written: string };
+  readonly maxAgeSecs?: number;
+  /** The status without a verdict; not given: unknown. */
+  readonly otherwise?: "unknown" | "up" | "down";
+  /** The name of a program in `node.commands`, and its arguments. */
+  readonly command?: readonly string[];
+  /** Its results are reported, and have no effect on any answer. */
+  readonly observe?: boolean;
+}
+
+/** A header whose value is in a file. Only the prober reads the value. */
+export interface SecretHeader {
+  /** In lower case. */
+  readonly header: string;
+  /** Absolute path. */
+  readonly file: string;
+  /** The path as it is written. Unlike `file` it is the same on all servers of a cluster. */
+  readonly written: string;
+  /** The file has a bearer token, and not the whole value. */
+  readonly isToken?: true;
+}
+
+export type JsonScalar = string | number | boolean | null;
+
+/** A field of a JSON body. It must exist, and meet all conditions that are given. */
+export interface JsonCheck {
+  readonly path: string;
+  readonly oneOf?: readonly JsonScalar[];
+  readonly min?: number;
+  readonly max?: number;
+}
+
+/** What a DNS probe asks, and the answer that it accepts. */
+export interface DnsQuery {
+  /** Absolute, in lower case. */
+  readonly name: string;
+  /** Mnemonics, as are the codes. */
+  readonly type: string;
+  readonly rcodes: readonly string[];
+  /** Records that the answer must all have, as `rdataToText` prints them. */
+  readonly data: readonly string[];
+  readonly recurse: boolean;
+  readonly tcp: boolean;
+}
+
+/** Settings of one endpoint. They replace those of each probe that has them; headers are added. */
+export type EndpointProbe = Partial<
+  Pick<ProbeSettings, "host" | "sni" | "path" | "headers" | "statuses">
+>;
+
+/** Which probes a pool or an endpoint has. */
+export interface ProbeChoice {
+  /** Ids. Those of an endpoint replace those of its pool. */
+  readonly probes?: readonly string[];
+  /** So many of them must be up; not given: all. */
+  readonly probesUpMin?: number;
+}
+
+/** The probes of an endpoint. The number of a pool is about the list of the pool only. */
+export function probeChoiceOf(
+  pool: ProbeChoice,
+  endpoint: ProbeChoice,
+): { readonly probes: readonly string[]; readonly probesUpMin: number | undefined } {
+  const { probes, probesUpMin } = endpoint;
+  if (probes !== undefined) return { probes, probesUpMin };
+  return { probes: pool.probes ?? [], probesUpMin: probesUpMin ?? pool.probesUpMin };
+}

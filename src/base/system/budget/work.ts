@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs work whose size an input decides: it waits for memory, is on record while it runs, and is refused if it does
+ * not fit or has ended the server twice (docs/internals/decisions/0046-memory-budget.md).
+ *
+ * Estimates only decide the order, and refuse early what is too large. The main thread measures, and stops the
+ * work that an estimate has missed (src/app/server/memory-guard.ts).
+ */
+
+import {
+  admit,
+  awaitCollection,
+  type Demand,
+  LARGE_NEED,
+  measureUnreserved,
+  release,
+  reserve,
+} from "./admission.ts";
+import { COMPARISON_NEED } from "./estimates.ts";
+import { findLedger, type Ledger, type Setback, SlotState, type WorkName } from "./ledger.ts";
+import { createRefusal, createShortage, findRefusal, measureRoom, SMALL_NEED } from "./room.ts";
+import { findSetback, forgetSetback, SET_ASIDE_ENDS, saveSetback } from "./setbacks.ts";
+import { onSignal } from "./signals.ts";
+
+export interface WorkOrder extends Demand {
+  /** Work without a name is not on record, unless it gets one later. */
+  readonly name?: WorkName | undefined;
+}
+
+/** What stoppable work can do while it runs. */
+export interface RunningWork {
+  /** Aborted by the signal of the order, and when memory runs out. */
+  readonly signal: AbortSignal;
+  /** Puts it on record under this name. */
+  rename(name: WorkName): void;
+  /** Throws if work of this name may not run now. */
+  check(name: WorkName): void;
+  /** Raises its need to so many octets in total. Throws if they do not fit. */
+  grow(need: number): void;
+}
+
+/** How long a client waits for its turn. Milliseconds. */
+export const REQUEST_WAIT_MS = 60_000;
+
+/** Characters of a subject on record; a slot has no room for more. */
+const SUBJECT_LENGTH_MAX = 255;
+/** A need on record is a lower bound, so the work is tried again only with that much more room. */
+const RETRY_MARGIN = 1.1;
+
+/**
+ * The order for a job that a request waits for, and that changes nothing. Each is asked for anew, so its input never
+ * counts as the same.
+ */
+export function orderComparison(subject: string): WorkOrder {
+  const name = { kind: "", subject, input: String(Date.now()) };
+  return { name, stage: "job", need: COMPARISON_NEED, waitMsMax: REQUEST_WAIT_MS };
+}
+
+/** The order for a change of a zone by a request. Its need stands for its input. */
+export function orderChange(apex: string, need: number): WorkOrder {
+  const name =
+    need < LARGE_NEED ? undefined : { kind: "a change of", subject: apex, input: String(need) };
+  return { name, stage: "change", need, waitMsMax: REQUEST_WAIT_MS };
+}
+
+/** For work that cannot be stopped. Resolves with the function that ends it, or rejects with a refusal. */
+export async function beginWork(order: WorkOrder): Promise<() => void> {
+  const ledger = findLedger();
+  if (ledger === null) return () => {};
+
+  const attempt = new Attempt(ledger, order);
+  await attempt.begin();
+  return () => attempt.end();
+}
+
+/** The same around `work`. */
+export async function withWork<T>(order: WorkOrder, work: () => Promise<T>): Promise<T> {
+  const end = await beginWork(order);
+  return work().finally(end);
+}
+
+/**
+ * For work that ends at its signal, and can begin again. After a lack of memory it gets a second attempt by itself,
+ * since other work or garbage may have been the cause. Rejects with a refusal, or with the error of `work`.
+ */
+export async function runStoppable<T>(
+  order: WorkOrder,
+  work: (running: RunningWork) => Promise<T>,
+): Promise<T> {
+  const ledger = findLedger();
+  if (ledger === null)
+    return work({
+      signal: order.signal ?? new AbortController().signal,
+      rename() {},
+      check() {},
+      grow() {},
+    });
+
+  const first = new Attempt(ledger, { needMin: 0, ...order });
+  try {
+    return await first.run(work);
+  } catch (error) {
+    if (!first.deservesAnother(error)) throw first.remember(error);
+  }
+
+  await awaitCollection();
+  const need = Math.max(order.need, first.need);
+  const second = new Attempt(ledger, { needMin: 0, ...order, need, runsAlone: true });
+  return second.run(work).catch((error) => Promise.reject(second.remember(error)));
+}
+
+class Attempt implements RunningWork {
+  readonly #ledger: Ledger;
+  readonly #order: WorkOrder;
+  readonly #stop = new AbortController();
+  readonly signal: AbortSignal;
+  need: number;
+  #slot: number | null = null;
+  #name: WorkName | null = null;
+  #roomAtStart = 0;
+  #runsAlone: boolean;
+  #hasBegun = false;
+  /** A setback has refused it, which therefore stays as it is. */
+  #isRepetition = false;
+
+  constructor(ledger: Ledger, order: WorkOrder) {
+    this.#ledger = ledger;
+    this.#order = order;
+    this.#runsAlone = order.runsAlone === true;
+    this.need = order.need;
+    const { signal } = this.#stop;
+    this.signal = order.signal === undefined ? signal : AbortSignal.any([signal, order.signal]);
+  }
+
+  async begin(): Promise<void> {
+    const name = this.#order.name && shorten(this.#order.name);
+    const setback = name === undefined ? null : this.#refuseRepetition(name);
+    this.#runsAlone ||= (setback?.ends ?? 0) > 0;
+
+    this.#slot = await admit(this.#ledger, { ...this.#order, runsAlone: this.#runsAlone });
+    this.#roomAtStart = measureRoom();
+    this.#hasBegun = true;
+    if (name !== undefined) this.rename(name);
+  }
+
+  async run<T>(work: (running: RunningWork) => Promise<T>): Promise<T> {
+    await this.begin();
+    const stop = (): void => this.#stop.abort(createShortage(0, 0));
+    const removeListener = onSignal("stop", stop);
+
+    try {
+      return await work(this);
+    } catch (error) {
+      throw this.#explain(error);
+    } finally {
+      removeListener();
+      this.end();
+    }
+  }
+
+  end(): void {
+    if (this.#name !== null && !this.#isRepetition) forgetSetback(this.#ledger, this.#name);
+    release(this.#ledger, this.#slot);
+    this.#slot = null;
+  }
+
+  rename(name: WorkName): void {
+    this.#name = shorten(name);
+    if (this.#slot !== null) this.#ledger.setEntry(this.#slot, SlotState.RUNNING, this.#name);
+  }
+
+  check(name: WorkName): void {
+    const isSuspect = (this.#refuseRepetition(shorten(name))?.ends ?? 0) > 0;
+    if (isSuspect && !this.#runsAlone)
+      throw createRefusal({ kind: "busy" }, "it must run by itself");
+  }
+
+  grow(need: number): void {
+    if (need < this.need + SMALL_NEED) return;
+
+    const { stage } = this.#order;
+    const taken = Math.max(0, this.#roomAtStart - measureRoom());
+    const room = this.#runsAlone
+      ? measureRoom()
+      : measureUnreserved(this.#ledger, stage, this.#slot);
+    this.need = need;
+    if (need >= LARGE_NEED && need - taken > room) throw createShortage(need - taken, room);
+
+    if (this.#slot !== null) return void this.#ledger.setSize(this.#slot, "need", need);
+    this.#slot = reserve(this.#ledger, stage, need);
+    if (this.#name !== null) this.rename(this.#name);
+  }
+
+  deservesAnother(error: unknown): boolean {
+    const refusal = findRefusal(error);
+    if (!this.#hasBegun || this.#isRepetition || refusal === null) return false;
+    return refusal.kind !== "shortage" || refusal.need < this.#ledger.readFigure("limit");
+  }
+
+  /** Saves a shortage, so that the same input is not tried again with the same memory. Returns the error. */
+  remember(error: unknown): unknown {
+    const refusal = findRefusal(error);
+    if (refusal?.kind !== "shortage" || this.#name === null || this.#isRepetition) return error;
+
+    const limit = this.#ledger.readFigure("limit");
+    saveSetback(this.#ledger, { ...this.#name, ends: 0, need: refusal.need, limit });
+    return error;
+  }
+
+  /** A shortage within the work knows only what was missing then. This one has the need of the whole work. */
+  #explain(error: unknown): unknown {
+    const room = this.#roomAtStart;
+    if (this.#stop.signal.aborted) return createShortage(room, room);
+
+    const refusal = findRefusal(error);
+    if (refusal?.kind !== "shortage" || this.#isRepetition) return error;
+    return createShortage(room + refusal.need - refusal.room, room);
+  }
+
+  /** Throws if a setback forbids the work. Otherwise returns the setback, if there is one. */
+  #refuseRepetition(name: WorkName): Setback | null {
+    const setback = findSetback(this.#ledger, name);
+    if (setback === null) return null;
+
+    const room = Math.max(0, this.#roomAtStart, measureRoom());
+    this.#isRepetition = setback.ends >= SET_ASIDE_ENDS || RETRY_MARGIN * setback.need > room;
+    if (!this.#isRepetition) return setback;
+    if (setback.ends < SET_ASIDE_ENDS) throw createShortage(setback.need, room);
+
+    throw createRefusal(
+      { kind: "set-aside" },
+      "it is set aside, because it was running at two failures of the server; change its input, or run `azimuth reload` to try it again",
+    );
+  }
+}
+
+function shorten({ kind, subject, input }: WorkName): WorkName {
+  return { kind, subject: subject.slice(0, SUBJECT_LENGTH_MAX), input };
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes a file that a client sends to disk, part by part, and compares its digest.
+ *
+ * Invariant
+ *   R1  A client that stops sending, sends too slowly, or sends without end is given up.
+ */
+import { createHash } from "node:crypto";
+import { open } from "node:fs/promises";
+import { dirname } from "node:path";
+import { reasonOf } from "../common/reason.ts";
+import { FILE_SIZE_MAX } from "./file.ts";
+import { makeFolder } from "./folder.ts";
+
+export interface ReceiveLimits {
+  readonly sizeMax: number;
+  /** Between two parts, and for the whole file. */
+  readonly idleMs: number;
+  readonly wholeMs: number;
+}
+
+const LIMITS: ReceiveLimits = { sizeMax: FILE_SIZE_MAX, idleMs: 30_000, wholeMs: 1_800_000 };
+
+/** Null, or why it is not as it was sent. The caller removes the file. Never rejects. */
+export async function receiveFile(
+  content: AsyncIterable<Uint8Array>,
+  file: string,
+  sha256: string,
+  limits: ReceiveLimits = LIMITS,
+): Promise<string | null> {
+  try {
+    makeFolder(dirname(file), 0o700);
+    const handle = await open(file, "w", 0o600);
+    try {
+      const sum = createHash("sha256");
+      for await (const part of limited(content, limits)) {
+        sum.update(part);
+        await handle.writeFile(part);
+      }
+      const found = sum.digest("hex");
+      return found === sha256 ? null : `the received data has the SHA-256 digest ${found}`;
+    } finally {
+      await handle.close();
+    }
+  } catch (error) {
+    return reasonOf(error);
+  }
+}
+
+/** R1. The rest is not read, but the connection stays open for a reply. */
+async function* limited(
+  content: AsyncIterable<Uint8Array>,
+  { sizeMax, idleMs, wholeMs }: ReceiveLimits,
+): AsyncGenerator<Uint8Array> {
+  const parts = content[Symbol.asyncIterator]();
+  const endAt = performance.now() + wholeMs;
+  let size = 0;
+  for (;;) {
+    const part = await inTime(parts.next(), Math.min(idleMs, endAt - performance.now()));
+    if (part.done === true) return;
+    size += part.value.length;
+    if (size > sizeMax) throw new Error(`it has more than ${sizeMax} bytes`);
+    yield part.value;
+  }
+}
+
+async function inTime<T>(wanted: Promise<T>, ms: number): Promise<T> {
+  const late = Promise.withResolvers<never>();
+  const timer = setTimeout(
+    () => late.reject(new Error("the rest of the file did not arrive in time")),
+    ms,
+  );
+  try {
+    return await Promise.race([wanted, late.promise]);
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Repairs the zone files that providers export. Lines keep their numbers, so that an error names the line
+ * that the person sees. New records come after them.
+ */
+import { ZONE_FILE } from "../../base/common/new-zone.ts";
+import { cli53Records, isOfCli53 } from "./cli53.ts";
+import { type Entry, lacksDot, readEntries, splitRecord } from "./entries.ts";
+import { PROVIDERS, type Repair, USUAL_REPAIRS, type Zone } from "./providers.ts";
+import {
+  absolute,
+  type PlainRecord,
+  type PlainRecords,
+  type RecordNote,
+  recordText,
+} from "./records.ts";
+
+export interface Repaired extends PlainRecords {
+  readonly format: string;
+  readonly lines: readonly string[];
+}
+
+export function* repairZoneFile(text: string, apex: string): Generator<void, Repaired> {
+  const { lines, notes } = withoutTitle(text);
+  const all = yield* readEntries(lines, apex);
+  const entries = all.filter(({ type }) => type !== "$ORIGIN");
+  for (const { type, line, data, origin } of all) {
+    if (type !== "$ORIGIN" || !lacksDot(data, origin, apex)) continue;
+    lines[line] = `$ORIGIN ${apex}`;
+    notes.push({
+      reason: "Repaired, because the name of the zone lacks its final dot",
+      record: `$ORIGIN ${data}`,
+    });
+  }
+  const soa = entries.find(({ type }) => type === "SOA")?.data ?? "";
+  const provider = PROVIDERS.find(({ inSoa, inText }) => inSoa.test(soa) || inText?.test(text));
+  const routed = entries.some(isOfCli53) ? cli53Records(entries) : null;
+  yield;
+  const zone = { apex, types: typesByName(entries) };
+  const repairs = [...USUAL_REPAIRS, ...(provider?.repairs ?? [])];
+  const replaced = new Set(routed?.replaced);
+  // A line without an owner has that of the line before, which may be gone.
+  let isOwnerGone = false;
+  for (const entry of entries) {
+    if (entry.line % 256 === 0) yield;
+    let next = replaced.has(entry) ? null : repaired(entry, repairs, zone, notes);
+    if (next?.owner === "" && isOwnerGone) next = { ...next, owner: next.name };
+    isOwnerGone = next === null;
+    if (next !== entry) lines[entry.line] = next ? lineOfEntry(next) : "";
+  }
+  const hidden = commentedRecords(lines, zone, provider?.name === "DNSimple");
+  if (provider?.note) notes.push({ reason: provider.note });
+  if (/^; <<>> DiG .*AXFR/im.test(text) && entries.filter(isSoa).length < 2)
+    notes.push({ reason: "This output of dig is truncated, so records may be missing" });
+  return {
+    format: routed ? "Route 53 (cli53)" : (provider?.name ?? ZONE_FILE),
+    lines,
+    records: [...(routed?.records ?? []), ...hidden.records],
+    notes: [...notes, ...(routed?.notes ?? []), ...hidden.notes],
+  };
+}
+
+function typesByName(entries: readonly Entry[]): Zone["types"] {
+  const types = new Map<string, Set<string>>();
+  for (const { name, type } of entries) types.set(name, (types.get(name) ?? new Set()).add(type));
+  return types;
+}
+
+const isSoa = ({ type }: Entry): boolean => type === "SOA";
+
+const lineOfEntry = ({ owner, words, type, data }: Entry): string =>
+  [owner, ...words, type, data].join(" ");
+
+/** Null if it is left out. */
+function repaired(given: Entry, repairs: readonly Repair[], zone: Zone, notes: RecordNote[]) {
+  let entry = given;
+  for (const { applies, change, reason } of repairs) {
+    if (!applies(entry, zone)) continue;
+    notes.push({ reason, record: recordText({ ...given, name: given.owner || given.name }) });
+    if (change === null) return null;
+    entry = { ...entry, ...change(entry) };
+  }
+  return entry;
+}
+
+/** A line with a type, a TTL or an address may be a record, if a faulty one, and must not get lost. */
+const LIKE_A_RECORD =
+  /^\$|\s(IN|A|AAAA|ALIAS|CAA|[CD]NAME|MX|NS|PTR|SOA|SPF|SRV|TXT|TYPE\d+)\s|"|\($|^\S*\s+(\S+\s+)?\d[\dsmhdw]*\s|\d\.\d+\.\d+\.\d|::/i;
+
+/** Text above the first record or directive becomes empty lines. */
+function withoutTitle(text: string): { lines: string[]; notes: RecordNote[] } {
+  const lines = text.split("\n");
+  const notes: RecordNote[] = [];
+  if (!/^\$(ORIGIN|TTL)\s|\sSOA\s/im.test(text)) return { lines, notes };
+  for (const [i, line] of lines.entries()) {
+    if (/^\s*(;|$)/.test(line)) continue;
+    if (!/^\s*(#|\/\/)/.test(line) && LIKE_A_RECORD.test(line)) break;
+    notes.push({ reason: "The text above the first record is left out", record: line.trim() });
+    lines[i] = "";
+  }
+  return { lines, notes };
+}
+
+/** DNSimple writes its own types as comments. In other files somebody may have turned them off. */
+function commentedRecords(lines: readonly string[], zone: Zone, isDnsimple: boolean): PlainRecords {
+  const records: PlainRecord[] = [];
+  const notes: RecordNote[] = [];
+  for (const line of lines) {
+    if (!/^; ?\S+\.[ \t]+\d+[ \t]+IN[ \t]+(ALIAS|URL|POOL)[ \t]+\S/.test(line)) continue;
+    const { owner, words, type, data } = splitRecord(line.slice(1).trim())!;
+    const record = { name: owner.toLowerCase(), type, ttl: Number(words[0]), data };
+    const hasAddress = ["A", "AAAA", "ALIAS", "CNAME"].some((one) =>
+      zone.types.get(record.name)?.has(one),
+    );
+    const note = (reason: string) => notes.push({ reason, record: recordText(record) });
+    if (!isDnsimple) {
+      if (!hasAddress)
+        note(
+          "Left out, because the file has them only as comments. These names now have no address",
+        );
+    } else if (type !== "ALIAS") note("Left out, because their type is a service of DNSimple");
+    else if (hasAddress) note("Left out, because an ALIAS cannot coexist with addresses");
+    else {
+      note("DNSimple writes ALIAS records as comments. They are imported");
+      records.push({ ...record, data: absolute(data) });
+    }
+  }
+  return { records, notes };
+}

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Differences at the end of a master file, so that a secondary saves a change without writing the
+ * whole zone. Each has all records of the owners that it changes:
+ *
+ *   ;;IXFR-difference at 8123456 from 5 to 6      its offset in the file, and the serials
+ *   ;= www.example.org.                           the earlier records of this owner are void
+ *   ;+ www.example.org. 300 IN A 192.0.2.1
+ *   ;;end 9f86d081884c7d65                        checksum of the lines above
+ *
+ * They are comments, so a program that does not know them reads a version that once was the zone.
+ *
+ * Invariants
+ *   A1  A difference counts as a whole or not at all. What an interrupted writer has left is ignored.
+ *   A2  Differences are never applied to another text than theirs, nor with a gap: the file is refused.
+ */
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { hexText } from "../protocol/fields-code.ts";
+import { Type } from "../protocol/iana.ts";
+import { nameFromText, nameToText } from "../protocol/names.ts";
+import { linesOf } from "./master.ts";
+import { findRRset, indexZone, type MakeBuffer, type ZoneIndex } from "./owner-index.ts";
+import { type RRset, recordLine, recordOwnerAt, recordOwnerSize, recordRdata } from "./records.ts";
+import { scanZone } from "./scan.ts";
+import { soaSerial } from "./serial.ts";
+import { RECORD_OWNER, RECORD_RDATA, RECORD_WORDS, type ZoneValue } from "./value.ts";
+
+/** The first octets of a difference. */
+export const DIFFERENCE_MARK = ";;IXFR-difference at ";
+/** A smaller file has no differences: it is written and compiled within some milliseconds. Octets. */
+export const APPENDABLE_SIZE_MIN = 64 * 1024;
+
+const HEAD = /^;;IXFR-difference at (\d+) from (\d+) to (\d+)\r?$/;
+/** Or an empty line. A power cut may leave zeros. */
+const COMMENT = /^\s*(?:[;\0]|$)/;
+const END_MARK = ";;end ";
+const CHECKSUM_SIZE = 8;
+
+/** A hash of at least 8 octets. */
+type Checksum = (octets: Uint8Array) => Uint8Array;
+
+export interface Difference {
+  /** Serials. */
+  readonly from: number;
+  readonly to: number;
+  readonly changes: readonly { readonly owner: Uint8Array; readonly after: readonly RRset[] }[];
+}
+
+/** The text of a difference for a file of `at` octets. */
+export function differenceText(
+  { from, to, changes }: Difference,
+  at: number,
+  checksum: Checksum,
+): Uint8Array {
+  let text = `${DIFFERENCE_MARK}${at} from ${from} to ${to}\n`;
+  for (const { owner, after } of changes) {
+    const lines = after.map(linesOf).join("");
+    text += `;= ${nameToText(owner)}\n${lines.replace(/^(?=.)/gm, ";+ ")}`;
+  }
+  return new TextEncoder().encode(`${text}${endLine(text, checksum)}\n`);
+}
+
+function endLine(text: string, checksum: Checksum): string {
+  return END_MARK + hexText(checksum(new TextEncoder().encode(text)), 0, CHECKSUM_SIZE);
+}
+
+/** A zone that was scanned from a whole text. */
+export interface ScannedZone {
+  readonly zone: ZoneValue;
+  readonly index: ZoneIndex;
+  readonly faults: readonly Fault[];
+}
+
+/** The zone after the differences of its text, the first of which is at `at`. */
+export function withDifferences(
+  scanned: ScannedZone,
+  { text, at }: { readonly text: Uint8Array; readonly at: number },
+  checksum: Checksum,
+  make: MakeBuffer | null = null,
+): ScannedZone {
+  const { zone, index } = scanned;
+  const { apex, files } = zone;
+  const [file = ""] = files;
+  const soa = findRRset(zone, index, index.find(apex, 0, apex.length), Type.SOA);
+  if (soa < 0) return scanned;
+  const lines = new TextDecoder().decode(text.slice(at)).split("\n");
+  const serial = soaSerial(recordRdata(zone, index.order[soa]!));
+  const count = soundLines(lines, { at, serial }, checksum);
+  // A secondary writes nothing but records in front of the differences.
+  const firstLine = recordLine(zone, zone.recordCount - 1) + 1;
+  if (typeof count === "string") {
+    const wrong = fault("ZONE_DIFFERENCES", { file, line: firstLine, column: 1 }, count);
+    return { ...scanned, faults: [...scanned.faults, wrong] };
+  }
+  const { owners, records } = latestRecords(lines.slice(0, count));
+  const added = scanZone(new TextEncoder().encode(records), { apex, file, firstLine });
+  const value = replaceOwners(scanned, owners, added.value, make);
+  const faults = [...scanned.faults, ...added.faults];
+  return { zone: value, index: indexZone(value, make), faults };
+}
+
+/** How many lines belong to differences that count; or why none may (A2). */
+function soundLines(
+  lines: readonly string[],
+  start: { readonly at: number; readonly serial: number },
+  checksum: Checksum,
+): number | string {
+  let { at, serial } = start;
+  let [count, head, headAt] = [0, 0, at];
+  for (const [i, line] of lines.entries()) {
+    // A record that was added here would be void if a difference has its owner.
+    if (!COMMENT.test(line)) return EDITED;
+    if (line.startsWith(DIFFERENCE_MARK)) [head, headAt] = [i, at];
+    at += line.length + 1;
+    // The last one has no line end.
+    if (!line.startsWith(END_MARK) || i === lines.length - 1) continue;
+    const [, offset, from, to] = (HEAD.exec(lines[head]!) ?? []).map(Number);
+    if (offset !== headAt && head === 0) return EDITED;
+    // Two servers have appended at once, as during an upgrade: the first one counts.
+    if (offset !== headAt) continue;
+    if (line !== endLine(`${lines.slice(head, i).join("\n")}\n`, checksum)) continue;
+    if (head !== count) return `the difference from serial ${serial} is damaged`;
+    if (from !== serial) return EDITED;
+    [count, serial] = [i + 1, to!];
+  }
+  return count;
+}
+
+const EDITED = "the file was edited after differences were appended to it";
+
+/** The changed owners, and the last records of each. Every record keeps its line. */
+function latestRecords(lines: readonly string[]): { owners: Uint8Array[]; records: string } {
+  const latest = new Map<string, number>();
+  for (const [i, line] of lines.entries()) if (line.startsWith(";= ")) latest.set(line, i);
+  let isLatest = false;
+  const records = lines.map((line, i) => {
+    if (line.startsWith(";+ ")) return isLatest ? `${line.slice(3)}\n` : "\n";
+    isLatest = latest.get(line) === i;
+    return "\n";
+  });
+  const owners = [...latest.keys()].flatMap((line) => nameFromText(line.slice(3)) ?? []);
+  return { owners, records: records.join("") };
+}
+
+function replaceOwners(
+  { zone, index }: ScannedZone,
+  owners: readonly Uint8Array[],
+  added: ZoneValue,
+  make: MakeBuffer | null,
+): ZoneValue {
+  const isVoid = new Uint8Array(zone.recordCount);
+  const replaced = new Set(owners.map((name) => index.find(name, 0, name.length)));
+  replaced.delete(-1);
+  for (const owner of replaced) {
+    for (let i = index.start[owner]!; i < index.start[owner + 1]!; i += 1) {
+      isVoid[index.order[i]!] = 1;
+    }
+  }
+  // The index lists the copies of a record apart.
+  for (const record of index.duplicates) {
+    const owner = index.find(
+      zone.octets,
+      recordOwnerAt(zone, record),
+      recordOwnerSize(zone, record),
+    );
+    if (replaced.has(owner)) isVoid[record] = 1;
+  }
+  const bufferOf = make ?? ((size: number) => new ArrayBuffer(size));
+  const shift = zone.octets.length;
+  const octets = new Uint8Array(bufferOf(shift + added.octets.length));
+  octets.set(zone.octets);
+  octets.set(added.octets, shift);
+  const size = (zone.recordCount + added.recordCount) * RECORD_WORDS;
+  const records = new Uint32Array(bufferOf(size * 4));
+  let end = 0;
+  for (let word = 0; word < zone.recordCount * RECORD_WORDS; word += RECORD_WORDS) {
+    if (isVoid[word / RECORD_WORDS] === 1) continue;
+    for (let i = 0; i < RECORD_WORDS; i += 1) records[end + i] = zone.records[word + i]!;
+    end += RECORD_WORDS;
+  }
+  records.set(added.records, end);
+  for (let i = 0; i < added.recordCount; i += 1, end += RECORD_WORDS) {
+    records[end + RECORD_OWNER]! += shift;
+    records[end + RECORD_RDATA]! += shift;
+  }
+  return { ...zone, octets, records: records.subarray(0, end), recordCount: end / RECORD_WORDS };
+}

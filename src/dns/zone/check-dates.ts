@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks signatures against the clock: finds RRsets without a signature that is valid now.
+ *
+ * This is for checks of a file before it is served. A server does not run it: a zone in service
+ * must not become faulty because time passes, and the server's own clock may be wrong.
+ *
+ * RFC 4034 §3.1.5: times are serial numbers of 32 bits.
+ */
+import type { Fault, FaultKey } from "../../base/common/faults.ts";
+import { timeText } from "../protocol/fields-dnssec.ts";
+import { Type, typeText } from "../protocol/iana.ts";
+import { nameToText } from "../protocol/names.ts";
+import { get32 } from "../protocol/sink.ts";
+import { createFaultList, type FaultList } from "./fault-list.ts";
+import { report } from "./findings.ts";
+import { findRRset, ownerName, rrsetEnd, type ZoneIndex } from "./owner-index.ts";
+import { coveredType, recordRdata } from "./records.ts";
+import { signaturesFrom } from "./signed.ts";
+import type { ZoneValue } from "./value.ts";
+
+/** Octets of RRSIG RDATA before the time of its end, and of its beginning. */
+const ENDS_AT = 8;
+const BEGINS_AT = 12;
+
+/** A finding for each RRset without a signature that holds at `nowSecs`, of UNIX time. */
+export function checkDates(zone: ZoneValue, index: ZoneIndex, nowSecs: number): Fault[] {
+  const c = { zone, index, ...createFaultList() };
+  for (let owner = 0; owner < index.ownerCount; owner += 1) {
+    const first = findRRset(zone, index, owner, Type.RRSIG);
+    if (first < 0) continue;
+    const end = rrsetEnd(zone, index, owner, first);
+    for (let from = first; from < end; ) {
+      const type = coveredType(zone, index.order[from]!);
+      const [, to] = signaturesFrom(zone, index.order, from, end, type);
+      checkRun(c, owner, type, from, to, nowSecs);
+      from = to;
+    }
+  }
+  return c.faults;
+}
+
+/** The signatures order[from, to) of one RRset: one that holds is enough. */
+function checkRun(
+  c: FaultList & { readonly zone: ZoneValue; readonly index: ZoneIndex },
+  owner: number,
+  type: number,
+  from: number,
+  to: number,
+  nowSecs: number,
+): void {
+  const { zone, index } = c;
+  let wrong: readonly [FaultKey, string] | null = null;
+  for (let i = from; i < to; i += 1) {
+    const rdata = recordRdata(zone, index.order[i]!);
+    const [ends, begins] = [get32(rdata, ENDS_AT), get32(rdata, BEGINS_AT)];
+    // Differences are what counts (RFC 1982).
+    if (((ends - nowSecs) | 0) < 0) wrong = ["ZONE_RRSIG_EXPIRED", `ended ${timeText(ends >>> 0)}`];
+    else if (((nowSecs - begins) | 0) < 0)
+      wrong ??= ["ZONE_RRSIG_EARLY", `begins ${timeText(begins >>> 0)}`];
+    else return;
+  }
+  if (wrong === null) return;
+  const name = nameToText(ownerName(zone, index, owner));
+  report(c, wrong[0], index.order[from]!, `the signature of ${name} ${typeText(type)} ${wrong[1]}`);
+}

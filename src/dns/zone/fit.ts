@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds records of a zone that do not fit into answers: records of an RRset beyond one TCP message,
+ * and types of a name beyond the number that a node can count. The former stay in the zone for
+ * transfers (src/serving/table/overflow.ts), if their type allows it. The others are removed.
+ *
+ * Other servers load such zones, and one RRset that is too large must not take all other names out
+ * of service. Signatures are counted for each type that they cover, as they are stored. The
+ * signatures of a truncated RRset are no longer valid.
+ *
+ * Invariants
+ *   F1  The result does not depend on the order of the text: records are taken in canonical order,
+ *       types by number.
+ *   F2  If everything fits, the zone is returned unchanged, after one check of the size of each
+ *       record.
+ */
+import type { Fault } from "../../base/common/faults.ts";
+import {
+  cutRRsetSize,
+  NAME_SIZE_MAX,
+  NODE_TYPES_MAX,
+  rrsetSizeMax,
+} from "../../base/layout/limits.ts";
+import { Type, typeText } from "../protocol/iana.ts";
+import { nameSize, nameToText } from "../protocol/names.ts";
+import { createFaultList, type FaultList } from "./fault-list.ts";
+import { report } from "./findings.ts";
+import { type MakeBuffer, withRecords, type ZoneIndex } from "./owner-index.ts";
+import { coveredType, recordOwnerAt, recordRdataSize, recordType } from "./records.ts";
+import {
+  createSteeredTypes,
+  indexSteered,
+  type Steered,
+  type SteeredTypes,
+  typesOfKind,
+} from "./steered.ts";
+import type { ZoneValue } from "./value.ts";
+
+/** Pointer, type, class, TTL, RDLENGTH. */
+const RR_FIXED_SIZE = 12;
+
+/** Types without overflow: the table stores them in another way, or fills in their hints. */
+const REMOVED_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC3, Type.SVCB, Type.HTTPS]);
+
+export interface FittingZone {
+  readonly zone: ZoneValue;
+  readonly index: ZoneIndex;
+  /** Warnings that name what was left out. */
+  readonly faults: readonly Fault[];
+}
+
+/** The zone without what does not fit. `make` gives the memory of a zone that threads share. */
+export function fitZone(
+  zone: ZoneValue,
+  index: ZoneIndex,
+  owners: Steered = [],
+  make?: MakeBuffer,
+): FittingZone {
+  let sizeMax = 0;
+  for (let i = 0; i < zone.recordCount; i += 1) {
+    sizeMax = Math.max(sizeMax, RR_FIXED_SIZE + recordRdataSize(zone, i));
+  }
+  const job: Job = { ...createFaultList(), zone, index, left: new Set() };
+  // Steering adds to the types of a name.
+  const steered = indexSteered(owners);
+  const { typesOf } = createSteeredTypes(steered);
+  const steeredMax = steered.kinds.reduce(
+    (most, kind) => Math.max(most, typesOfKind(kind).length),
+    0,
+  );
+  const countMax = Math.min(
+    NODE_TYPES_MAX - steeredMax,
+    Math.floor(rrsetSizeMax(NAME_SIZE_MAX) / sizeMax),
+  );
+  for (let owner = 0; owner < index.ownerCount; owner += 1) {
+    if (index.start[owner + 1]! - index.start[owner]! > countMax) fitOwner(job, owner, typesOf);
+  }
+  const { left, faults } = job;
+  if (left.size === 0) return { zone, index, faults };
+  return { ...withRecords(zone, (record) => !left.has(record), make), faults };
+}
+
+interface Job extends FaultList {
+  readonly zone: ZoneValue;
+  readonly index: ZoneIndex;
+  /** Records that are left out. */
+  readonly left: Set<number>;
+}
+
+function fitOwner(job: Job, owner: number, steeredAt: SteeredTypes["typesOf"]): void {
+  const { zone, index, left } = job;
+  const end = index.start[owner + 1]!;
+  const at = index.ownerAt[owner]!;
+  const size = nameSize(zone.octets, at, zone.octets.length);
+  const typesMax = NODE_TYPES_MAX - steeredAt(zone.octets.subarray(at, at + size)).length;
+  let types = 0;
+  let firstBeyond = -1;
+  for (let from = index.start[owner]!; from < end; ) {
+    const to = runEnd(job, from, end);
+    const record = index.order[from]!;
+    if (recordType(zone, record) !== Type.RRSIG) types += 1;
+    if (types <= typesMax || recordType(zone, record) === Type.RRSIG) {
+      fitRun(job, from, to, size);
+    } else {
+      if (firstBeyond < 0) firstBeyond = record;
+      for (let i = from; i < to; i += 1) left.add(index.order[i]!);
+    }
+    from = to;
+  }
+  if (firstBeyond < 0) return;
+  const detail = `${nameToText(zone.octets, at)} has ${types} types, but only ${typesMax} are served: ${typeText(recordType(zone, firstBeyond))} and higher types are left out`;
+  report(job, "ZONE_TYPES_CUT", firstBeyond, detail);
+}
+
+/** The end of the records from `from` on that are stored together. */
+function runEnd({ zone, index }: Job, from: number, end: number): number {
+  const keyOf = (i: number): number => {
+    const record = index.order[i]!;
+    const type = recordType(zone, record);
+    return type === Type.RRSIG ? 0x10000 + coveredType(zone, record) : type;
+  };
+  const key = keyOf(from);
+  let to = from + 1;
+  while (to < end && keyOf(to) === key) to += 1;
+  return to;
+}
+
+/**
+ * The records of one RRset that answers leave out; none if it fits. Records are taken as long as
+ * there is room, and a large one in the way of small ones is passed over.
+ */
+export function recordsBeyond(zone: ZoneValue, records: Uint32Array, ownerSize: number): number[] {
+  const sizeOf = (record: number): number => RR_FIXED_SIZE + recordRdataSize(zone, record);
+  const beyond: number[] = [];
+  const whole = records.reduce((sum, record) => sum + sizeOf(record), 0);
+  if (whole <= rrsetSizeMax(ownerSize)) return beyond;
+  let room = cutRRsetSize(ownerSize);
+  for (const record of records) {
+    if (sizeOf(record) <= room) room -= sizeOf(record);
+    else beyond.push(record);
+  }
+  return beyond;
+}
+
+function fitRun(job: Job, from: number, to: number, ownerSize: number): void {
+  const { zone, index, left } = job;
+  const beyond = recordsBeyond(zone, index.order.subarray(from, to), ownerSize);
+  const [first] = beyond;
+  if (first === undefined) return;
+  const type = recordType(zone, first);
+  for (const record of beyond) {
+    const fitsAlone = RR_FIXED_SIZE + recordRdataSize(zone, record) <= cutRRsetSize(ownerSize);
+    if (!fitsAlone || REMOVED_TYPES.has(type)) left.add(record);
+  }
+  const name = nameToText(zone.octets, recordOwnerAt(zone, first));
+  const detail = `${name} ${typeText(type)} has ${to - from} records, but only ${to - from - beyond.length} of them fit`;
+  report(job, "ZONE_RRSET_CUT", first, detail);
+}

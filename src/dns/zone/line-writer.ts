@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes the records of a transfer as the lines of `lineOfReceived` (master.ts), straight into octets:
+ * the strings of a million lines take longer than to compile them.
+ */
+import { type Field, ipv4, name as nameField } from "../protocol/fields.ts";
+import { isPrivateType, typeText } from "../protocol/iana.ts";
+import { nameToText } from "../protocol/names.ts";
+import { rdataRow, validRdata } from "../protocol/rdata.ts";
+import { createSink, reserve, type Sink } from "../protocol/sink.ts";
+import { lineOfReceived } from "./master.ts";
+
+type Received = Parameters<typeof lineOfReceived>[0];
+
+export interface LineWriter {
+  /** False if the RDATA is not valid for its type. */
+  write(record: Received): boolean;
+  /** Octets of all lines so far. */
+  size(): number;
+  /** Hands on the lines that wait. */
+  flush(): void;
+  /** Holds the lines that wait. A caller that appends whole lines itself calls `flushIfFull` afterwards. */
+  readonly sink: Sink;
+  flushIfFull(): void;
+}
+
+/** Octets that are gathered before they are handed on. */
+const PIECE_SIZE = 256 * 1024;
+/** More than a name takes as text, with the numbers and mnemonics beside it. */
+const FIELD_ROOM = 1100;
+const [NEWLINE, SPACE, DOT, ZERO] = [0x0a, 0x20, 0x2e, 0x30];
+
+/** 1 for the octets of a label that need no escape. */
+const IS_PLAIN = Uint8Array.from({ length: 256 }, (_, octet) =>
+  nameToText(Uint8Array.of(1, octet, 0)).length === 2 ? 1 : 0,
+);
+
+/** `onPiece` gets whole lines, in memory that is used again afterwards. */
+export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWriter {
+  const sink = createSink(new Uint8Array(1));
+  let flushed = 0;
+  const flush = (): void => {
+    if (sink.at > 0) onPiece(sink.octets.subarray(0, sink.at));
+    flushed += sink.at;
+    sink.at = 0;
+  };
+  const flushIfFull = (): void => {
+    if (sink.at >= PIECE_SIZE) flush();
+  };
+  // Neighbours mostly have the same, and octets are copied faster than characters.
+  let [lastTtl, lastType] = [-1, -1];
+  const middle = createSink(new Uint8Array(1), 64);
+  return {
+    sink,
+    flush,
+    flushIfFull,
+    size: () => flushed + sink.at,
+    write(record) {
+      const { owner, ttl, type, rdata } = record;
+      const fields = isPrivateType(type) ? undefined : rdataRow(type)?.fields;
+      const isValid = validRdata(type, rdata);
+      if (fields === undefined || !isValid) putText(sink, lineOfReceived(record));
+      else {
+        if (ttl !== lastTtl || type !== lastType) {
+          [lastTtl, lastType, middle.at] = [ttl, type, 0];
+          putText(middle, ` ${ttl} IN ${typeText(type)} `);
+        }
+        putName(sink, owner, 0);
+        putWritten(sink, middle);
+        putFields(sink, fields, rdata);
+      }
+      flushIfFull();
+      return isValid;
+    },
+  };
+}
+
+/** Valid RDATA, and the end of the line. */
+function putFields(sink: Sink, fields: readonly Field[], rdata: Uint8Array): void {
+  const start = sink.at;
+  let at = 0;
+  for (const field of fields) {
+    const size = field.size(rdata, at, rdata.length, 0);
+    const from = sink.at;
+    if (field === nameField) putName(sink, rdata, at);
+    else if (field === ipv4) putAddress(sink, rdata, at);
+    else putText(sink, field.text(rdata, at, size, 0));
+    if (sink.at > from) sink.octets[sink.at++] = SPACE;
+    at += size;
+  }
+  if (sink.at === start) sink.at += 1;
+  sink.octets[sink.at - 1] = NEWLINE;
+}
+
+/** Of ASCII. It leaves room for one more octet, as the others do. */
+function putText(sink: Sink, text: string): void {
+  reserve(sink, text.length + 1);
+  const { octets, at } = sink;
+  for (let i = 0; i < text.length; i += 1) octets[at + i] = text.charCodeAt(i);
+  sink.at = at + text.length;
+}
+
+function putWritten(sink: Sink, { octets: from, at: size }: Sink): void {
+  reserve(sink, size + 1);
+  const { octets, at } = sink;
+  for (let i = 0; i < size; i += 1) octets[at + i] = from[i]!;
+  sink.at = at + size;
+}
+
+function putName(sink: Sink, name: Uint8Array, from: number): void {
+  reserve(sink, FIELD_ROOM);
+  const { octets } = sink;
+  let { at } = sink;
+  let isPlain = name[from] === 0 ? 0 : 1;
+  for (let i = from; name[i]! > 0; ) {
+    const end = i + name[i]!;
+    for (i += 1; i <= end; i += 1) {
+      isPlain &= IS_PLAIN[name[i]!]!;
+      octets[at++] = name[i]!;
+    }
+    octets[at++] = DOT;
+  }
+  if (isPlain === 1) sink.at = at;
+  else putText(sink, nameToText(name, from));
+}
+
+function putAddress(sink: Sink, rdata: Uint8Array, from: number): void {
+  reserve(sink, FIELD_ROOM);
+  const { octets } = sink;
+  let { at } = sink;
+  for (let i = from; i < from + 4; i += 1) {
+    const value = rdata[i]!;
+    if (value >= 100) octets[at++] = ZERO + ((value / 100) | 0);
+    if (value >= 10) octets[at++] = ZERO + (((value / 10) | 0) % 10);
+    octets[at++] = ZERO + (value % 10);
+    octets[at++] = DOT;
+  }
+  sink.at = at - 1;
+}

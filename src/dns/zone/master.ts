@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes a zone as the text of a master file (RFC 1035 §5), for transfers, updates and dumps.
+ *
+ * It is text and not a format of our own, because all tools of an operator can read it, and because
+ * it is then loaded in the same way as all zones.
+ *
+ * Invariants
+ *   P1  The text reads back to the same records, whatever the octets of names and RDATA.
+ *   P2  Every line is complete: absolute owner, TTL, class and type.
+ *   P3  The SOA of the apex comes first, as RFC 5936 §2.2 requires and as tools expect it.
+ */
+import { isPrivateType, Type, typeText } from "../protocol/iana.ts";
+import { equalName, nameToText } from "../protocol/names.ts";
+import { awaitsHints, genericText, rdataToText } from "../protocol/rdata.ts";
+import type { ZoneDiff } from "./diff.ts";
+import { compareRRsets, type RRset } from "./records.ts";
+
+/** Characters of a piece, about: enough that joining and writing cost nothing beside. */
+const PIECE_SIZE = 64 * 1024;
+
+/** The text of a zone in pieces: its SOA, then all else of `rrsets`, which may name the SOA again. */
+export function* masterFile(soa: RRset, rrsets: Iterable<RRset>): Generator<string> {
+  let piece = linesOf(soa);
+  for (const rrset of rrsets) {
+    if (rrset.type === Type.SOA && equalName(rrset.owner, soa.owner)) continue;
+    piece += linesOf(rrset);
+    if (piece.length < PIECE_SIZE) continue;
+    yield piece;
+    piece = "";
+  }
+  if (piece !== "") yield piece;
+}
+
+/** One line for each record: `www.example.org. 300 IN A 192.0.2.1`. */
+export function linesOf({ owner, ttl, type, rdatas, isOpaque }: RRset): string {
+  if (isOpaque) return rdatas.map((rdata) => lineOfReceived({ owner, ttl, type, rdata })).join("");
+  const head = `${nameToText(owner)} ${ttl} IN ${typeText(type)}`;
+  let lines = "";
+  for (const rdata of rdatas) lines += `${head} ${rdataToText(type, rdata)}\n`;
+  return lines;
+}
+
+/**
+ * The line of a record as a transfer brought it. An empty hint of SVCB stays octets: as text it would be
+ * `auto`, and somebody would fill it in. Likewise type 65401 does not become an ALIAS. Other private types keep their
+ * number too, so that a release without their mnemonic can read the file.
+ */
+export function lineOfReceived(record: Omit<RRset, "rdatas"> & { rdata: Uint8Array }): string {
+  const { owner, ttl, type, rdata } = record;
+  if (isPrivateType(type))
+    return `${nameToText(owner)} ${ttl} IN TYPE${type} ${genericText(rdata)}\n`;
+  const text = awaitsHints(type, rdata) ? genericText(rdata) : rdataToText(type, rdata);
+  return `${nameToText(owner)} ${ttl} IN ${typeText(type)} ${text}\n`;
+}
+
+/** A line of a difference: what goes, or what comes. */
+export interface DiffLine {
+  readonly sign: "-" | "+";
+  /** As `linesOf` writes it, without the line end. */
+  readonly text: string;
+}
+
+/**
+ * A difference record by record, in canonical order, what goes before what comes. An RRset that has
+ * changed stands on both sides of `diff`; of it only the records that differ are given.
+ */
+export function diffLines({ removed, added }: ZoneDiff): readonly DiffLine[] {
+  const rows = (rrset: RRset): readonly string[] => linesOf(rrset).split("\n").slice(0, -1);
+  const before = new Set(removed.flatMap(rows));
+  const after = new Set(added.flatMap(rows));
+  const sides = [
+    ...removed.map((rrset) => ({ rrset, sign: "-", others: after }) as const),
+    ...added.map((rrset) => ({ rrset, sign: "+", others: before }) as const),
+  ];
+  // Stable: of equal owner and type those that go stay in front.
+  return sides
+    .sort((a, b) => compareRRsets(a.rrset, b.rrset))
+    .flatMap(({ rrset, sign, others }) =>
+      rows(rrset).flatMap((text) => (others.has(text) ? [] : [{ sign, text }])),
+    );
+}

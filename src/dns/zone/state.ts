@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The scanner's state between two entries, and the buffers for its results.
+ *
+ * It is one plain record and not a closure, because three files write to it (records, directives,
+ * generated records), and because a later scan of a changed span has to begin with the state before
+ * that span. `ScanContext` is exactly the state that one line can pass on to the next.
+ */
+import { type Fault, type FaultKey, faults } from "../../base/common/faults.ts";
+import { scratchWords } from "../../base/common/slab.ts";
+import { isSubdomain } from "../protocol/names.ts";
+import { createSink, type Sink } from "../protocol/sink.ts";
+import { placeInEntry, type Tokeniser } from "../protocol/tokens.ts";
+import { addToList, createFaultList, type FaultList, hasRoom } from "./fault-list.ts";
+import { causeOf } from "./slips.ts";
+import { RECORD_WORDS } from "./value.ts";
+
+/** Files open at once, the zone file not counted; NSD has the same bound. */
+export const INCLUDE_DEPTH_MAX = 10;
+/** Files of one zone. The file index of a record has 16 bits. */
+export const FILES_MAX = 4096;
+/** Records of one zone: six words each, 1.5 GiB at most. */
+export const RECORDS_MAX = 64 * 1024 * 1024;
+/**
+ * Steps of one $GENERATE: an IPv4 /16. A slip of one digit in a range would otherwise keep a thread
+ * busy for minutes, and who means more writes more lines.
+ */
+export const GENERATE_STEPS_MAX = 65_536;
+/** Octets of names and RDATA: offsets are 32 bits, and one record more has to fit. */
+export const POOL_SIZE_MAX = 0xfff0_0000;
+
+/** What a line may take from the lines before it. */
+export interface ScanContext {
+  /** Completes relative names; case as written. */
+  readonly origin: Uint8Array;
+  /** From $TTL, or from an SOA that had none; null if not set. */
+  readonly ttlDefault: number | null;
+  /** The last TTL that was written at a record; null if there was none. */
+  readonly ttlLast: number | null;
+  /** Owner of the record before, lower case; null if there was none. */
+  readonly owner: Uint8Array | null;
+  readonly class: number;
+}
+
+/** A file that $INCLUDE asked for; `name` is what faults call it and what is asked from next. */
+export interface IncludedFile {
+  readonly name: string;
+  readonly octets: Uint8Array;
+}
+
+export interface ScanOptions {
+  /** The zone's name, absolute, in wire form. Becomes the first origin. */
+  readonly apex: Uint8Array;
+  /** What faults call the zone file. */
+  readonly file: string;
+  /** Reads the file that $INCLUDE names in `fromFile`. Without it $INCLUDE is a fault. */
+  readonly open?: (path: string, fromFile: string) => IncludedFile | Uint8Array | Fault;
+  /** State to begin with instead of the beginning of a file. */
+  readonly context?: ScanContext;
+  /** Line number of the first line; 1 unless given. */
+  readonly firstLine?: number;
+  /** Size of the text if it is known: saves growing. */
+  readonly sizeHint?: number;
+  /** Lowers RECORDS_MAX. */
+  readonly recordsMax?: number;
+  /** Octets that names, data and records may take while they are read; POOL_SIZE_MAX unless given. */
+  readonly sizeMax?: number;
+  /** Called whenever the records have grown by some mebibytes. It may throw to end the scan. */
+  readonly onGrowth?: (scanned: { readonly records: number; readonly octets: number }) => void;
+  /** Memory to begin with instead of own one, of zeros. What does not fit moves to own memory. */
+  readonly memory?: ScanMemory;
+}
+
+/** Where a scanner puts octets and records, if the caller provides the memory. */
+export interface ScanMemory {
+  readonly octets: Uint8Array;
+  readonly records: Uint32Array;
+}
+
+/** No owner yet. */
+export const OWNER_NONE = -1;
+/** The owner was refused with a fault: records that would inherit it are skipped. */
+export const OWNER_REFUSED = -2;
+/** The owner lies outside of the zone, which was reported: its records are left out. */
+export const OWNER_OUTSIDE = -3;
+
+export interface ScanState extends FaultList {
+  readonly options: ScanOptions;
+  readonly apex: Uint8Array;
+  /** The pool; its `origin` is the origin in force. */
+  readonly sink: Sink;
+  /** The origin is at or below the apex, so that relative owners need no look. */
+  originInside: boolean;
+  ttlDefault: number;
+  ttlLast: number;
+  /** A guessed TTL was already reported. */
+  ttlWarned: boolean;
+  ownerAt: number;
+  ownerSize: number;
+  class: number;
+  records: Uint32Array;
+  recordCount: number;
+  readonly recordsMax: number;
+  readonly sizeMax: number;
+  /** Up to this size, records are added without a call of `mayGrow`. */
+  sizeAllowed: number;
+  readonly files: string[];
+  /** Index in `files` of the file at hand. */
+  file: number;
+  /** $INCLUDE depth. */
+  depth: number;
+  /** A limit was reached: nothing more is read. */
+  stopped: boolean;
+}
+
+/**
+ * Octets to scan a small text into. Room for the longest RDATA is needed behind every record, and
+ * making that for each of thousands of small zones took longer than reading them.
+ */
+const SPARE_SIZE = 256 * 1024;
+let spare: Uint8Array | null = null;
+
+function borrowOctets(hint: number): Uint8Array {
+  if (hint > SPARE_SIZE / 4) return new Uint8Array(128 * 1024 + hint);
+  const octets = spare ?? new Uint8Array(SPARE_SIZE);
+  spare = null;
+  return octets;
+}
+
+/** The octets that were scanned. Those of a small zone are a copy, and the room is free again. */
+export function takeOctets({ sink, options }: ScanState): Uint8Array {
+  const octets = sink.octets.subarray(0, sink.at);
+  if (options.memory !== undefined || sink.octets.length !== SPARE_SIZE) return octets;
+  spare = sink.octets;
+  return octets.slice();
+}
+
+export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
+  const hint = options.sizeHint ?? 0;
+  const context = options.context;
+  const { memory } = options;
+  const origin = context?.origin ?? options.apex;
+  const sink = createSink(origin, 0);
+  sink.octets = memory?.octets ?? borrowOctets(hint);
+  const state: ScanState = {
+    options,
+    apex,
+    sink,
+    originInside: isSubdomain(sink.origin, apex),
+    ttlDefault: context?.ttlDefault ?? -1,
+    ttlLast: context?.ttlLast ?? -1,
+    ttlWarned: false,
+    ownerAt: OWNER_NONE,
+    ownerSize: 0,
+    class: context?.class ?? 1,
+    records: memory?.records ?? scratchWords(RECORD_WORDS * (16 + (hint >>> 5))),
+    recordCount: 0,
+    recordsMax: Math.min(options.recordsMax ?? RECORDS_MAX, RECORDS_MAX),
+    sizeMax: Math.min(options.sizeMax ?? POOL_SIZE_MAX, POOL_SIZE_MAX),
+    sizeAllowed: 0,
+    files: [options.file],
+    ...createFaultList(),
+    file: 0,
+    depth: 0,
+    stopped: false,
+  };
+  if (context?.owner) {
+    sink.octets.set(context.owner, 0);
+    sink.at = context.owner.length;
+    state.ownerAt = 0;
+    state.ownerSize = context.owner.length;
+  }
+  return state;
+}
+
+/** Octets that the zone takes so far, with `more` records that have at least a name's end each. */
+export function sizeWith(s: ScanState, more: number): number {
+  return s.sink.at + (s.recordCount + more) * RECORD_WORDS * 4 + more;
+}
+
+/** Octets between two calls of `onGrowth`. */
+const GROWTH_STEP = 2 * 1024 * 1024;
+
+/** Whether there is room for one more record. */
+export function mayGrow(s: ScanState): boolean {
+  const size = sizeWith(s, 1);
+  if (size > s.sizeMax) return false;
+
+  if (size > GROWTH_STEP) s.options.onGrowth?.({ records: s.recordCount, octets: s.sink.at });
+  s.sizeAllowed = Math.min(s.sizeMax, size + GROWTH_STEP);
+  return true;
+}
+
+/** Reports that the zone is too large, and reads no more of it. */
+export function stopTooLarge(s: ScanState, t: Tokeniser): void {
+  const mib = Math.floor(s.sizeMax / 2 ** 20);
+  const detail =
+    s.recordCount >= s.recordsMax
+      ? `the zone has more than ${s.recordCount} records`
+      : `its records need more than the ${mib} MiB that one zone may use: raise node.limits.tableMiB`;
+  addFault(s, t, "ZONE_TOO_LARGE", 0, detail);
+  s.stopped = true;
+}
+
+/** What the next line would inherit. */
+export function contextOf(s: ScanState): ScanContext {
+  return {
+    origin: s.sink.origin,
+    ttlDefault: s.ttlDefault < 0 ? null : s.ttlDefault,
+    ttlLast: s.ttlLast < 0 ? null : s.ttlLast,
+    owner: s.ownerAt < 0 ? null : s.sink.octets.slice(s.ownerAt, s.ownerAt + s.ownerSize),
+    class: s.class,
+  };
+}
+
+/** Changes the origin. */
+export function setOrigin(s: ScanState, origin: Uint8Array): void {
+  s.sink.origin = origin;
+  s.originInside = isSubdomain(origin, s.apex);
+}
+
+/** Adds a fault at a place of the file at hand, if there is room for it. */
+export function addFaultAt(
+  s: ScanState,
+  key: FaultKey,
+  line: number,
+  column: number,
+  detail: string,
+): void {
+  addToList(s, key, { file: s.files[s.file]!, line, column }, detail);
+}
+
+/** Adds a fault at token `index` of the entry at hand, or behind the last token. */
+export function addFault(
+  s: ScanState,
+  t: Tokeniser,
+  key: FaultKey,
+  index: number,
+  detail: string,
+): void {
+  if (!hasRoom(s, key)) return;
+  const { list } = t;
+  let at = t.start;
+  if (index < list.count) at = list.start[index]! - (list.flags[index]! & 1);
+  else if (list.count > 0) at = list.end[list.count - 1]!;
+  const { line, column } = placeInEntry(t, at);
+  const cause = faults[key].severity === "error" ? causeOf(list) : "";
+  addFaultAt(s, key, line, column, `${detail}${cause}`);
+}

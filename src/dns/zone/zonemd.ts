@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The digest of a zone for its ZONEMD record, by the scheme SIMPLE (RFC 8976 §3.3), and its verification (§4).
+ *
+ * Neither a zone value nor the table has its records in canonical order. So each record is written into one
+ * buffer, in a form whose order by octets is canonical, and only the offsets are sorted:
+ *
+ *   key of the owner │ 0 │ type │ RDATA
+ *
+ * In the key, each label from the right ends with 0, and the octets 0 and 1 are escaped. No label begins with 0,
+ * so the records of a name come before those of its children.
+ */
+import { compareOctets, sameOctets } from "../../base/common/octets.ts";
+import { Type } from "../protocol/iana.ts";
+import { equalName, nameSize } from "../protocol/names.ts";
+import { canonicalRdata, lowersNames } from "../protocol/rdata.ts";
+import { createSink, get16, get32, reserve, type Sink } from "../protocol/sink.ts";
+import { recordOwner, recordRdata, recordTtl, recordType } from "./records.ts";
+import { soaSerial } from "./serial.ts";
+import type { ZoneValue } from "./value.ts";
+
+export const SCHEME_SIMPLE = 1;
+export const ALGORITHM_SHA384 = 1;
+/** By their numbers (RFC 8976 §5.3). */
+const HASH_NAMES: Readonly<Record<number, HashName>> = { 1: "sha384", 2: "sha512" };
+/** Serial, scheme and algorithm. */
+export const ZONEMD_HEAD_SIZE = 6;
+/** Octets that are hashed at a time. */
+const CHUNK_SIZE = 64 * 1024;
+
+type HashName = "sha384" | "sha512";
+
+export type CreateHash = (name: HashName) => {
+  update(octets: Uint8Array): unknown;
+  digest(): Uint8Array;
+};
+
+/** `owner` is in lower case. */
+export type AddRecord = (owner: Uint8Array, type: number, ttl: number, rdata: Uint8Array) => void;
+
+/** Why the zone does not match its ZONEMD; null if it does. */
+export function verifyZonemd(zone: ZoneValue, createHash: CreateHash): string | null {
+  const listRecords = (add: AddRecord): void => {
+    for (let i = 0; i < zone.recordCount; i += 1)
+      add(recordOwner(zone, i), recordType(zone, i), recordTtl(zone, i), recordRdata(zone, i));
+  };
+
+  let serial = -1;
+  const found: Uint8Array[] = [];
+  listRecords((owner, type, _ttl, rdata) => {
+    if ((type !== Type.SOA && type !== Type.ZONEMD) || !equalName(owner, zone.apex)) return;
+    if (type === Type.SOA) serial = soaSerial(rdata);
+    else if (!found.some((other) => sameOctets(other, rdata))) found.push(rdata);
+  });
+  if (found.length === 0) return "the zone has no ZONEMD";
+
+  const supported = found.filter((rdata) => rdata[4] === SCHEME_SIMPLE && rdata[5]! in HASH_NAMES);
+  if (supported.length === 0) return "no ZONEMD has the scheme SIMPLE with SHA-384 or SHA-512";
+  if (new Set(supported.map((rdata) => rdata[5])).size < supported.length)
+    return "two ZONEMD records have the same scheme and algorithm";
+
+  const current = supported.filter((rdata) => get32(rdata, 0) === serial);
+  if (current.length === 0)
+    return `the ZONEMD is for serial ${get32(supported[0]!, 0)}, but the SOA has ${serial}`;
+
+  const matches = (rdata: Uint8Array): boolean => {
+    const digest = digestZone(zone.apex, listRecords, createHash(HASH_NAMES[rdata[5]!]!));
+    return sameOctets(digest, rdata.subarray(ZONEMD_HEAD_SIZE));
+  };
+  return current.some(matches) ? null : `the records of serial ${serial} do not match the ZONEMD`;
+}
+
+/** `listRecords` may give the records in any order, some twice, and with the ZONEMD. */
+export function digestZone(
+  apex: Uint8Array,
+  listRecords: (add: AddRecord) => void,
+  hash: ReturnType<CreateHash>,
+): Uint8Array {
+  const { keys, owners, rows, count } = collectRecords(apex, listRecords);
+  const sizeOf = (i: number): number => rows[(i + 1) * ROW_SIZE]! - rows[i * ROW_SIZE]!;
+  const compare = (a: number, b: number): number =>
+    compareOctets(keys, rows[a * ROW_SIZE]!, sizeOf(a), keys, rows[b * ROW_SIZE]!, sizeOf(b));
+  const order = Uint32Array.from({ length: count }, (_, i) => i).sort(compare);
+
+  const chunk = createSink(apex);
+  const flush = (): void => {
+    hash.update(chunk.octets.subarray(0, chunk.at));
+    chunk.at = 0;
+  };
+  chunk.at = 0;
+  for (const [place, i] of order.entries()) {
+    if (place > 0 && compare(order[place - 1]!, i) === 0) continue;
+
+    const row = i * ROW_SIZE;
+    const [typeAt, ownerAt, ttl] = [rows[row + 1]!, rows[row + 2]!, rows[row + 3]!];
+    const rdata = keys.subarray(typeAt + 2, rows[row + ROW_SIZE]);
+    append(chunk, owners.subarray(ownerAt, ownerAt + nameSize(owners, ownerAt, owners.length)));
+    append(chunk, [keys[typeAt]!, keys[typeAt + 1]!, 0, 1]);
+    append(chunk, [ttl >>> 24, ttl >>> 16, ttl >>> 8, ttl, rdata.length >> 8, rdata.length]);
+    append(chunk, rdata);
+    if (chunk.at >= CHUNK_SIZE) flush();
+  }
+  flush();
+  return hash.digest();
+}
+
+/** For each record: the offsets of its key and of its type in `keys`, that of its owner in `owners`, and its TTL. */
+const ROW_SIZE = 4;
+
+function collectRecords(apex: Uint8Array, listRecords: (add: AddRecord) => void) {
+  const [keys, owners] = [createSink(apex), createSink(apex)];
+  const rows: number[] = [];
+
+  listRecords((owner, type, ttl, rdata) => {
+    // §3.3.1.1: the digest cannot cover itself, or its signatures.
+    const covered = type === Type.RRSIG ? get16(rdata, 0) : type;
+    if (covered === Type.ZONEMD && equalName(owner, apex)) return;
+
+    const keyAt = keys.at;
+    appendNameKey(keys, owner, 0);
+    append(keys, [0, type >> 8, type]);
+    rows.push(keyAt, keys.at - 2, owners.at, ttl);
+    append(keys, lowersNames(type) ? canonicalRdata(type, rdata) : rdata);
+    append(owners, owner);
+  });
+
+  const count = rows.length / ROW_SIZE;
+  rows.push(keys.at);
+  return { keys: keys.octets, owners: owners.octets, rows, count };
+}
+
+/** Of the labels from `at` on, the last one first. */
+function appendNameKey(sink: Sink, name: Uint8Array, at: number): void {
+  if (name[at] === 0) return;
+  const end = at + 1 + name[at]!;
+  appendNameKey(sink, name, end);
+
+  reserve(sink, 2 * (end - at));
+  for (let i = at + 1; i < end; i += 1) {
+    const octet = name[i]!;
+    if (octet <= 1) sink.octets[sink.at++] = 1;
+    sink.octets[sink.at++] = octet <= 1 ? octet + 1 : octet;
+  }
+  sink.octets[sink.at++] = 0;
+}
+
+/** Of a number only the low octet counts. */
+function append(sink: Sink, octets: ArrayLike<number>): void {
+  reserve(sink, octets.length);
+  sink.octets.set(octets, sink.at);
+  sink.at += octets.length;
+}

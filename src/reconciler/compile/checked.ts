@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Results of checking received zones. A check compiles the whole zone. Its result is kept until the
+ * received file replaces that of the zone, and is then served, so that no zone is compiled twice.
+ *
+ * Invariants
+ *   P1  A result is used only if the text, the settings and the version in force are still those of the
+ *       check. Otherwise the zone is compiled like any other.
+ *   P2  A result that is not used within KEEP_MS is dropped: its file has not replaced that of the zone.
+ *   P3  The records of a transfer are taken out of their job after the check. The listener of a closed
+ *       port may hold that job beyond the next collection, and an idle thread has no other.
+ */
+import { sameOctets } from "../../base/common/octets.ts";
+import { collectIfLarge } from "../../base/system/garbage.ts";
+import { valueSize } from "../../dns/zone/records.ts";
+import { trimMemory } from "../../runtime/dataplane/spare-memory.ts";
+import { verifiesZonemd } from "../../steering/resource/roles.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import type { CompiledZone } from "./batches.ts";
+import { isSameText, stampOf, type ZoneJob } from "./zone.ts";
+import type { ZoneInForce } from "./zone-source.ts";
+
+/** The file is renamed as soon as the check has passed. */
+const KEEP_MS = 10_000;
+
+export interface CheckedZones {
+  /** Keeps the result of a check; `known` of the job are the digests that it left out. */
+  keep(job: ZoneJob, result: CompiledZone): void;
+  /** The result for a zone whose file is the text that was checked; null if there is none. */
+  take(zone: Zone, inForce: () => ZoneInForce | null): CompiledZone | null;
+  has(apex: string): boolean;
+  close(): void;
+}
+
+interface Cached {
+  readonly job: ZoneJob;
+  readonly result: CompiledZone;
+  readonly timer: NodeJS.Timeout;
+}
+
+export function createCheckedZones(): CheckedZones {
+  const cache = new Map<string, Cached>();
+  const drop = (apex: string): void => {
+    clearTimeout(cache.get(apex)?.timer);
+    cache.delete(apex);
+  };
+  return {
+    keep(job, result) {
+      if (job.received !== undefined) collectIfLarge(valueSize(job.received.zone), trimMemory);
+      job.received = undefined;
+      drop(job.apex);
+      if (result.built === null || job.octets !== undefined) return;
+      const timer = setTimeout(() => drop(job.apex), KEEP_MS);
+      timer.unref();
+      cache.set(job.apex, { job, result, timer });
+    },
+    take(zone, inForce) {
+      const one = cache.get(zone.apex);
+      if (one === undefined) return null;
+      const [first, ...others] = one.result.files;
+      const stamp = stampOf(zone.file);
+      const isMeant =
+        isSameText(first?.stamp ?? "", stamp) &&
+        settingsOf(one.job) === settingsOf(zone) &&
+        (one.job.verifiesZonemd === true || !verifiesZonemd(zone)) &&
+        isSame(one.job.known, inForce()?.header.shardDigests ?? null);
+      drop(zone.apex);
+      // As it is in its place: else a watcher would take the rename for an edit.
+      const files = [{ file: zone.file, stamp }, ...others];
+      return isMeant ? { ...one.result, files } : null;
+    },
+    has: (apex) => cache.has(apex),
+    close() {
+      for (const apex of [...cache.keys()]) drop(apex);
+    },
+  };
+}
+
+function settingsOf({ file, steered, strict = false }: Pick<Zone, "file" | "steered" | "strict">) {
+  return JSON.stringify([file, steered, strict]);
+}
+
+function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  return a === null || b === null ? a === b : sameOctets(a, b);
+}

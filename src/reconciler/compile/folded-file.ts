@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The built-in database as a folded map, which comes with the program. Folding it takes seconds, and more
+ * memory than a small server has.
+ *
+ *   gzip( size of the head, u32 │ head, JSON, padded to 4 │ IPv4 leaves, u32 │ IPv6 leaves, u32 )
+ *
+ * Networks cover the whole space in order, so their first addresses follow from the prefix lengths in the leaves.
+ */
+import { readFileSync } from "node:fs";
+import { gunzipSync, gzipSync } from "node:zlib";
+import { parseLocation } from "../../steering/geo/location.ts";
+import { type Means, type Point, pointOfPath } from "../../steering/geo/regions.ts";
+import type { FoldedMap, Region } from "../../steering/geo/types.ts";
+import { buildTime } from "../../steering/mmdb/build-time.ts";
+import type { GeoMap } from "../../steering/resource/types.ts";
+import { builtinFile, packagedFile } from "./builtin-map.ts";
+
+interface Head {
+  /** Of the database that it was made from. */
+  readonly builtAtMs: number | null;
+  readonly regions: readonly Region[];
+  readonly means: readonly (readonly [string, Point])[];
+  readonly v4Count: number;
+}
+
+export const FOLDED_GRANULARITY = "subdivision";
+
+export const foldedFile = (): string => packagedFile().replace(/mmdb$/, "folded.gz");
+
+/** Whether the map has the networks of the packaged database, and no others. */
+export function comesFolded(map: GeoMap): boolean {
+  if (!map.isBuiltin || map.granularity !== FOLDED_GRANULARITY) return false;
+  if (map.cityFile || map.asnFile || map.resolverFile || map.feedFiles?.length) return false;
+  if (map.networks.length > 0 || map.asns.length > 0) return false;
+
+  // The folding reports a wrong default.
+  if (map.defaultLocation !== "" && parseLocation(map.defaultLocation) === null) return false;
+  return builtinFile(map) === packagedFile();
+}
+
+/** It compiles in less time than a thread needs to start. */
+export const isQuickMap = (map: GeoMap): boolean => comesFolded(map) && !map.latencyFile;
+
+export function packFolded({ regions, v4Leaves, v6Leaves }: FoldedMap, means: Means): Uint8Array {
+  const builtAtMs = buildTime(packagedFile());
+  const head: Head = { builtAtMs, regions, means: [...means], v4Count: v4Leaves.length };
+  const text = JSON.stringify(head);
+  const padded = Buffer.from(text + " ".repeat(-Buffer.byteLength(text) & 3));
+
+  const parts = [Uint32Array.of(padded.length), padded, v4Leaves, v6Leaves];
+  const octets = parts.map((part) => Buffer.from(part.buffer, part.byteOffset, part.byteLength));
+  return gzipSync(Buffer.concat(octets), { level: 9 });
+}
+
+/** Null if the file is missing, damaged, or made from another database. The caller then folds the database. */
+export function readFolded(location: string, file = foldedFile()): FoldedMap | null {
+  const octets = unzipFile(file);
+  if (octets === null) return null;
+
+  const headEnd = 4 + octets.readUInt32LE();
+  const head: Head = JSON.parse(octets.toString("utf8", 4, headEnd));
+  if (head.builtAtMs !== buildTime(packagedFile())) return null;
+
+  const count = (octets.length - headEnd) / 4;
+  const leaves = new Uint32Array(octets.buffer, octets.byteOffset + headEnd, count);
+  const [v4Leaves, v6Leaves] = [leaves.subarray(0, head.v4Count), leaves.subarray(head.v4Count)];
+  const v6Low = new Uint32Array(v6Leaves.length);
+  const [v4Starts, v6High] = [listStarts(v4Leaves, null), listStarts(v6Leaves, v6Low)];
+
+  const place = location === "" ? {} : { location, ...pointOfPath(location, new Map(head.means)) };
+  const regions = head.regions.map((region) =>
+    region.name === "default" ? { ...region, ...place } : region,
+  );
+  return { regions, v4Starts, v4Leaves, v6High, v6Low, v6Leaves };
+}
+
+/** More than the content has, since several chunks would be copied into one. Unused pages cost nothing. */
+const CHUNK_SIZE = 16 * 1024 * 1024;
+
+function unzipFile(file: string): Buffer | null {
+  try {
+    return gunzipSync(readFileSync(file), { chunkSize: CHUNK_SIZE });
+  } catch {
+    return null;
+  }
+}
+
+/** Returns bits 0 to 31 of the first addresses, and writes the next 32 into `lows`. */
+function listStarts(leaves: Uint32Array, lows: Uint32Array | null): Uint32Array {
+  const highs = new Uint32Array(leaves.length);
+  let high = 0;
+  let low = 0;
+  for (let i = 0; i < leaves.length; i += 1) {
+    highs[i] = high;
+    if (lows !== null) lows[i] = low;
+
+    const length = (leaves[i]! >>> 16) & 0xff;
+    if (length > 32) low = (low + (1 << (64 - length))) | 0;
+    if (low === 0) high = (high + (1 << Math.max(0, 32 - length))) | 0;
+  }
+  return highs;
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Leaves out the names that were steered by API and no longer fit their zone.
+ *
+ * Such a name did fit when it was steered, so the records are the later change. Were it an error, the
+ * zone would have no data after the next start.
+ */
+
+import { type Fault, hasError } from "../../base/common/faults.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { checkRow, doubtfulOwners } from "../../dns/zone/check-steered.ts";
+import { createFaultList } from "../../dns/zone/fault-list.ts";
+import type { Check } from "../../dns/zone/findings.ts";
+import { reportLeftOut } from "../../dns/zone/left-out.ts";
+import type { ZoneIndex } from "../../dns/zone/owner-index.ts";
+import { isSigned } from "../../dns/zone/signed.ts";
+import { createSteeredTypes, type SteeredIndex, steeredName } from "../../dns/zone/steered.ts";
+import type { ZoneValue } from "../../dns/zone/value.ts";
+
+/** Gives the names that stay, and a warning for each other. */
+export function withoutUnfit(
+  { zone, index }: { readonly zone: ZoneValue; readonly index: ZoneIndex },
+  steered: SteeredIndex,
+): { readonly steered: SteeredIndex; readonly faults: readonly Fault[] } {
+  const faults: Fault[] = [];
+  if (!steered.kinds.flat().some(({ isFromApi }) => isFromApi)) return { steered, faults };
+  const apex = index.find(zone.apex, 0, zone.apex.length);
+  // Each row is compared with the records alone.
+  const check = (): Check => {
+    return { zone, index, apex, steered: createSteeredTypes([]), ...createFaultList() };
+  };
+  const hasSignatures = isSigned(zone, index);
+  const place = { file: zone.files[0]!, line: 0, column: 0 };
+  const kinds = [...steered.kinds];
+  const kindOf = steered.kindOf.slice();
+  for (const owner of hasSignatures ? kindOf.keys() : doubtfulOwners(check(), steered)) {
+    const name = steeredName(steered, owner);
+    const kind = kinds[kindOf[owner]!]!;
+    const kept = kind.filter((row) => {
+      if (!row.isFromApi) return true;
+      const c = check();
+      checkRow(c, name, row);
+      if (!hasError(c.faults) && !hasSignatures) return true;
+      const reason = c.faults[0]?.detail ?? "the zone is signed";
+      faults.push(reportLeftOut(nameToText(name), place, reason));
+      return false;
+    });
+    if (kept.length < kind.length) kindOf[owner] = kinds.push(kept) - 1;
+  }
+  if (faults.length === 0) return { steered, faults };
+  // The policies of a zone are those of its kinds.
+  const used = new Set(kindOf);
+  const left = kinds.map((kind, i) => (used.has(i) ? kind : []));
+  return { steered: { ...steered, kindOf, kinds: left }, faults };
+}

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The job "map": databases and rules → a folded partition → its segment. Runs beside the traffic. */
+
+import { existsSync } from "node:fs";
+import { basename } from "node:path";
+import { type Fault, fault, type Place } from "../../base/common/faults.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { freeBuffers } from "../../base/system/garbage.ts";
+import { type BuiltMap, buildMap } from "../../serving/table/build/build-map.ts";
+import { type FileBounds } from "../../state/config/file-bounds.ts";
+import { foldMap } from "../../steering/geo/build.ts";
+import {
+  FEED_SIZE_MAX,
+  feedProblem,
+  type Geofeed,
+  readGeofeed,
+} from "../../steering/geo/geofeed.ts";
+import { type Latency, readLatencies, SAMPLES_MIN } from "../../steering/geo/latency.ts";
+import {
+  doubtOf,
+  problemOf,
+  type ResolverList,
+  readResolvers,
+} from "../../steering/geo/resolvers.ts";
+import { withSizes } from "../../steering/geo/sizes.ts";
+import type { FoldedMap, Region, WalkedDatabase } from "../../steering/geo/types.ts";
+import { readMmdb } from "../../steering/mmdb/mmdb.ts";
+import type { GeoMap, Pop } from "../../steering/resource/types.ts";
+import { builtinFile, downloadedFile } from "./builtin-map.ts";
+import { comesFolded, readFolded } from "./folded-file.ts";
+import { type Found, type ListKind, readList, savedListFile } from "./lists.ts";
+import { stateCodesOf } from "./state-codes.ts";
+import { type FileStamp, stampOf } from "./zone.ts";
+
+export interface MapJob {
+  readonly map: GeoMap;
+  readonly pops: readonly Pop[];
+  /** Where the map stands in the configuration, if that is known. */
+  readonly place?: Place;
+  /** Keeps the last good version of lists (lists.ts): for a server, and not for commands. */
+  readonly keeps?: boolean;
+  /** Lists outside them are not quoted. */
+  readonly bounds?: FileBounds | undefined;
+}
+
+export interface MapResult {
+  readonly id: string;
+  readonly built: BuiltMap | null;
+  readonly regions: readonly Region[];
+  readonly faults: readonly Fault[];
+  readonly files: readonly FileStamp[];
+  /** Measured latencies between regions and POPs. */
+  readonly latencies: readonly Latency[];
+  /** Networks of the partition, both families. */
+  readonly networkCount: number;
+}
+
+/** A bad file gives faults and no segment. */
+export function compileMap(job: MapJob): MapResult {
+  const { map } = job;
+  const files: FileStamp[] = [];
+  const faults: Fault[] = [];
+  const found = { files, faults, bounds: job.bounds };
+  const value = foldSources(job, found);
+  if (value === null)
+    return { id: map.id, built: null, regions: [], latencies: [], faults, files, networkCount: 0 };
+
+  const pops = new Set(job.pops.map(({ id }) => id));
+  const { latencyFile = "", listFolder = "" } = map;
+  const latencies = readList(
+    latencyFile,
+    {
+      key: "MAP_LATENCY",
+      lack: "address, known POP or milliseconds",
+      sizeMax: LATENCY_SIZE_MAX,
+      read: (text) => readLatencies(text, pops, value, map.isRouted),
+      problem: ({ rows }) =>
+        rows.length > 0
+          ? null
+          : `a POP needs at least ${SAMPLES_MIN} measurements from one region, and none has that many`,
+    },
+    {
+      file: listFolder === "" ? "" : savedListFile(listFolder, "latency", map.id),
+      writes: job.keeps === true,
+    },
+    found,
+  );
+  const result: MapResult = {
+    id: map.id,
+    latencies: latencies?.rows ?? [],
+    built: buildMap(map.id, value, sha256),
+    regions: withSizes(value).map((one) => (map.isRouted ? { ...one, isRouted: true } : one)),
+    faults,
+    files,
+    networkCount: value.v4Starts.length + value.v6High.length,
+  };
+
+  freeBuffers(value.v4Starts, value.v4Leaves, value.v6High, value.v6Low, value.v6Leaves);
+  return result;
+}
+
+/** Walks the databases and folds the layers, unless the result comes with the program. */
+function foldSources(job: MapJob, found: Found): FoldedMap | null {
+  const { map } = job;
+  const isBuiltin = map.isBuiltin && map.cityFile === "";
+  const geoFile = isBuiltin ? builtinFile(map) : map.cityFile || map.countryFile;
+  const awaited = isBuiltin && geoFile !== downloadedFile(map) ? downloadedFile(map) : "";
+  for (const file of [awaited, geoFile, map.asnFile]) {
+    if (file !== "") found.files.push({ file, stamp: stampOf(file) });
+  }
+
+  const packaged = comesFolded(map) ? readFolded(map.defaultLocation) : null;
+  if (packaged !== null) return packaged;
+
+  const walked = [geoFile, map.asnFile].map((file) => (file === "" ? null : readMmdb(file)));
+  found.faults.push(...walked.flatMap((result) => result?.faults ?? []));
+  if (walked.some((result) => result?.value === null)) return null;
+
+  const [geo = null, asn = null] = walked.map((result) => result?.value);
+  const resolvers = readResolverList(job, geo, found);
+  const folded = foldMap({
+    ...job,
+    geo,
+    asn,
+    stateCodes: stateCodesOf(geo),
+    feeds: readFeeds(job, found),
+    ...(resolvers && { resolvers }),
+  });
+  found.faults.push(...folded.faults);
+  return folded.value;
+}
+
+/** Ten million measurements. */
+export const LATENCY_SIZE_MAX = 384 * 1024 * 1024;
+/** A million networks. */
+const RESOLVERS_SIZE_MAX = 32 * 1024 * 1024;
+
+const RESOLVERS: ListKind<ResolverList> = {
+  key: "MAP_RESOLVERS",
+  lack: "network or location",
+  sizeMax: RESOLVERS_SIZE_MAX,
+  read: readResolvers,
+  problem: problemOf,
+};
+
+export const GEOFEED: ListKind<Geofeed> = {
+  key: "MAP_GEOFEED",
+  lack: "network or country",
+  sizeMax: FEED_SIZE_MAX,
+  read: readGeofeed,
+  problem: feedProblem,
+  isForeign: true,
+};
+
+function readFeeds({ map, keeps = false }: MapJob, found: Found): Geofeed[] {
+  const { id, feedFiles = [], listFolder = "" } = map;
+  return feedFiles.flatMap((file) => {
+    // By its name, since the folder differs from one revision of a cluster to the next.
+    const saved = listFolder && savedListFile(listFolder, "geofeed", `${id}-${basename(file)}`);
+    const feed = readList(file, GEOFEED, { file: saved, writes: keeps }, found);
+    return feed ?? [];
+  });
+}
+
+function readResolverList(
+  { map, keeps = false }: MapJob,
+  geo: WalkedDatabase | null,
+  found: Found,
+): ResolverList | null {
+  const { id, resolverFile = "", learnsResolvers = false, listFolder = "" } = map;
+  // What is learned may be nothing, and ends by itself.
+  const isSaved = !learnsResolvers && listFolder !== "";
+  const savedFile = isSaved ? savedListFile(listFolder, "resolvers", id) : "";
+  const isThere = !learnsResolvers || existsSync(resolverFile);
+  const kind = learnsResolvers ? { ...RESOLVERS, problem: () => null } : RESOLVERS;
+  const list = readList(
+    isThere ? resolverFile : "",
+    kind,
+    { file: savedFile, writes: keeps },
+    found,
+  );
+  if (list === null || list.uses.length === 0) return list;
+  const place = { file: resolverFile, line: 0, column: 0 };
+  const doubt =
+    geo === null
+      ? "the user addresses in this list have no effect without a country or city database"
+      : doubtOf(list);
+  if (doubt !== null) found.faults.push(fault("MAP_RESOLVERS", place, doubt));
+  return list;
+}

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reviews the next version of a zone before any server loads it. Its file and its rows are read, but not built, and
+ * compared with the version in the table.
+ */
+
+import type { ChainEnd } from "../../base/common/chain-end.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { nameFromText, nameToText, parentName } from "../../dns/protocol/names.ts";
+import { ownerName, typesAt } from "../../dns/zone/owner-index.ts";
+import { digest } from "../../runtime/keys/key-pair.ts";
+import type { TableViews } from "../../serving/table/reader.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
+import { rrsetsAt, type ScannedFile } from "../../state/merge/records/judge.ts";
+import { namesIn } from "../../steering/resource/steered-names.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import { steeredTypes } from "../review/addresses.ts";
+import { noEffects } from "../review/aliases.ts";
+import { childrenOf } from "../review/children.ts";
+import { createHiddenNames } from "../review/hidden-names.ts";
+import { chainEnd, type RecordsAt, withZone, type Zones } from "../review/pointers.ts";
+import { isDelegated, isPointer, type RecordHarms } from "../review/records.ts";
+import { resteered, zonesInTable } from "../review/served-names.ts";
+import { type NameTypes, reviewVersion, typesInTable } from "../review/versions.ts";
+import { readChangedZone, type ZoneJob } from "./zone.ts";
+
+export interface ServedTable {
+  readonly views: TableViews;
+  /** 0 without a table. */
+  readonly root: number;
+}
+
+export interface NextZoneReview extends RecordHarms {
+  readonly faults: readonly Fault[];
+  /** The file wins against some row. */
+  readonly overrides: boolean;
+  /** The record types of each of `owners`. A zone with errors would not be loaded, so it has no types, ends or harms. */
+  readonly types: ReadonlyMap<string, readonly number[]>;
+  /** Where each of `owners` gets its addresses from. */
+  readonly ends: ReadonlyMap<string, ChainEnd>;
+}
+
+export interface NextZoneJob extends Omit<ZoneJob, "known" | "strict"> {
+  /** The apexes of the zones below it. */
+  readonly children: readonly string[];
+}
+
+export interface ChangedZones {
+  readonly served: ServedTable;
+  /** The zones that end, or get their records from elsewhere. */
+  readonly unknown: ReadonlySet<string>;
+  /** By apex: the zones with other steered names. */
+  readonly steering: ReadonlyMap<string, Pick<Zone, "steered">>;
+}
+
+/** All zones after a change. The file of one of `jobs` is read only if a name leads into it. */
+export function zonesAfter(
+  { served, unknown, steering }: ChangedZones,
+  jobs?: ReadonlyMap<string, NextZoneJob>,
+): Zones {
+  const kept = resteered(zonesInTable(served.views, served.root), (apex) => steering.get(apex));
+  const filesRead = new Map<string, RecordsAt | null>();
+
+  return (name) => {
+    const apex = nameToText(name);
+    if (unknown.has(apex)) return null;
+
+    const job = jobs?.get(apex);
+    if (job === undefined) return kept(name);
+
+    if (!filesRead.has(apex)) {
+      const { zone } = readChangedZone(job);
+      filesRead.set(apex, zone && typesInFile(zone, job));
+    }
+    return filesRead.get(apex);
+  };
+}
+
+/** Follows each of `owners` to its addresses, unless `ends` has it already. */
+export function addEnds(
+  ends: Map<string, ChainEnd>,
+  owners: readonly string[],
+  zones: Zones,
+): void {
+  for (const owner of owners)
+    if (!ends.has(owner)) ends.set(owner, chainEnd(nameFromText(owner)!, zones));
+}
+
+/** `owners`: the names whose types and ends the caller needs. `others`: all zones after the change. */
+export function reviewNextZone(
+  { views, root }: ServedTable,
+  job: NextZoneJob,
+  owners: readonly string[],
+  others: Zones,
+): NextZoneReview {
+  const { zone, faults, overridden = [] } = readChangedZone(job);
+  const types = new Map<string, readonly number[]>();
+  const ends = new Map<string, ChainEnd>();
+  const overrides = overridden.length > 0;
+  const result = { aliases: noEffects(), repointed: [], faults, overrides, types, ends };
+  if (zone === null) return { ...result, harms: [] };
+
+  const { value } = zone;
+  const children = childrenOf(views, () => root, value.apex, digest);
+  const next = typesInFile(zone, job);
+  const recordsAt = (name: Uint8Array) => typesAt(zone, name);
+  for (const owner of owners) types.set(owner, recordsAt(nameFromText(owner)!));
+  addEnds(ends, owners, withZone(others, value.apex, next));
+
+  // A child zone hides new names below its apex, also in a zone that is not served yet.
+  const served = root === 0 ? null : sourceZone(views, root, value.apex);
+  const childApexes = new Set(job.children);
+  const hidden = createHiddenNames(job.apex, (name) => childApexes.has(name));
+  const servedAt = (owner: Uint8Array) => typesInTable(views, served, owner);
+  for (const owner of childApexes.size > 0 ? listOwners(zone) : [])
+    hidden.addRecords(owner, (name) => servedAt(name).records, recordsAt);
+  if (served === null) return { ...result, harms: hidden.harms() };
+
+  const shards = Array.from(served.shardRefs, (ref) => ({ views, ref }));
+  const before = { apex: served.apex, shards, policies: served.aliases, recordsAt: servedAt };
+  const work = reviewVersion(before, next, [listOwners(zone)], children, [
+    zonesInTable(views, root),
+    others,
+  ]);
+
+  // No other work waits for this thread, so the review runs without pauses.
+  let step = work.next();
+  while (!step.done) step = work.next();
+  return { ...result, ...step.value, harms: [...step.value.harms, ...hidden.harms()] };
+}
+
+/** The counterpart of `typesInTable` for a zone that is not built. */
+function typesInFile(zone: ScannedFile, job: NextZoneJob): (owner: Uint8Array) => NameTypes {
+  let parents: ReadonlySet<string> | undefined;
+  return (owner) => {
+    const records = typesAt(zone, owner);
+    const findRdatas = (type = 0) =>
+      records.includes(type) ? rrsetsAt(zone, owner).find((set) => set.type === type)!.rdatas : [];
+    return {
+      records,
+      steered: job.steered.length === 0 ? [] : steeredTypes(job, nameToText(owner)),
+      target: findRdatas(records.find(isPointer))[0] ?? null,
+      dname: findRdatas(Type.DNAME)[0] ?? null,
+      ds: findRdatas(Type.DS),
+      isDelegated: isDelegated(owner, zone.value.apex, (name) => typesAt(zone, name)),
+      hasNamesBelow() {
+        parents ??= collectParents(zone, job);
+        return parents.has(nameToText(owner));
+      },
+    };
+  };
+}
+
+function* listOwners({ value, index }: ScannedFile): Generator<Uint8Array> {
+  for (let i = 0; i < index.ownerCount; i += 1) yield ownerName(value, index, i);
+}
+
+/** The names between the apex and its owners. */
+function collectParents(zone: ScannedFile, { steered }: NextZoneJob): Set<string> {
+  const parents = new Set<string>();
+  const addParents = (owner: Uint8Array): void => {
+    for (
+      let name = parentName(owner);
+      name && name.length > zone.value.apex.length;
+      name = parentName(name)
+    )
+      parents.add(nameToText(name));
+  };
+
+  for (const owner of listOwners(zone)) addParents(owner);
+  for (const { owner } of namesIn(steered)) addParents(nameFromText(owner)!);
+  return parents;
+}

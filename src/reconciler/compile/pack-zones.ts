@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The job "packed": many small zones → their finished segments in one buffer, which the control thread
+ * copies into the table. The addon compiles the usual ones (native-zones.ts), and zone.ts all others.
+ *
+ * Invariants
+ *   P1  Octets, warnings and basis of a packed zone are those of compileZone and src/serving/table/patch.ts.
+ *   P2  A zone that has an error or other files, or may take long is not packed. The caller compiles it
+ *       by itself, and gets the reason then.
+ *   P3  A zone with ALIAS records has policies, which only the table can number. It comes beside the pack.
+ */
+
+import { SEGMENT_SIZE, ZONE_DENIALS, ZONE_SHARDS } from "../../base/layout/gen/table.ts";
+import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { sizeOf } from "../../base/system/file.ts";
+import { buildZoneHeader } from "../../serving/table/build/build-directory.ts";
+import { type BuiltZone, shardOctets } from "../../serving/table/build/build-zone.ts";
+import {
+  align,
+  createWriter,
+  put32,
+  putOctets,
+  skip,
+  type Writer,
+} from "../../serving/table/build/writer.ts";
+import { joinDigests } from "../../serving/table/digest.ts";
+import { openSegment } from "../../serving/table/open/open.ts";
+import { viewsOf } from "../../serving/table/reader.ts";
+import { loadNativeZones, type NativeZones } from "./native-zones.ts";
+import type { StoreJob } from "./stored-rows.ts";
+import { readStoredTexts, type StoredText } from "./stored-texts.ts";
+import { compileQuick, QUICK_SIZE_MAX, type ZoneResult } from "./zone.ts";
+
+/** Zones that are not steered, strict or updatable, and have no journal. */
+export interface PackJob {
+  /** In text form with a trailing dot. */
+  readonly apexes: readonly string[];
+  /** "" for a zone whose records are all in the store. */
+  readonly files: readonly string[];
+  readonly store?: StoreJob | undefined;
+  readonly tableOctets?: number;
+}
+
+export interface PackedZones {
+  /**
+   * For each zone its finished header (tally 0, no policies), then its shards and denial segments;
+   * each at a multiple of SEGMENT_ALIGN, all verified. The header's absolute refs are offsets in
+   * `octets`. The first zone begins at SEGMENT_ALIGN.
+   */
+  readonly octets: Uint8Array;
+  /** Zone i takes [at[i], at[i + 1]), a multiple of SEGMENT_ALIGN; nothing if it is not packed. */
+  readonly at: Uint32Array;
+  /** As FileStamp.stamp, from the open file; "" without a file, and for a zone that is not packed. */
+  readonly stamps: readonly string[];
+  /** As FileStamp.endsLine: 0 false, 1 true, 2 not checked. */
+  readonly endsLine: Uint8Array;
+  /** By index, only for zones that have any of these. */
+  readonly more: ReadonlyMap<number, More>;
+}
+
+interface More extends Pick<ZoneResult, "faults" | "basis" | "overridden"> {
+  /** P3 */
+  readonly built?: BuiltZone;
+}
+
+const NOT_CHECKED = 2;
+
+/** A result while it is made. */
+interface Packing extends Omit<PackedZones, "octets" | "stamps" | "more"> {
+  readonly job: PackJob;
+  readonly w: Writer;
+  readonly stamps: string[];
+  readonly more: Map<number, More>;
+}
+
+/** The empty writer of the last job: fresh pages cost as much as the zones that are written to them. */
+let spare: Writer | null = null;
+const SPARE_SIZE_MAX = 8 * 1024 * 1024;
+
+/** Never throws for what a file or the store holds. `native` is null to go without the addon. */
+export function packZones(
+  job: PackJob,
+  native: NativeZones | null = loadNativeZones(),
+): PackedZones {
+  const count = job.apexes.length;
+  const stored = storedZones(job);
+  if (stored === null) return packNothing(count);
+  // In a smaller table a zone may be refused for its size.
+  const fast =
+    native !== null && native.zoneSizeMax <= (job.tableOctets ?? Infinity) ? native : null;
+  const w = spare ?? createWriter();
+  spare = null;
+  skip(w, SEGMENT_ALIGN);
+  const { at, endsLine } = packNothing(count);
+  const p: Packing = { job, w, at, endsLine, stamps: new Array(count).fill(""), more: new Map() };
+  for (let i = 0; i < count; i += 1) {
+    const rows = stored.get(i);
+    if (fast === null || !packUsual(p, i, fast, rows)) packAny(p, i, rows !== undefined);
+    at[i + 1] = w.at;
+  }
+  const octets = w.octets.slice(0, w.at);
+  rewind(w, 0);
+  if (w.octets.length <= SPARE_SIZE_MAX) spare = w;
+  return { octets, at, stamps: p.stamps, endsLine, more: p.more };
+}
+
+function rewind(w: Writer, to: number): void {
+  w.octets.fill(0, to, w.at);
+  w.at = to;
+}
+
+/** Null if the store cannot be read, which the compilation of each zone reports. */
+function storedZones({ store, apexes, files }: PackJob): Map<number, StoredText | null> | null {
+  try {
+    return store === undefined ? new Map() : readStoredTexts(store, apexes, files);
+  } catch {
+    return null;
+  }
+}
+
+const NONE: readonly never[] = [];
+
+/** By the addon; false if it declines. `rows` is undefined for a zone that the store does not know. */
+function packUsual(
+  p: Packing,
+  i: number,
+  native: NativeZones,
+  rows: StoredText | null | undefined,
+): boolean {
+  const apex = p.job.apexes[i]!;
+  if (rows !== undefined) {
+    if (rows === null || !native.putText(p.w, apex, rows.text)) return false;
+    p.more.set(i, { faults: NONE, basis: rows.basis, overridden: NONE });
+    return true;
+  }
+  const file = native.putFile(p.w, apex, p.job.files[i]!);
+  if (file === null) return false;
+  p.stamps[i] = file.stamp;
+  p.endsLine[i] = Number(file.endsLine);
+  return true;
+}
+
+function packAny(p: Packing, i: number, hasRows: boolean): void {
+  const result = compileSmall(hasRows ? p.job : { ...p.job, store: undefined }, i);
+  if (!result?.built) return;
+  const beside = result.built.policies.length > 0 ? { built: result.built } : null;
+  if (beside === null && !putZone(p.w, result.built)) return;
+  const { faults, basis, overridden = NONE, files } = result;
+  p.stamps[i] = files[0]?.stamp ?? "";
+  p.endsLine[i] = Number(files[0]?.endsLine ?? NOT_CHECKED);
+  if (basis !== undefined) p.more.set(i, { faults, basis, overridden, ...beside });
+  else if (faults.length > 0 || beside) p.more.set(i, { faults, ...beside });
+}
+
+/** The result in which no zone is packed. */
+export function packNothing(count: number): PackedZones {
+  return {
+    octets: new Uint8Array(SEGMENT_ALIGN),
+    at: new Uint32Array(count + 1).fill(SEGMENT_ALIGN),
+    stamps: new Array(count).fill(""),
+    endsLine: new Uint8Array(count).fill(NOT_CHECKED),
+    more: new Map(),
+  };
+}
+
+function compileSmall({ apexes, files, ...shared }: PackJob, i: number): ZoneResult | null {
+  const file = files[i]!;
+  const isFromStore = file === "";
+  if (!isFromStore && sizeOf(file) > QUICK_SIZE_MAX) return null;
+  const job = { ...shared, apex: apexes[i]!, file, isFromStore, steered: [], known: null };
+  const result = compileQuick(job, QUICK_SIZE_MAX);
+  return result !== null && result.files.length <= 1 ? result : null;
+}
+
+/** Appends the segments of a zone; false, and nothing is appended, if one of them is not sound. */
+function putZone(w: Writer, zone: BuiltZone): boolean {
+  const { shards, denial } = zone;
+  const shardCount = 2 ** zone.shardBits;
+  // The refs are no part of the header's digest, so they can be filled in later.
+  const header = buildZoneHeader(
+    {
+      ...zone,
+      tally: 0,
+      shardRefs: new Uint32Array(shardCount),
+      shardDigests: shards.digests,
+      denialFlag: denial.flag,
+      denialRefs: new Uint32Array(denial.segments.length),
+      denialDigests: joinDigests(denial.segments.map((one) => one.digest)),
+      nsec3: denial,
+      policies: NONE,
+    },
+    sha256,
+  );
+  const start = putSegment(w, header.octets);
+  const unverified = [start];
+  const putLeaf = (list: number, i: number, octets: Uint8Array, isVerified: boolean): void => {
+    const ref = putSegment(w, octets);
+    put32(w, start + w.view.getUint32(start + SEGMENT_SIZE + list, true) + 4 * i, ref);
+    if (!isVerified) unverified.push(ref);
+  };
+  for (let i = 0; i < shardCount; i += 1) {
+    putLeaf(ZONE_SHARDS, i, shardOctets(shards, i), shards.verified);
+  }
+  for (const [i, { octets }] of denial.segments.entries()) putLeaf(ZONE_DENIALS, i, octets, false);
+  const views = viewsOf(w.octets);
+  if (unverified.every((ref) => openSegment(views, ref) === null)) return true;
+  rewind(w, start);
+  return false;
+}
+
+function putSegment(w: Writer, octets: Uint8Array): number {
+  const ref = putOctets(w, octets);
+  align(w, SEGMENT_ALIGN);
+  return ref;
+}

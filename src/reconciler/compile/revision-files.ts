@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads a revision of a cluster that is not in force, whose files are known only by their digests. It may
+ * have thousands of zone files, so only those are fetched that are asked for.
+ */
+
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, relative, resolve } from "node:path";
+import { hasError } from "../../base/common/faults.ts";
+import { estimateScan } from "../../base/system/budget/estimates.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { sizeOf } from "../../base/system/file.ts";
+import { createScratchFolder } from "../../base/system/scratch.ts";
+import { lookAhead } from "../../dns/zone/ahead.ts";
+import { exportMarkOf } from "../../state/config/export-mark.ts";
+import { expandFolders } from "../../state/config/folders.ts";
+import { parseConfig, withCutNames } from "../../state/config/steer-cut.ts";
+import {
+  changedTree,
+  FILES_FOLDER,
+  type FileDigest,
+  isInside,
+  loadedTree,
+  SHARED_CONFIG_NAME,
+  SHARED_LOADED,
+  type Tree,
+  type TreeChanges,
+} from "../../state/revision/revision.ts";
+import { checkState } from "../../steering/resource/check/check.ts";
+import { decodeState } from "../../steering/resource/decode/decode.ts";
+import { hasOwnFile } from "../../steering/resource/roles.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import { type Written, withDefaultMap, writtenSections } from "../../steering/resource/written.ts";
+
+export interface RevisionSource {
+  readonly tree: Tree;
+  read(digest: FileDigest): Promise<Uint8Array>;
+  readonly scratch: ReturnType<typeof createScratch>;
+  /** Its folder in `scratch`. */
+  readonly name: string;
+}
+
+export interface RevisionConfig {
+  readonly state: DesiredState;
+  readonly raw: Readonly<Record<string, unknown>>;
+  /** The path of a zone's file in the revision. */
+  pathOf(zone: Zone): string;
+}
+
+/** A temporary folder that is made only if a file is written. */
+export function createScratch(stateFolder?: string) {
+  let folder: string | null = null;
+  const pathOf = (path: string): string => {
+    folder ??= createScratchFolder(stateFolder);
+    return join(folder, path);
+  };
+  return {
+    pathOf,
+    write(path: string, octets: Uint8Array): void {
+      mkdirSync(dirname(pathOf(path)), { recursive: true });
+      writeFileSync(pathOf(path), octets);
+    },
+    remove(): void {
+      if (folder !== null) rmSync(folder, { recursive: true, force: true });
+    },
+  };
+}
+
+/** The files of the revision that a server has loaded. */
+export function presentTree(stateFolder: string): Tree {
+  const list = join(stateFolder, SHARED_LOADED);
+  return loadedTree(existsSync(list) ? readFileSync(list, "utf8") : "");
+}
+
+/** The revision of a server with `changes`. A file that the server lacks is empty, and is added to `missing`. */
+export function nextRevision(
+  stateFolder: string,
+  changes: TreeChanges,
+  missing: Set<FileDigest>,
+): RevisionSource {
+  return {
+    tree: changedTree(presentTree(stateFolder), changes),
+    async read(digest) {
+      const file = join(stateFolder, FILES_FOLDER, digest);
+      // The file is copied, and then read and scanned once more.
+      requireRoom(estimateScan(2 * sizeOf(file)));
+      if (existsSync(file)) return readFileSync(file);
+      missing.add(digest);
+      return new Uint8Array();
+    },
+    scratch: createScratch(stateFolder),
+    name: "next",
+  };
+}
+
+/** Null if it has errors. */
+export async function readRevisionConfig(source: RevisionSource): Promise<RevisionConfig | null> {
+  const { tree, read, scratch, name } = source;
+  const digest = tree.get(SHARED_CONFIG_NAME);
+  if (digest === undefined) return null;
+  const octets = await read(digest);
+  const { value, placeOf, faults, blocks } = parseConfig(SHARED_CONFIG_NAME, octets);
+  if (hasError(faults) || typeof value !== "object") return null;
+  const raw = withDefaultMap((value ?? {}) as Written);
+  const hasFolders = raw["zoneFolders"] !== undefined;
+  // The names of files say which zones a folder has.
+  for (const path of hasFolders ? [...tree.keys()].filter(isInside) : []) {
+    scratch.write(join(name, path), new Uint8Array());
+  }
+  const root = hasFolders ? scratch.pathOf(name) : resolve(name);
+  const resolvePath = (path: string): string => resolve(root, path);
+  const hasFile = (file: string): boolean => tree.has(relative(root, file));
+  const { decoded, faults: found } = decodeState(raw, {
+    placeOf,
+    resolvePath,
+    defaultCountryFile: resolvePath("country.mmdb"),
+    foundZones: expandFolders(raw["zoneFolders"], resolvePath, placeOf, { hasFile }).zones(),
+    zonesFolder: root,
+    learnedFolder: root,
+  });
+  if (hasError(found) || hasError(checkState(decoded, raw, placeOf))) return null;
+  return {
+    state: { ...withCutNames(decoded.state, blocks), ...exportMarkOf(octets) },
+    raw,
+    pathOf: ({ file }) => relative(root, file),
+  };
+}
+
+export interface NextConfigJob {
+  readonly stateFolder: string;
+  readonly changes: TreeChanges;
+  /** Of the configuration, if the server has not saved it yet. */
+  readonly text?: Uint8Array;
+}
+
+/** Plain data, which can come from another thread. */
+export interface NextConfig {
+  readonly state: DesiredState;
+  /** The sections of steering as they are written. */
+  readonly raw: RevisionConfig["raw"];
+  /** The sections that name files of each server, as they are written. */
+  readonly fileSections: RevisionConfig["raw"];
+  /** By apex: the path of each zone's own file in the revision. */
+  readonly paths: ReadonlyMap<string, string>;
+}
+
+const FILE_SECTIONS = ["keys", "remotes", "probes", "loads", "maps", "sources"];
+
+/** `next` is null if it has errors. `missing`: files that the server needs first. */
+export async function readNextConfig({ stateFolder, changes, text }: NextConfigJob) {
+  const missing = new Set<FileDigest>();
+  const source = {
+    ...nextRevision(stateFolder, changes, missing),
+    ...(text && { read: async () => text }),
+  };
+  const config = await readRevisionConfig(source).finally(source.scratch.remove);
+  const zones = [...(config?.state.zones ?? [])];
+  const next: NextConfig | null = config && {
+    state: { ...config.state, zones },
+    raw: Object.fromEntries(writtenSections.map((name) => [name, config.raw[name]])),
+    fileSections: Object.fromEntries(FILE_SECTIONS.map((name) => [name, config.raw[name]])),
+    paths: pathsOf(zones, config.pathOf),
+  };
+  return { next, missing: [...missing] };
+}
+
+export function pathsOf(
+  zones: readonly Zone[],
+  pathOf: (zone: Zone) => string,
+): Map<string, string> {
+  return new Map(zones.filter(hasOwnFile).map((zone) => [zone.apex, pathOf(zone)]));
+}
+
+/** Writes a zone file with all that it includes, and gives its place on disk. */
+export async function fetchZone(source: RevisionSource, first: string): Promise<string> {
+  const { tree, read, scratch, name } = source;
+  // It grows by the files that these include.
+  const paths = new Set([first]);
+  for (const path of paths) {
+    if (!tree.has(path) || !isInside(path)) continue;
+    const octets = await read(tree.get(path)!);
+    scratch.write(join(name, path), octets);
+    lookAhead(octets, (included) => {
+      paths.add(join(dirname(path), included));
+      return 0;
+    });
+  }
+  // The review does not read a zone file of the server, and reports it as missing.
+  return scratch.pathOf(
+    isInside(first) ? join(name, first) : join(name, "file outside the revision"),
+  );
+}

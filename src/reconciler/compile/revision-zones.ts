@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reviews the zone files of a revision before it is made: which names they would take from clients, which RRsets of the
+ * store they would override, and which zones the servers would reject. next-zone.ts reviews each zone.
+ */
+
+import { hash } from "node:crypto";
+import { join, sep } from "node:path";
+import type { AliasEffects } from "../../base/common/alias-id.ts";
+import { append } from "../../base/common/append.ts";
+import type { ChainEnd, Repointed } from "../../base/common/chain-end.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { rdataToText } from "../../dns/protocol/rdata.ts";
+import { refusesZone } from "../../dns/zone/strict.ts";
+import { openSource, type Source } from "../../serving/sign/source.ts";
+import { type FileBounds } from "../../state/config/file-bounds.ts";
+import { judgeRows, overrideText, rrsetText } from "../../state/merge/records/judge.ts";
+import { isOverride } from "../../state/merge/records/judge-rrset.ts";
+import { readZonePast } from "../../state/merge/records/past.ts";
+import type { FileDigest, TreeChanges } from "../../state/revision/revision.ts";
+import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
+import {
+  type RRsetRow,
+  readRRsetRows,
+  readZoneHead,
+  zoneScope,
+} from "../../state/store/zone-rows.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import { addEffects, noEffects } from "../review/aliases.ts";
+import type { SignedZone } from "../review/signed-zones.ts";
+import { servedSource, signingFindings } from "../review/signing.ts";
+import {
+  addEnds,
+  type ChangedZones,
+  type NextZoneJob,
+  type NextZoneReview,
+  reviewNextZone,
+  type ServedTable,
+  zonesAfter,
+} from "./next-zone.ts";
+import { fetchZone, nextRevision } from "./revision-files.ts";
+import { steeredIndex } from "./steered-owners.ts";
+import { unexportedIn } from "./stored-rows.ts";
+import { compileZone, type FileStamp, readZone, stampOf, type ZoneJob } from "./zone.ts";
+
+export interface NextZone
+  extends Pick<NextZoneJob, "apex" | "steered" | "aliases" | "children" | "verifiesZonemd"> {
+  readonly strict: boolean | undefined;
+  /** Only its settings change. */
+  readonly keepsFile: boolean;
+  /** The path of its file in that revision; "" if it returns to the API. */
+  readonly path: string;
+  /** The files that it is served from now. */
+  readonly files: readonly FileStamp[];
+  /** Names whose types are wanted. */
+  readonly owners: readonly string[];
+}
+
+export interface NextSignedZone extends SignedZone {
+  /** The path of its file in that revision; "" without one. */
+  readonly path: string;
+  /** The file in force, if the zone gets other steered names: then the table does not show its hints. */
+  readonly resteered: string | null;
+}
+
+export interface RevisionZonesJob extends ChangedZones {
+  readonly stateFolder: string;
+  readonly changes: TreeChanges;
+  /** Of the revision in force. */
+  readonly bounds: FileBounds;
+  readonly zones: readonly NextZone[];
+  /** Names in any zone whose `ends` are wanted. */
+  readonly owners: readonly string[];
+  readonly signed: readonly NextSignedZone[];
+}
+
+export interface RevisionZones {
+  /** One line for each RRset of the store that a file overrides. */
+  readonly overridden: string[];
+  readonly harms: string[];
+  /** One line for each zone that servers would not load. */
+  readonly rejected: string[];
+  readonly aliases: AliasEffects;
+  readonly faults: Fault[];
+  readonly types: Map<string, readonly number[]>;
+  readonly ends: Map<string, ChainEnd>;
+  readonly repointed: Repointed[];
+  /** The zones that get other records. */
+  readonly edited: Set<string>;
+  /** Files that the client has to send first. If there are any, nothing was reviewed. */
+  readonly missing: FileDigest[];
+}
+
+export const noZones = (): RevisionZones => {
+  return {
+    overridden: [],
+    harms: [],
+    rejected: [],
+    aliases: noEffects(),
+    faults: [],
+    types: new Map(),
+    ends: new Map(),
+    repointed: [],
+    edited: new Set(),
+    missing: [],
+  };
+};
+
+/** Characters of the records in one line. */
+const DATA_MAX = 120;
+/** Once there are so many findings, those of further zone files are left out. */
+const FAULTS_MAX = 1000;
+
+export async function reviewRevisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
+  const { stateFolder, changes, served } = job;
+  const missing = new Set<FileDigest>();
+  const source = nextRevision(stateFolder, changes, missing);
+  const reader = openStoreReader(stateFolder);
+  const findStore = (apex: string) =>
+    readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
+  const boundsOfCopy = () => ({ ...job.bounds, folder: source.scratch.pathOf(source.name) });
+  const found = noZones();
+
+  try {
+    // A first pass finds all missing files, so that the client can send them at once.
+    const zones = job.zones.filter(
+      (zone) => zone.keepsFile || !isServedFrom(zone, source.tree.get(zone.path)),
+    );
+    for (const { path } of zones) if (path !== "") await fetchZone(source, path);
+    if (missing.size > 0) return { ...found, missing: [...missing] };
+
+    const jobs = new Map<string, NextZoneJob>();
+    for (const { path, owners, strict, keepsFile, ...zone } of zones) {
+      const file = path === "" ? "" : await fetchZone(source, path);
+      const store = findStore(zone.apex);
+      const origin = file === "" ? { isFromStore: true } : { bounds: boundsOfCopy() };
+      jobs.set(zone.apex, { ...zone, file, store, ...origin });
+    }
+
+    const others = zonesAfter(job, jobs);
+    const newFiles = new Map<string, string>();
+    for (const zone of zones) {
+      const { apex, owners, keepsFile } = zone;
+      const zoneJob = jobs.get(apex)!;
+      const review = reviewNextZone(served, zoneJob, owners, others);
+      const faults = review.faults.map((fault) =>
+        withRevisionPaths(fault, source.scratch.pathOf(source.name)),
+      );
+      addReview(found, zone, { ...review, faults });
+      if (keepsFile) continue;
+
+      newFiles.set(apex, zoneJob.file);
+      if (review.overrides && zoneJob.file !== "")
+        for (const line of listOverriddenRows(reader, zoneJob)) found.overridden.push(line);
+    }
+    addEnds(found.ends, job.owners, others);
+
+    for (const signed of job.signed) {
+      const { apex } = signed.zone;
+      const file = newFiles.get(apex) ?? signed.resteered;
+      const bounds = newFiles.has(apex) ? jobs.get(apex)!.bounds : undefined;
+      const records = openNextSource(served, signed.zone, file, { store: findStore(apex), bounds });
+      const place = { file: signed.path, line: 0, column: 0 };
+      found.faults.push(...signingFindings(signed, records, place).slice(0, FAULTS_MAX));
+    }
+    return found;
+  } finally {
+    reader.close();
+    source.scratch.remove();
+  }
+}
+
+function addReview(found: RevisionZones, zone: NextZone, review: NextZoneReview): void {
+  const { apex, strict, keepsFile } = zone;
+  for (const [owner, end] of review.ends) found.ends.set(owner, end);
+
+  // If the store of this server cannot be read, other servers may still load the zone.
+  const error = review.faults.find(
+    (fault) => refusesZone(fault, strict) && fault.key !== "ZONE_STORE_UNREADABLE",
+  );
+  if (error) found.rejected.push(`servers will reject ${apex}: ${error.detail}`);
+  if (keepsFile) return;
+
+  found.harms.push(...review.harms);
+  addEffects(found.aliases, review.aliases);
+  found.edited.add(apex);
+  for (const [owner, types] of review.types) found.types.set(owner, types);
+  append(found.repointed, review.repointed);
+  if (found.faults.length < FAULTS_MAX) append(found.faults, review.faults);
+}
+
+/** A finding with the paths that the operator knows, instead of those of the copy in `folder`. */
+function withRevisionPaths({ place, detail, ...rest }: Fault, folder: string): Fault {
+  const shorten = (text: string): string => text.replaceAll(join(folder, sep), "");
+  return { ...rest, detail: shorten(detail), place: { ...place, file: shorten(place.file) } };
+}
+
+/** The records that the signer would get. Without `file` they are those in the table. Null if the zone has errors, or no records. */
+function openNextSource(
+  { views, root }: ServedTable,
+  zone: Zone,
+  file: string | null,
+  sources: Pick<ZoneJob, "store" | "bounds">,
+): Source | null {
+  if (file === null) return servedSource(views, root, zone.apex);
+
+  const { built } = compileZone({
+    ...zone,
+    file,
+    ...sources,
+    known: null,
+    isSecondary: isSecondary(zone),
+  });
+  return built && openSource(built, null);
+}
+
+/** Whether the zone is served from this very file. That is mostly so for the first revision, and saves sending it. */
+function isServedFrom(
+  { files: [own, included] }: NextZone,
+  digest: FileDigest | undefined,
+): boolean {
+  if (own === undefined || included !== undefined || stampOf(own.file) !== own.stamp) return false;
+
+  const octets = readRegular(own.file);
+  return typeof octets !== "string" && hash("sha256", octets) === digest;
+}
+
+function* listOverriddenRows(
+  reader: StoreReader,
+  { apex, file, bounds }: NextZoneJob,
+): Generator<string> {
+  const { zone, ...changed } = readZone({ apex, file, bounds, steered: [] });
+  // A file with errors is not loaded, and so overrides nothing.
+  if (zone === null) return;
+
+  const scope = zoneScope(apex);
+  const isUnexported = unexportedIn(steeredIndex([]));
+  const rows = readRRsetRows(reader, scope);
+  const past = readZonePast(reader, scope, { ...changed, isUnexported });
+  for (const verdict of judgeRows(zone, rows, past)) {
+    if (verdict.fate === "overridden") yield describeRow(verdict.row);
+    else if (verdict.lostChange) yield describeRow(verdict.lostChange);
+    else if (isOverride(verdict)) yield overrideText(verdict);
+  }
+}
+
+function describeRow(row: RRsetRow): string {
+  const data = row.rdatas.map((rdata) => rdataToText(row.type, rdata)).join(", ") || "deleted";
+  return `${rrsetText(row)} (${data.length > DATA_MAX ? `${data.slice(0, DATA_MAX)} …` : data})`;
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Results for secondary zones that need no job in the pool. The way there and back costs several times as
+ * much as they do, and a new secondary has three of them for each of its zones: before the transfer, for its
+ * check, and for the stored file.
+ *
+ * Invariant
+ *   same-result  Each is what compileZone gives. Where that is in doubt there is none.
+ */
+import { statSync } from "node:fs";
+import { fault } from "../../base/common/faults.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
+import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
+import { createWriter, skip, type Writer } from "../../serving/table/build/writer.ts";
+import { PackedZone } from "../../serving/table/packed-zone.ts";
+import { viewsOf } from "../../serving/table/reader.ts";
+import { isSecondary, verifiesZonemd } from "../../steering/resource/roles.ts";
+import type { CompiledZone, Wanted } from "./batches.ts";
+import { loadNativeZones } from "./native-zones.ts";
+
+/** The result of a secondary before its first transfer; null for any other zone. */
+export function compileUnreceived(zone: Wanted): CompiledZone | null {
+  const { apex, file } = zone;
+  if (!isSecondary(zone) || zone.unsaved !== undefined || !isMissing(file)) return null;
+
+  const place = { file, line: 0, column: 0 };
+  const faults = [fault("FILE_UNREADABLE", place, reasonOf({ code: "ENOENT" }))];
+  return { apex, built: null, faults, files: [{ file, stamp: "" }] };
+}
+
+function isMissing(file: string): boolean {
+  try {
+    return statSync(file, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** The result of a secondary whose file the addon compiles; null for any other zone. */
+export function compileReceived(zone: Wanted, tableOctets: number): CompiledZone | null {
+  const { apex, file } = zone;
+  if (!isSecondary(zone) || zone.unsaved !== undefined) return null;
+  if (zone.steered.length > 0 || zone.aliases || verifiesZonemd(zone)) return null;
+
+  const compiled = compileUsual(apex, file, tableOctets);
+  if (compiled === null) return null;
+
+  const { octets, ...read } = compiled;
+  const built = new PackedZone(viewsOf(octets.slice()), SEGMENT_ALIGN, octets.length);
+  return { apex, built, faults: [], files: [{ file, ...read }] };
+}
+
+/** Whether a received file is sure to have no finding. If not, the whole check has to tell. */
+export function hasNoFinding(zone: WantedZone, file: string, tableOctets: number): boolean {
+  if (zone.steered || verifiesZonemd(zone)) return false;
+  return compileUsual(zone.apex, file, tableOctets) !== null;
+}
+
+let writer: Writer | undefined;
+
+/** Null if the zone is large or unusual, or may have a finding. The next call overwrites `octets`. */
+function compileUsual(apex: string, file: string, tableOctets: number) {
+  const native = loadNativeZones();
+  if (native === null || native.zoneSizeMax > tableOctets) return null;
+
+  writer ??= createWriter();
+  writer.octets.fill(0, 0, writer.at);
+  writer.at = 0;
+  skip(writer, SEGMENT_ALIGN);
+  const read = native.putFile(writer, apex, file);
+  return read && { ...read, octets: writer.octets.subarray(0, writer.at) };
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Compares a zone of the revision that is being rolled out, with its rows, to what is served. */
+import { nameToText } from "../../dns/protocol/names.ts";
+import { ownerName, typesAt } from "../../dns/zone/owner-index.ts";
+import { refusesZone } from "../../dns/zone/strict.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
+import { isSignedFile } from "../../state/merge/records/judge.ts";
+import { typesInTable } from "../review/versions.ts";
+import type { ServedTable } from "./next-zone.ts";
+import { readChangedZone, type ZoneJob } from "./zone.ts";
+
+export interface StagedZoneJob
+  extends Pick<ZoneJob, "apex" | "file" | "aliases" | "steered" | "strict" | "bounds"> {
+  readonly stateFolder: string;
+  readonly served: ServedTable;
+}
+
+export interface StagedZone {
+  /** By name: the types that it is served without. Of a signed file: only those of its apex. */
+  readonly added: ReadonlyMap<string, readonly number[]>;
+  /** Why the zone would not be loaded. */
+  readonly error?: string | undefined;
+}
+
+export function compareStagedZone({
+  stateFolder,
+  served,
+  strict,
+  ...job
+}: StagedZoneJob): StagedZone {
+  const { zone, faults } = readChangedZone({ ...job, store: { stateFolder } });
+  const added = new Map<string, readonly number[]>();
+  const error = faults.find((one) => refusesZone(one, strict));
+  if (zone === null || error || served.root === 0) return { added, error: error?.detail };
+  const { value, index } = zone;
+  const before = sourceZone(served.views, served.root, value.apex);
+  const compare = (owner: Uint8Array): void => {
+    const { records } = typesInTable(served.views, before, owner);
+    const types = typesAt(zone, owner).filter((type) => !records.includes(type));
+    if (types.length > 0) added.set(nameToText(owner), types);
+  };
+  if (isSignedFile(zone)) compare(value.apex);
+  else for (let i = 0; i < index.ownerCount; i += 1) compare(ownerName(value, index, i));
+  return { added };
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Converts the steered names of a configuration to the form that checks and table builders take. */
+import { mapValues, sizeOf } from "../../base/common/packed-map.ts";
+import { typeNumber } from "../../dns/protocol/iana.ts";
+import { nameFromText, writeName } from "../../dns/protocol/names.ts";
+import type { MakeBuffer } from "../../dns/zone/owner-index.ts";
+import {
+  buildSteeredIndex,
+  indexSteered,
+  type SteeredIndex,
+  type SteeredKind,
+  type WriteOwner,
+} from "../../dns/zone/steered.ts";
+import type { SteeredOwner } from "../../dns/zone/value.ts";
+import { isPacked } from "../../steering/resource/steered-names.ts";
+import type { SteeredName, SteeredNames, Steering } from "../../steering/resource/types.ts";
+
+const ROOT_NAME = Uint8Array.of(0);
+
+export function steeredKind(steering: Steering): SteeredKind {
+  return steering.map(({ types, policy, isFromApi }) => {
+    return { types: types.map(typeNumber), policy, ...(isFromApi && { isFromApi }) };
+  });
+}
+
+export function steeredOwner(name: SteeredName): SteeredOwner {
+  const owner = nameFromText(name.owner.toLowerCase()) ?? ROOT_NAME;
+  return { owner, ...steeredKind([name])[0]! };
+}
+
+/** Octets of their text, if there are many. */
+export function steeredSize(names: SteeredNames): number {
+  return isPacked(names) ? names.reduce((sum, { keys }) => sum + keys.length, 0) : 0;
+}
+
+/** `make` gives the memory of a zone that threads share. */
+export function steeredIndex(names: SteeredNames, make?: MakeBuffer): SteeredIndex {
+  if (!isPacked(names)) return indexSteered(names.map(steeredOwner));
+  // On the wire a name is no longer than its text with the newline.
+  const size = steeredSize(names);
+  let text: Buffer;
+  let from = 0;
+  const write: WriteOwner = (octets, at) => {
+    let to = from;
+    while (text[to] !== 0x0a) to += 1;
+    const ownerSize = writeName(text, from, to, ROOT_NAME, octets, at);
+    from = to + 1;
+    return ownerSize;
+  };
+  const fill: Parameters<typeof buildSteeredIndex>[1] = (add) => {
+    for (const { keys, values, valueAt } of mapValues(names, steeredKind)) {
+      [text, from] = [Buffer.from(keys, "latin1"), 0];
+      for (let i = 0; i < valueAt.length; i += 1) add(write, values[valueAt.charCodeAt(i)]!);
+    }
+  };
+  return buildSteeredIndex({ count: sizeOf(names), size }, fill, make);
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Turns the verdicts of the merge (src/state/merge/records) into the rows that are served beside a changed zone file, and
+ * into the writes that make this file the base of the stored rows.
+ */
+
+import type { FaultKey } from "../../base/common/faults.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import type { Rebase } from "../../runtime/dataplane/transfer-link.ts";
+import { staleExportText } from "../../state/merge/records/export-line.ts";
+import {
+  judgeRows,
+  overrideText,
+  rrsetsAt,
+  type ScannedFile,
+} from "../../state/merge/records/judge.ts";
+import { isChange, isOverride, type Verdict } from "../../state/merge/records/judge-rrset.ts";
+import {
+  type ChangedFile,
+  decodeTaken,
+  encodeTaken,
+  putApplied,
+  putKnownFile,
+  putTaken,
+  putTtls,
+  readZonePast,
+  type ZonePast,
+} from "../../state/merge/records/past.ts";
+import { goneBefore } from "../../state/merge/records/seen.ts";
+import { createPacker } from "../../state/store/packed-puts.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import type { Put } from "../../state/store/transaction.ts";
+import { decodeRRset, encodeRRset, type RRsetRow, rowKey } from "../../state/store/zone-rows.ts";
+
+export interface RebaseInput {
+  readonly reader: StoreReader;
+  readonly scope: string;
+  readonly file: ScannedFile & ChangedFile;
+  /** The file was written by a flush, which hands the changes over for good. */
+  readonly isFlushed: boolean;
+  /** Is called before a great many rows are read. */
+  readonly onMany: () => void;
+}
+
+export type MergeWarning = readonly [key: FaultKey, detail: string];
+
+export interface Rebased extends Omit<Rebase, "fileSerial"> {
+  /** The rows that are served. */
+  readonly counted: Iterable<RRsetRow>;
+  /** The RRsets that the file overrides, as "name TYPE". */
+  readonly overridden: readonly string[];
+  readonly warnings?: readonly MergeWarning[];
+}
+
+const MIB = 1024 * 1024;
+/** Each edit reads all remembered changes. Above this size, those that no known file needs are forgotten. */
+const EXPIRY_SIZE = 64 * MIB;
+/** Writes above this size count as a large rebase. */
+const LARGE_SIZE = MIB;
+
+/** `rows` are read twice, since there may be too many to be held. */
+export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased {
+  const { reader, scope, file } = input;
+  const past = readZonePast(reader, scope, file, input.onMany);
+  const mergedRows = createPacker();
+  const pastRows = createPacker();
+  const nextPast = createNextPast(input, past);
+  const droppedKeys: string[] = [];
+  const rewrittenKeys: string[] = [];
+  const overridden: string[] = [];
+  const baseTtls = new Set<number>();
+  let keptCount = 0;
+  let writtenCount = 0;
+  let { isStale } = past.exported;
+
+  for (const verdict of judgeRows(file, rows(), past)) {
+    const { row, fate, stored } = verdict;
+    const key = rowKey(row);
+    nextPast.add(key, verdict);
+    if (isOverride(verdict)) overridden.push(overrideText(verdict));
+    if (fate !== "counts") {
+      if (stored !== undefined) droppedKeys.push(key);
+      continue;
+    }
+
+    keptCount += 1;
+    // The export lacks a change from before it, and an editor may have removed that.
+    if (past.exported.mayBeEdited)
+      isStale ||= !past.exported.later.has(key) && !past.isUnexported(row) && isChange(row);
+    if (row === stored) continue;
+
+    mergedRows.add(key, encodeRRset(row));
+    writtenCount += 1;
+    if (stored !== undefined) rewrittenKeys.push(key);
+    for (const { ttl } of rrsetsAt(file, row.owner)) baseTtls.add(ttl);
+  }
+
+  for (const { key, value } of putTtls(reader, scope, baseTtls)) pastRows.add(key, value);
+  for (const { key, value } of nextPast.puts()) pastRows.add(key, value);
+  const puts = [...mergedRows.finish(), ...pastRows.finish()];
+
+  function* listCountingRows(): Generator<RRsetRow> {
+    for (const [key, value] of mergedRows.rows())
+      if (value !== null) yield decodeRRset({ key, value });
+    if (keptCount === writtenCount) return;
+
+    const replaced = new Set([...droppedKeys, ...rewrittenKeys]);
+    for (const row of rows()) if (!replaced.has(rowKey(row))) yield row;
+  }
+
+  const staleWarning = staleExportText(`this export of ${nameToText(file.value.apex)}`);
+  const size = [...puts, ...droppedKeys].reduce((sum, text) => sum + text.length, 0);
+  return {
+    counted: listCountingRows(),
+    overridden,
+    warnings: isStale ? [["ZONE_EXPORT_STALE", staleWarning]] : [],
+    dropped: keptCount === 0 ? "all" : droppedKeys,
+    puts,
+    isMerged: writtenCount > 0,
+    isLarge: size > LARGE_SIZE,
+  };
+}
+
+/**
+ * Collects the rows of src/state/merge/records/past.ts for the changed file. Their stored form depends on which changes that
+ * file lacks, which is known only after the last verdict. So they are kept as drafts, and encoded again at the end.
+ */
+function createNextPast({ reader, scope, file, isFlushed }: RebaseInput, past: ZonePast) {
+  /** `after` is encoded as if the file lacked nothing. It is missing for an untouched row, and null for a deleted one. */
+  const drafts = createPacker<[key: string, before: string | null, after?: string | null]>();
+  const lackedVersions = new Set<number>();
+  const isGone = goneBefore(past.files);
+
+  return {
+    add(key: string, { taken = [], takenText = null, isUntouched }: Verdict): void {
+      if (takenText === null && (taken.length === 0 || isFlushed)) return;
+
+      if (isUntouched) drafts.add(key, takenText);
+      else if (isGone(taken) && past.takenSizes().all > EXPIRY_SIZE)
+        drafts.add(key, takenText, null);
+      else drafts.add(key, takenText, encodeTaken(taken, []));
+
+      for (const { isAhead, version } of taken)
+        if (isAhead && version !== undefined) lackedVersions.add(version);
+    },
+    *puts(): Generator<Put> {
+      yield* putApplied(reader, scope, file.exported);
+      if (drafts.finish().length === 0 && !past.isCluster) return;
+
+      const lacks = [...lackedVersions];
+      yield putKnownFile(scope, past, file.digest, lacks);
+
+      const createRecoder = (from: readonly number[]) => {
+        const isSame = `${from}` === `${lacks}`;
+        return (key: string, text: string | null) =>
+          isSame ? text : encodeTaken(decodeTaken(key, text, from), lacks);
+      };
+      const recodeStored = createRecoder(past.files[0]?.lacks ?? []);
+      const recodeDraft = createRecoder([]);
+      for (const [key, before, after] of drafts.rows()) {
+        const text = after === undefined ? recodeStored(key, before) : recodeDraft(key, after);
+        if (text !== before) yield putTaken(scope, key, text);
+      }
+    },
+  };
+}

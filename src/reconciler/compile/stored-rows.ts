@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Puts the rows of the store on top of a zone that was read from its file, or of an empty one.
+ *
+ * Invariants
+ *   same-everywhere  The result depends on the file and on one version of the store, so it is the same on all
+ *       servers. Only `floor` is an exception.
+ *   rows-follow-file  Beside the file that they belong to, all rows count. Beside another one src/state/merge/records/judge.ts
+ *       decides, and the result says what is to be written to the store (the rebase).
+ *   no-earlier-file  A file of an earlier revision than that of the rows is no later change, and gives no result. It
+ *       would take the next serial, which the cluster uses for other records.
+ *   merged-serial  In a cluster a merge that rewrites rows skips one serial. Servers of version 0.3.0 drop those
+ *       rows, and use that serial for their result until the rebase reaches them.
+ */
+
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { isSteeredAway } from "../../dns/zone/exclusion.ts";
+import { findRRset, indexZone, rrsetEnd } from "../../dns/zone/owner-index.ts";
+import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../../dns/zone/records.ts";
+import { soaWithSerial } from "../../dns/zone/serial.ts";
+import { createSteeredTypes, type Steered } from "../../dns/zone/steered.ts";
+import {
+  RECORD_FILE_RDATA_SIZE,
+  RECORD_OWNER,
+  RECORD_RDATA,
+  RECORD_WORDS,
+  type ZoneValue,
+} from "../../dns/zone/value.ts";
+import type { Rebase, ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import { isChallengeName } from "../../state/merge/records/export-line.ts";
+import {
+  isSignedFile,
+  laterSerial,
+  rrsetsAt,
+  type ScannedFile,
+  serialIn,
+  serialOf,
+} from "../../state/merge/records/judge.ts";
+import type { ChangedFile } from "../../state/merge/records/past.ts";
+import { STORE_FILE } from "../../state/store/database.ts";
+import { openServedStore, type StoreReader } from "../../state/store/reader.ts";
+import { nextCount } from "../../state/store/transaction.ts";
+import {
+  readRRsetRows,
+  readZoneHead,
+  type ZoneHead,
+  zoneScope,
+} from "../../state/store/zone-rows.ts";
+import { type Rebased, rebaseRows } from "./stored-rebase.ts";
+
+/** The part of a job that finds the rows of a zone. */
+export interface StoreJob {
+  readonly stateFolder: string;
+  /** In a cluster: the revision that this server has loaded. */
+  readonly revision?: number | undefined;
+  readonly floor?: SerialFloor | undefined;
+}
+
+/** A version of the zone whose serial is served but not stored yet. Other records must not get that serial. */
+export type SerialFloor = Pick<ZoneBasis, "file" | "counter" | "serial">;
+
+export interface Overlaid extends ScannedFile {
+  readonly basis: ZoneBasis;
+  /** The RRsets whose rows the file overrides, as "name TYPE". */
+  readonly overridden: readonly string[];
+  readonly warnings?: Rebased["warnings"];
+}
+
+const readers = new Map<string, StoreReader>();
+
+/** The zones of a batch share one connection, and an idle thread has none. */
+export function readerOf(stateFolder: string): StoreReader {
+  const known = readers.get(stateFolder);
+  if (known !== undefined) return known;
+
+  const reader = openServedStore(stateFolder);
+  readers.set(stateFolder, reader);
+  queueMicrotask(() => {
+    readers.delete(stateFolder);
+    reader.close();
+  });
+  return reader;
+}
+
+/** Reads the head of a zone, and none of its RRsets. Throws if the store cannot be read. */
+export function peekRows({ stateFolder }: StoreJob, apex: string): ZoneHead & { resets: number } {
+  const reader = readerOf(stateFolder);
+  return reader.consistently(() => {
+    const head = readZoneHead(reader, zoneScope(apex));
+    return { ...head, resets: head.version === 0 ? 0 : reader.head().resets };
+  });
+}
+
+export interface OverlayInput extends ScannedFile, ChangedFile {
+  readonly apex: string;
+  readonly steered: Steered;
+}
+
+/** Throws if the store cannot be read. `onMany` is called before a great many rows are read. */
+export function overlayRows(
+  job: StoreJob,
+  file: OverlayInput,
+  onMany: () => void,
+): Overlaid | Fault {
+  const reader = readerOf(job.stateFolder);
+  return reader.consistently(() => {
+    const head = peekRows(job, file.apex);
+    const scope = zoneScope(file.apex);
+    const rows = () => readRRsetRows(reader, scope, onMany);
+    const fileSerial = serialIn(file) ?? head.serial;
+    const isChanged = head.file !== null && head.file.digest !== file.digest;
+
+    // no-earlier-file
+    const revision = head.file?.revision ?? 0;
+    if (isChanged && revision > (job.revision ?? revision)) {
+      const detail = `the records of ${file.apex} belong to the file of revision ${revision}, which is not loaded here yet`;
+      return fault("ZONE_AWAITS_REVISION", { file: STORE_FILE, line: 0, column: 0 }, detail);
+    }
+
+    // rows-follow-file
+    const mergeWithFile = (): Rebased => {
+      const isFlushed = head.file?.flushed === file.digest;
+      const changedFile = { ...file, isUnexported: unexportedIn(file.steered) };
+      return rebaseRows({ reader, scope, file: changedFile, isFlushed, onMany }, rows);
+    };
+    const rebased: Rebased = isChanged
+      ? mergeWithFile()
+      : { counted: rows(), overridden: [], dropped: [] };
+    const { counted, overridden, warnings, ...writes } = rebased;
+
+    const next = isSignedFile(file) ? fileSerial : chooseSerial(head, file.digest, fileSerial, job);
+    // merged-serial
+    const serial = writes.isMerged && job.revision !== undefined ? nextCount(next) : next;
+    const { value, index } = withRows(file, counted, serial);
+
+    // The store needs a write if it has another file or another serial.
+    const { version, resets } = head;
+    const counter = head.file === null ? null : head.serial;
+    const basis = { file: file.digest, version, resets, counter, serial };
+    const rebase: Rebase = { fileSerial, ...writes };
+    const isSettled = !isChanged && (counter ?? serial) === serial;
+    return { value, index, overridden, warnings, basis: isSettled ? basis : { ...basis, rebase } };
+  });
+}
+
+/** Returns a test for the rows that an export leaves out: those that steering hides, and ACME challenges. */
+export function unexportedIn(steered: Steered): (row: RRset) => boolean {
+  let types: ReturnType<typeof createSteeredTypes> | undefined;
+  return ({ owner, type }) => {
+    types ??= createSteeredTypes(steered);
+    return isChallengeName(owner) || isSteeredAway(types.typesOf(owner), type);
+  };
+}
+
+/** The zone with these rows and this serial. */
+export function withRows(file: OverlayInput, rows: Iterable<RRset>, serial: number): ScannedFile {
+  const value = replaceRRsets(file, rows);
+  const zone = { value, index: indexZone(value) };
+  writeSerial(zone, serial);
+  return zone;
+}
+
+function chooseSerial(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {
+  const serial = serialOf(head, { digest, serial: inFile });
+  if (floor === undefined || head.file === null) return serial;
+
+  // The serial of the floor may be used again only for the same records.
+  const hasSameRows = head.file.digest === digest || floor.counter === head.serial;
+  const isSame = floor.file === digest && hasSameRows;
+  return laterSerial(serial, isSame ? floor.serial : nextCount(floor.serial));
+}
+
+/** Each row replaces its RRset in the file. The other records keep their lines, so that findings still point to them. */
+function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): ZoneValue {
+  const { typesOf } = createSteeredTypes(steered);
+  const isHidden = new Uint8Array(value.recordCount);
+
+  // The rows can be read only once, so this also marks the records that they replace.
+  function* listServedRows(): Generator<RRset> {
+    for (const row of rows) {
+      const owner = index.find(row.owner, 0, row.owner.length);
+      const from = findRRset(value, index, owner, row.type);
+      const to = from < 0 ? from : rrsetEnd(value, index, owner, from);
+      for (let i = from; i < to; i += 1) isHidden[index.order[i]!] = 1;
+      if (!isSteeredAway(typesOf(row.owner), row.type)) yield row;
+    }
+  }
+  const added = zoneOfRRsets(value.apex, listServedRows());
+
+  const octets = new Uint8Array(value.octets.length + added.octets.length);
+  octets.set(value.octets);
+  octets.set(added.octets, value.octets.length);
+  const records = new Uint32Array((value.recordCount + added.recordCount) * RECORD_WORDS);
+
+  // The index does not list the duplicates of a record, which are hidden with it.
+  for (const copy of index.duplicates) {
+    const name = recordOwner(value, copy);
+    const from = findRRset(value, index, index.find(name, 0, name.length), recordType(value, copy));
+    isHidden[copy] = isHidden[index.order[from]!]!;
+  }
+
+  let at = 0;
+  for (let i = 0; i < value.recordCount; i += 1) {
+    if (isHidden[i] === 1) continue;
+    for (let k = 0; k < RECORD_WORDS; k += 1)
+      records[at + k] = value.records[i * RECORD_WORDS + k]!;
+    at += RECORD_WORDS;
+  }
+
+  // The added records point behind the octets of the file, and name the store as their file.
+  records.set(added.records, at);
+  const end = at + added.records.length;
+  for (; at < end; at += RECORD_WORDS) {
+    records[at + RECORD_OWNER]! += value.octets.length;
+    records[at + RECORD_RDATA]! += value.octets.length;
+    records[at + RECORD_FILE_RDATA_SIZE]! |= value.files.length << 16;
+  }
+
+  const files = [...value.files, STORE_FILE];
+  const recordCount = end / RECORD_WORDS;
+  return { apex: value.apex, octets, records: records.subarray(0, end), recordCount, files };
+}
+
+/** Changes the SOA in place. The checks report a zone without one. */
+function writeSerial(zone: ScannedFile, serial: number): void {
+  const soa = rrsetsAt(zone, zone.value.apex).find(({ type }) => type === Type.SOA);
+  for (const rdata of soa?.rdatas ?? []) rdata.set(soaWithSerial(rdata, serial));
+}

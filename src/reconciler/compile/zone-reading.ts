@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The first step of compiling a zone (zone.ts): reads its file, notes the stamps that the watcher needs, and refuses a
+ * text that cannot fit into the table before any work is spent on it.
+ */
+
+import { type BigIntStats, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { estimateBuild, estimateScan } from "../../base/system/budget/estimates.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { FILE_SIZE_MAX, readRegular, sizeOf } from "../../base/system/file.ts";
+import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
+import { lookAhead } from "../../dns/zone/ahead.ts";
+import { masterText, refuseForm } from "../../dns/zone/encoding.ts";
+import { FILES_MAX, POOL_SIZE_MAX } from "../../dns/zone/state.ts";
+import { RECORD_WORDS } from "../../dns/zone/value.ts";
+import { refuseFile } from "../../state/config/file-bounds.ts";
+import { HELPER_SIZE_MIN } from "./pool.ts";
+import type { WorkLink } from "./shared-work.ts";
+import { stampOf, stampText } from "./stamps.ts";
+import { steeredSize } from "./steered-owners.ts";
+import { type FileStamp, QUICK_SIZE_MAX, type ZoneJob } from "./zone-job.ts";
+import { readInto } from "./zone-source.ts";
+
+/** The text of a job, and what is known after reading it. */
+export interface Reading {
+  readonly job: ZoneJob;
+  readonly apex: Uint8Array;
+  /** It is in shared memory if a helper thread may scan a part of it. */
+  readonly text: Uint8Array;
+  readonly files: FileStamp[];
+  /** Digests of the files in the order in which they were read; empty unless they were requested. */
+  readonly digests: Uint8Array[];
+  /** The text is large, or its directives may bring much more than its own lines. */
+  readonly isSlow: boolean;
+  /** Reads an included file. */
+  readonly read: (file: string) => Uint8Array | Fault;
+}
+
+/**
+ * The memory that a zone may take while it is read, as a multiple of the table. Most records are larger in the table
+ * than here, but those of large signed RRsets are up to a fifth smaller.
+ */
+const READ_SHARE = 1.25;
+
+/** A text may be so much longer than its records: by comments, long names, and signatures in base64. */
+const TEXT_SHARE = 2;
+
+export function zoneSizeMax({ tableOctets }: ZoneJob): number {
+  return tableOctets === undefined ? POOL_SIZE_MAX : Math.floor(tableOctets * READ_SHARE);
+}
+
+/** Reads the file of a job, which becomes the first of `files`. */
+export function openReading(
+  job: ZoneJob,
+  files: FileStamp[],
+  link: WorkLink | null,
+  needsDigests = false,
+): Reading | Fault {
+  const digests: Uint8Array[] = [];
+  // FILE_SIZE_MAX bounds a zone together with all files that it includes.
+  let sizeLeft = FILE_SIZE_MAX;
+  const read = (file: string, onOpen?: (found: BigIntStats) => void): Uint8Array | Fault => {
+    const octets = readRegular(findCopy(job, file), sizeLeft, refuseForm, onOpen);
+    if (typeof octets === "string") return unreadable(file, octets);
+    sizeLeft -= octets.length;
+    if (needsDigests) digests.push(sha256(octets));
+
+    const text = masterText(octets);
+    if (text === octets) noteLineEnd(files, file, octets);
+    if (typeof text !== "string") return text;
+    return fault("ZONE_FORMAT", { file, line: 0, column: 0 }, text);
+  };
+
+  const apex = nameFromText(job.apex);
+  if (!(apex instanceof Uint8Array))
+    return unreadable(job.file, `${job.apex} is not a valid zone name`);
+
+  const readIncluded = (file: string): Uint8Array | Fault => {
+    const refusal = refuseFile(job.bounds, file);
+    return refusal === null ? read(file) : unreadable(file, refusal);
+  };
+  const opened = { job, apex: lowerName(apex), files, digests, read: readIncluded };
+  const { quickSizeMax = QUICK_SIZE_MAX } = job;
+  const namesSize = steeredSize(job.steered);
+  if (job.isFromStore) {
+    return { ...opened, text: new Uint8Array(0), isSlow: namesSize > quickSizeMax };
+  }
+
+  const path = job.text ?? job.file;
+  const first = { file: job.file, stamp: link === null ? "" : stampOf(path) };
+  files.push(first);
+
+  const refusal = job.octets === undefined ? refuseFile(job.bounds, path) : null;
+  if (refusal !== null) {
+    first.stamp = stampOf(path);
+    return unreadable(job.file, refusal);
+  }
+
+  // A text that fits no table has its own finding below.
+  const size = sizeOf(path);
+  if (size <= FILE_SIZE_MAX) requireRoom(estimateScan(size));
+
+  const shared = link === null || job.octets !== undefined ? null : readShared(path);
+  if (shared !== null) {
+    noteLineEnd(files, path, shared);
+    if (needsDigests) digests.push(sha256(shared));
+  }
+  const text =
+    shared ??
+    // A copy, because a text in shared memory is taken for one that a helper reads too.
+    job.octets?.slice() ??
+    read(path, (found) => {
+      first.stamp = stampText(found);
+    });
+  // A file that cannot be opened still needs a stamp, so that the watcher notices its repair.
+  if (first.stamp === "") first.stamp = stampOf(path);
+  if ("key" in text) return text;
+
+  const added = estimateDirectives(job, text, files);
+  if ("key" in added) return added;
+  const isSlow = text.length + namesSize > quickSizeMax || added.records + added.octets > 0;
+  return { ...opened, text, isSlow };
+}
+
+const findCopy = ({ copies }: ZoneJob, file: string): string => copies?.get(resolve(file)) ?? file;
+
+/** Notes whether the file ends with a line end, so that the watcher need not open it. */
+function noteLineEnd(files: FileStamp[], file: string, octets: Uint8Array): void {
+  const at = files.findLastIndex((stamp) => stamp.file === file);
+  if (at >= 0) files[at] = { ...files[at]!, endsLine: octets.at(-1) === 0x0a };
+}
+
+/** The records that $GENERATE adds, and the octets that $INCLUDE adds. A fault if they cannot fit. */
+function estimateDirectives(
+  job: ZoneJob,
+  text: Uint8Array,
+  files: FileStamp[],
+): { readonly records: number; readonly octets: number } | Fault {
+  const includedSizes = new Map<string, number>();
+  // A Buffer is searched by memchr, a plain array octet by octet.
+  const searched = Buffer.from(text.buffer, text.byteOffset, text.length);
+  const { records, generatedOctets, octets } = lookAhead(searched, (path) => {
+    const file = resolve(dirname(job.file), path);
+    const size = includedSizes.get(file) ?? sizeOf(findCopy(job, file));
+    includedSizes.set(file, size);
+    return size;
+  });
+
+  const place = { file: job.file, line: 0, column: 0 };
+  const sizeMax = zoneSizeMax(job);
+  if (records * RECORD_WORDS * 4 > sizeMax) {
+    const mib = Math.floor(sizeMax / 2 ** 20);
+    const detail = `$GENERATE produces ${records} records, which do not fit into ${mib} MiB`;
+    return fault("ZONE_TOO_LARGE", place, detail);
+  }
+
+  const textMax = Math.min(FILE_SIZE_MAX, TEXT_SHARE * sizeMax);
+  if (text.length + octets <= textMax) {
+    requireRoom(estimateScan(octets) + estimateBuild({ records, octets: generatedOctets }));
+    return { records, octets };
+  }
+
+  // The operator may shorten any of the included files, so all of them are watched.
+  const included = [...includedSizes.keys()].slice(0, FILES_MAX);
+  files.push(...included.map((file) => ({ file, stamp: stampOf(file) })));
+  const detail = `the file and its includes have ${text.length + octets} bytes, but the maximum is ${textMax}`;
+  return fault("ZONE_TOO_LARGE", place, detail);
+}
+
+/** Reads a large text into memory that another thread can read. Null if it is small, or cannot be read. */
+function readShared(file: string): Uint8Array | null {
+  try {
+    const { size } = statSync(file);
+    if (size < HELPER_SIZE_MIN || size > FILE_SIZE_MAX) return null;
+    return readInto(new Uint8Array(new SharedArrayBuffer(size + 1)), file);
+  } catch {
+    // The normal reader reports the error.
+    return null;
+  }
+}
+
+function unreadable(file: string, detail: string): Fault {
+  return fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, detail);
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The second step of compiling a zone (zone.ts): turns its text into records and an index of their owners. A large text
+ * is scanned in chunks by two threads, and the records of a transfer need no scan.
+ */
+
+import { dirname, isAbsolute, join } from "node:path";
+import type { Fault } from "../../base/common/faults.ts";
+import { type Volume } from "../../base/common/volume.ts";
+import { estimateBuild } from "../../base/system/budget/estimates.ts";
+import { requireRoom } from "../../base/system/budget/room.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { withDifferences } from "../../dns/zone/appended.ts";
+import { cutZone, hashOwners, joinChunks, pushPieces } from "../../dns/zone/chunks.ts";
+import type { Checkpoint } from "../../dns/zone/edit.ts";
+import { indexZone, type ZoneIndex } from "../../dns/zone/owner-index.ts";
+import { checkpointsOf, type ReceivedValue } from "../../dns/zone/received.ts";
+import { packZone, valueSize, zoneOfRRsets } from "../../dns/zone/records.ts";
+import { createScanner, type IncludedFile } from "../../dns/zone/scan.ts";
+import type { ZoneValue } from "../../dns/zone/value.ts";
+import { measureScanned } from "../../dns/zone/volume.ts";
+import { STORE_FILE } from "../../state/store/database.ts";
+import type { WorkLink } from "./shared-work.ts";
+import { stampOf } from "./stamps.ts";
+import type { ZoneJob } from "./zone-job.ts";
+import { chunkMemory, scanChunks } from "./zone-parts.ts";
+import { type Reading, zoneSizeMax } from "./zone-reading.ts";
+import { findDifferences } from "./zone-source.ts";
+
+export interface Scanned {
+  readonly zone: ZoneValue;
+  readonly faults: readonly Fault[];
+  readonly checkpoints: readonly Checkpoint[];
+  readonly index: ZoneIndex;
+}
+
+/** There are more chunks than threads, so that a thread that starts late still finds work. */
+const CHUNKS_MAX = 8;
+
+export function sharedBuffer(size: number): SharedArrayBuffer {
+  return new SharedArrayBuffer(size);
+}
+
+export function scanText(reading: Reading, link: WorkLink | null): Scanned {
+  const { job, apex, text } = reading;
+  if (job.isFromStore) {
+    const zone = zoneOfRRsets(apex, [], STORE_FILE);
+    return { zone, faults: [], checkpoints: [], index: indexZone(zone) };
+  }
+
+  const { received } = job;
+  if (received !== undefined && fitsTable(received.zone, job)) return indexReceived(received);
+
+  const isShared = text.buffer instanceof SharedArrayBuffer;
+  const scanned = (isShared ? scanInChunks(reading, link) : null) ?? scanWhole(reading, isShared);
+
+  // The copy of a secondary may end with the differences of later transfers.
+  const at = findDifferences(text);
+  if (at < 0) return scanned;
+  const latest = withDifferences(scanned, { text, at }, sha256, isShared ? sharedBuffer : null);
+  return { ...latest, checkpoints: [] };
+}
+
+/** A zone that does not fit is scanned by one thread, which reports the line where it becomes too large. */
+function fitsTable(zone: ZoneValue, job: ZoneJob): boolean {
+  return valueSize(zone) < zoneSizeMax(job);
+}
+
+function indexReceived(received: ReceivedValue): Scanned {
+  const { zone } = received;
+  const hashes = new Int32Array(zone.recordCount);
+  hashOwners(zone, hashes);
+  const index = indexZone(zone, sharedBuffer, hashes);
+  return { zone, faults: [], checkpoints: checkpointsOf(received), index };
+}
+
+/** Null if the text must be scanned as a whole (zone/chunks.ts). */
+function scanInChunks({ job, apex, text }: Reading, link: WorkLink | null): Scanned | null {
+  const options = { apex, file: job.file };
+  const chunks = cutZone(text, options, CHUNKS_MAX);
+  if (chunks === null) return null;
+
+  const memory = chunkMemory(chunks);
+  const scans = scanChunks(link, { text, options, chunks, memory });
+  const joined = joinChunks(options, chunks, scans, memory);
+  if (joined === null) return null;
+
+  const { zone, checkpoints, hashes } = joined;
+  if (!fitsTable(zone, job)) return null;
+  requireRoom(estimateBuild(measureScanned(zone)));
+  return { zone, faults: [], checkpoints, index: indexZone(zone, sharedBuffer, hashes) };
+}
+
+function scanWhole({ job, apex, text, files, read }: Reading, isShared: boolean): Scanned {
+  const open = (path: string, from: string): IncludedFile | Fault => {
+    const name = isAbsolute(path) ? path : join(dirname(from), path);
+    const stamp = stampOf(name);
+    files.push({ file: name, stamp });
+    const octets = read(name);
+    if (!("key" in octets)) return { name, octets };
+
+    // Other servers take a relative path from their working folder, so a file that is not found gets a hint.
+    const hint = stamp === "" && name !== path ? `; ${path} is relative to ${dirname(from)}` : "";
+    return { ...octets, detail: `${octets.detail}${hint}` };
+  };
+
+  const sizeMax = zoneSizeMax(job);
+  const onGrowth = (scanned: Volume): void => requireRoom(estimateBuild(scanned));
+  const sizeHint = text.length;
+  const scanner = createScanner({ apex, file: job.file, open, sizeHint, sizeMax, onGrowth });
+  const checkpoints = pushPieces(scanner, text, 0, text.length);
+  const { value, faults } = scanner.end();
+
+  const zone = isShared ? packZone(value) : value;
+  return { zone, faults, checkpoints, index: indexZone(zone, isShared ? sharedBuffer : undefined) };
+}

@@ -1,0 +1,343 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The reconciler as one function: `step` takes an event, updates the core, and returns the effects to carry out.
+ * It passes events of health and plans on to src/steering/planning/core.ts.
+ *
+ * Example: an edited zone file takes four steps.
+ *   files-changed     -> compile-zones   The zone counts as compiling.
+ *   zone-compiled     -> call-again      The new version waits, so that other results of this turn can join it.
+ *   turn-ended        -> publish         `core.publishing` records what was asked for.
+ *   publication-done                     The version is in force, or `core.refusal` has the reason why not.
+ *
+ * Invariants
+ *   no-io                The result depends on the core and the event alone: no clock, no I/O, no randomness.
+ *   whole-changes        A change comes into force whole or not at all, and waits for no other. New steering waits
+ *                        for the maps, for the zones that were changed with it, and for those whose steered names
+ *                        have changed. All other zones neither delay it nor wait for it. What has changed while the
+ *                        server was stopped is one change, if it brings other steering or moves names between zones.
+ *   refusal-visible      The reason why a publication was refused stays visible until one succeeds. The previous
+ *                        version stays in service.
+ *   unsteered-goes-on    Steering that was refused, or lacks a map that was never valid, delays only steered names.
+ *   room-for-steering    A zone or map that does not fit refuses only the change that it came with. The next change of
+ *                        steering is published without it (shortage.ts).
+ *   outcomes-first       While a good table serves, new plans wait for the first outcomes, at most as long as a round
+ *                        of probes can take and never longer than five seconds: a restart must not answer with
+ *                        endpoints it knows nothing of. Zones wait only if they name a policy that is not in force.
+ *                        A follower waits for a table of health, and without one for the first outcomes of its own probes.
+ *   one-publication      Results that arrive together are published together: the first one schedules a call for the
+ *                        end of the turn, and while more are expected, publications are at least PUBLISH_INTERVAL_MS
+ *                        apart. A single result is published at the end of its turn.
+ *   placeholders         Every publication contains every zone of the changes in force. A zone that is not loaded
+ *                        yet, or was never valid, is a placeholder that answers SERVFAIL. Otherwise an enclosing zone
+ *                        would deny its names with authority. Only while a zone that is added later is being
+ *                        compiled, an enclosing zone that has not changed goes on answering.
+ *   expired-has-no-data  An expired zone is also a placeholder, even if it is compiled meanwhile, until it is
+ *                        reported valid again, or is no secondary any more. Then it is compiled again.
+ *   access-first         A changed `allowQuery` is published at once and by itself. Otherwise a zone would stay public
+ *                        for as long as its file has an error or new steering is refused.
+ *   alias-needs-policy   A zone with a new ALIAS waits until the desired state has the hidden policies of that
+ *                        record.
+ *   sources-first        If a policy in force gets a pool whose source or host name has not answered yet, the new
+ *                        steering waits for that, at most SOURCES_MS_MAX. So a pool changes over to discovery without
+ *                        a gap, and a saved table serves on while a lost store is fetched.
+ */
+
+import type { Fault } from "../../base/common/faults.ts";
+import {
+  createSteeringCore,
+  isSameSteering,
+  settleTime,
+  stepSteering,
+} from "../../steering/planning/core.ts";
+import { noteEffect } from "../../steering/planning/effect.ts";
+import { retimedPolicies } from "../../steering/planning/retime.ts";
+import { RULE_PARTS } from "../../steering/planning/state.ts";
+import { parentOf, zoneAbove, zoneChanges } from "../../steering/resource/changes.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { ControlEffect, Steer } from "./effect.ts";
+import type { Configured, ControlEvent, FilesChanged, PublicationDone } from "./event.ts";
+import { noteChangedAccess } from "./private-zones.ts";
+import {
+  callAgain,
+  hasServedZones,
+  mustDelaySteering,
+  onTurnEnded,
+  publishAccess,
+  publishFewer,
+  publishIfReady,
+  refusalNote,
+} from "./publication.ts";
+import { noteRemovals } from "./removals.ts";
+import { forgetShortages, retrySteering } from "./shortage.ts";
+import { noteSigned } from "./signed-zones.ts";
+import type { ControlCore, ZoneRecord } from "./state.ts";
+import { onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
+import {
+  compileZones,
+  joinSteering,
+  onZoneCompiled,
+  onZoneExpired,
+  onZoneSigned,
+  onZonesKnown,
+  wantZones,
+} from "./wanted-zones.ts";
+import { createZoneTable, putZone } from "./zone-table.ts";
+
+export function createCore(): ControlCore {
+  return {
+    ...createSteeringCore(),
+    revision: 0,
+    signedVersions: new Map(),
+    signingFaults: new Map(),
+    heldBack: [],
+    zones: createZoneTable(),
+    maps: new Map(),
+    steeringDirty: false,
+    isConfigured: false,
+    hasStarted: false,
+    zonesDirty: false,
+    mayHaveUnwanted: true,
+    removed: new Set(),
+    changedAccess: new Set(),
+    settleBy: null,
+    sourcesBy: null,
+    handoverBy: null,
+    isSteeringDelayed: false,
+    policiesInForce: new Set(),
+    publishing: null,
+    publishedAt: Number.NEGATIVE_INFINITY,
+    isPublishScheduled: false,
+    unfit: new WeakSet(),
+    hasSeveralChanges: false,
+    refusal: [],
+    steeringRefusal: [],
+  };
+}
+
+export function step(
+  core: ControlCore,
+  event: ControlEvent,
+  steer: Steer = (steeringEvent) => stepSteering(core, steeringEvent),
+): readonly ControlEffect[] {
+  switch (event.kind) {
+    case "configured":
+      return onConfigured(core, event, steer);
+    case "zone-compiled":
+      return onZoneCompiled(core, event);
+    case "zone-signed":
+      return onZoneSigned(core, event);
+    case "zones-known":
+      return onZonesKnown(core, event);
+    case "map-compiled":
+      return onMapCompiled(core, event);
+    case "files-changed":
+      return onFilesChanged(core, event);
+    case "zone-expired":
+      return onZoneExpired(core, event);
+    case "held-back":
+      core.heldBack = event.states;
+      return [];
+    case "publication-done":
+      return [...endPrepared(core, event, steer), ...onPublicationDone(core, event, steer)];
+    case "turn-ended":
+      return onTurnEnded(core, event.now, steer);
+    case "tick":
+      return [...steer(event), ...publishWhatWaited(core, event.now, steer)];
+    case "publication-tick":
+      return publishWhatWaited(core, event.now, steer);
+    default:
+      return steer(event);
+  }
+}
+
+function onConfigured(
+  core: ControlCore,
+  event: Configured,
+  steer: Steer,
+): readonly ControlEffect[] {
+  const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
+  const before = core.desired;
+  const isFirst = !core.isConfigured;
+
+  // A change that only retimes policies needs new plans, but no publication.
+  const steeringDiffers = isFirst || (before !== state && !isSameSteering(before, state));
+  const mayBeRetimed = steeringDiffers && !isFirst && !core.steeringDirty;
+  const retimed = mayBeRetimed ? retimedPolicies(core, state) : null;
+  const hasNewSteering = steeringDiffers && retimed === null;
+
+  const effects: ControlEffect[] = [];
+  // Zones come and go by the thousand, and the failover thread need not hear of them.
+  if (!isFirst && differsInZonesOnly(before, state) && ends.size + core.ends.size === 0) {
+    core.desired = state;
+  } else {
+    const change = hasNewSteering ? "structure" : (retimed ?? []);
+    const restored = isFirst ? { saved, earlier, recalled } : {};
+    effects.push(...steer({ kind: "wanted", now, state, ends, change, ...restored }));
+  }
+
+  core.isConfigured = true;
+  if (isFirst && event.tableInForce) {
+    core.settleBy = settleTime(core, now);
+    core.policiesInForce = new Set(event.policiesInForce);
+    core.revision = event.revisionInForce ?? 0;
+  }
+  core.steeringDirty ||= hasNewSteering;
+  core.hasSeveralChanges ||= isFirst || (hasNewSteering && core.steeringRefusal.length > 0);
+  core.steeringRefusal = [];
+
+  effects.push(...wantMaps(core));
+  if (!isFirst) effects.push(...noteEffect(noteRemovals(before, state)));
+  const isWithSteering = hasNewSteering && !isFirst;
+  const changes = zoneChanges(before, state);
+  if (!isFirst) noteChangedAccess(core, changes.put);
+  effects.push(...wantZones(core, changes, event.zonesInForce, isWithSteering));
+
+  if (isFirst) {
+    core.hasStarted = continuesSavedTable(core, before, event);
+    if (!core.hasStarted && hasServedZones(core)) joinSteering(core);
+    for (const apex of event.findOtherAccess?.() ?? []) core.changedAccess.add(apex);
+  }
+  if (core.changedAccess.size > 0) return [...effects, ...publishAccess(core, now)];
+  return [...effects, ...publishIfReady(core, now, steer)];
+}
+
+/**
+ * whole-changes at a start: true if the zones may replace those of the saved table one by one. `saved` has the rules
+ * of that table.
+ *
+ * Example: sub.example.org was split off from example.org while the server was stopped. If the parent were published
+ * first, it would deny the names that have moved. So the result is false, and both zones are published together.
+ */
+function continuesSavedTable(
+  { zones, policiesInForce }: ControlCore,
+  saved: DesiredState,
+  { state, apexesInForce }: Configured,
+): boolean {
+  if (apexesInForce === undefined || !hasServedZones({ zones })) return false;
+
+  const added = [...zones.absent.keys().filter((apex) => !apexesInForce.has(apex))];
+  const hasRemovedZone = apexesInForce.size + added.length !== zones.size;
+  if (hasRemovedZone) return false;
+  const hasAddedChild = added.some((apex) => zoneAbove(state, parentOf(apex)) !== undefined);
+  if (hasAddedChild) return false;
+
+  return policiesInForce.size + state.policies.length === 0 || isSameSteering(saved, state);
+}
+
+function differsInZonesOnly(before: DesiredState, state: DesiredState): boolean {
+  return before.zones !== state.zones && RULE_PARTS.every((part) => before[part] === state[part]);
+}
+
+/**
+ * Publishes what has waited for outcomes, sources or a handover. A refused publication is tried again only after a
+ * change, but steering that came after it must still get its first attempt.
+ */
+function publishWhatWaited(core: ControlCore, now: number, steer: Steer): readonly ControlEffect[] {
+  if (core.refusal.length === 0) return publishIfReady(core, now, steer);
+
+  const hasDelayEnded = core.isSteeringDelayed && !mustDelaySteering(core, now);
+  return hasDelayEnded ? publishIfReady(core, now, steer) : [];
+}
+
+/**
+ * Commits or aborts the plans that were prepared for a publication. A running server has committed them already,
+ * before it switched to the new table (src/runtime/failover/README.md).
+ */
+function endPrepared(core: ControlCore, { faults, now }: PublicationDone, steer: Steer) {
+  if (core.prepared === null) return [];
+  return steer({ kind: faults.length > 0 ? "abort" : "commit", now });
+}
+
+function onFilesChanged(core: ControlCore, event: FilesChanged): readonly ControlEffect[] {
+  const known = event.zones.flatMap((apex) => core.zones.get(apex)?.zone ?? []);
+  const zones = known.filter(({ forward }) => forward === undefined);
+  const maps = core.desired.maps.filter((map) => event.maps.includes(map.id));
+
+  const effects = compileZones(core, zones);
+  for (const map of maps) effects.push(wantMap(core, map));
+  return effects;
+}
+
+function onPublicationDone(
+  core: ControlCore,
+  event: PublicationDone,
+  steer: Steer,
+): readonly ControlEffect[] {
+  const { faults, now } = event;
+  const { publishing } = core;
+  const hadSteering = publishing?.kind === "steering";
+  const wasRefused = core.refusal.length > 0;
+
+  core.publishing = null;
+  if (hadSteering) core.steeringRefusal = withShortage(core.steeringRefusal, faults);
+  // refusal-visible: a publication of zones alone does not hide refused steering.
+  core.refusal = core.steeringRefusal.length > 0 ? core.steeringRefusal : faults;
+  // The table did not change, so the next publication uses this revision number.
+  if (event.unchanged === true) core.revision -= 1;
+
+  if (publishing === null) return refusalNote(faults);
+  if (faults.length > 0) {
+    const retry = hadSteering
+      ? retrySteering(core, publishing, event, steer)
+      : publishFewer(core, now, publishing);
+    return [...refusalNote(faults), ...retry];
+  }
+
+  markZonesInForce(core, publishing.put);
+  core.changedAccess.clear();
+  if (publishing.kind === "ahead") return [];
+
+  for (const apex of core.removed) noteSigned(core, apex, null);
+  markPlaceholders(core, publishing.hold);
+  if (hadSteering) markSteeringInForce(core);
+  if (core.zonesDirty || hadSteering) core.mayHaveUnwanted = false;
+  core.zonesDirty = false;
+  core.removed.clear();
+
+  // refusal-visible: zones that were left out of this retry are tried again, which restores their refusal.
+  const hasLeftOutZones = wasRefused && core.refusal.length === 0 && core.zones.waiting.size > 0;
+  return hasLeftOutZones ? callAgain(core) : [];
+}
+
+/** refusal-visible: if steering cannot be served without a zone that was left out, the cause is still the lack of room. */
+function withShortage(earlier: readonly Fault[], faults: readonly Fault[]): readonly Fault[] {
+  const isShortage = ({ key }: Fault): boolean => key === "TABLE_FULL";
+  if (faults.length === 0 || faults.some(isShortage)) return faults;
+  return [...earlier.filter(isShortage), ...faults];
+}
+
+function markZonesInForce(core: ControlCore, published: readonly ZoneRecord[]): void {
+  for (const { zone, waiting: version } of published) {
+    noteSigned(core, zone.apex, version);
+    const record = core.zones.get(zone.apex);
+    if (record === undefined) continue;
+
+    // A newer version that was compiled meanwhile keeps waiting.
+    const newer = record.waiting === version ? null : record.waiting;
+    putZone(core.zones, zone.apex, {
+      ...record,
+      waiting: newer,
+      inForce: true,
+      held: false,
+      serial: version!.serial,
+      owners: version!.ownerCount,
+    });
+  }
+}
+
+function markPlaceholders(core: ControlCore, apexes: readonly string[]): void {
+  for (const apex of apexes) {
+    const record = core.zones.get(apex);
+    if (record !== undefined) putZone(core.zones, apex, { ...record, held: true });
+  }
+}
+
+function markSteeringInForce(core: ControlCore): void {
+  // Other policies come with another map, so its keys stay as they are.
+  core.policiesInForce = core.policies;
+  forgetShortages(core);
+  core.steeringDirty = false;
+  core.hasStarted = true;
+  core.sourcesBy = null;
+  core.handoverBy = null;
+}

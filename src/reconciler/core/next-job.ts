@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Chooses the next job of a zone from its outstanding work (zone-work.ts). The queue of src/reconciler/jobs/queue.ts asks
+ * whenever work is added or a job ends. The order is: signatures, changed files, received texts, rows of the store.
+ *
+ * Example: the API changes three records while the zone is being built. No second job begins. When the new version
+ * is published, one `edit-rows` job adds the rows that it lacks.
+ *
+ * Invariants
+ *   one-job-per-zone   Changes that come during a job are merged, and share the next one.
+ *   drafts-first       A draft is signed before the next is made, so constant changes cannot starve a zone.
+ *   edit-if-possible   A change is put into the served version if it can be. Otherwise the zone is built.
+ *   fail-once          A zone that fails is built once for each change, and when the cause may be gone.
+ *   rows-of-primaries  Rows are ignored while their zone is a secondary, forwarded or not configured.
+ *   file-before-rows   In a cluster, rows that belong to the file of a later revision wait for that file.
+ */
+import { isPrimary } from "../../steering/resource/roles.ts";
+import { nextSigning, type SigningFacts, type SigningJob } from "./next-signing.ts";
+import { refusalOf } from "./serving.ts";
+import type { ControlCore, ZoneRecord } from "./state.ts";
+import { cancel, isWorking, retrySigning, type WantedRows, type ZoneWork } from "./zone-work.ts";
+
+export type Job =
+  /** The zone is to count as changed, as if its file had been touched. */
+  | { readonly kind: "reload" }
+  | { readonly kind: "build" | "edit-files" | "edit-rows" | "check" }
+  | SigningJob;
+
+/** What the choice depends on outside the core. None of these starts any work. */
+export interface ZoneFacts extends SigningFacts, RowFacts {
+  /** Another server signs the zone, and sends whole versions with their rows. */
+  isReceived(apex: string): boolean;
+  /** Enough is kept of the last build to find what has changed in the zone's files or steered names. */
+  canEditFiles(apex: string): boolean;
+}
+
+export interface RowFacts {
+  /** That version of the zone has all rows up to this version of the store. */
+  hasRows(apex: string, which: "served" | "waiting", version: number): boolean;
+  /** The served version is known to come from its file and rows alone. */
+  canEditRows(apex: string): boolean;
+  /** file-before-rows */
+  awaitsFile(apex: string): boolean;
+}
+
+/** Null if there is nothing to do now. Also drops work that is done, or whose zone is gone. */
+export function nextJob(core: ControlCore, work: ZoneWork, facts: ZoneFacts): Job | null {
+  // A forwarded zone has no data, so it counts as not configured.
+  const configured = core.zones.get(work.apex);
+  const record = configured?.zone.forward === undefined ? configured : undefined;
+
+  if (record === undefined) cancel(work);
+  if (work.rows !== null && areRowsDone(core, work, record, facts)) work.rows = null;
+
+  const job = work.running === null ? chooseJob(core, work, record, facts) : null;
+  if (work.rows !== null) work.rows.isExhausted = job === null && !isWorking(work);
+  return job;
+}
+
+/** Called at each tick: requests the retries that are due, and returns whether `nextJob` is worth asking again. */
+export function isDue(work: ZoneWork, now: number): boolean {
+  const { signing, blocked } = work;
+  if (signing !== null && signing.retryAt <= now) retrySigning(work);
+  else if (isWorking(work)) return false;
+  else if (work.deferredTo === "tick") work.needsReview = true;
+
+  const mayRetryBuild = blocked !== null && blocked.retryAt <= now;
+  return work.needsReview || work.rows !== null || mayRetryBuild;
+}
+
+function chooseJob(
+  core: ControlCore,
+  work: ZoneWork,
+  record: ZoneRecord | undefined,
+  facts: ZoneFacts,
+): Job | null {
+  const { apex, blocked, rows } = work;
+
+  // drafts-first
+  if (work.needsReview) return chooseSigningJob(core, work, record, facts);
+  if (work.draft !== null) return null;
+
+  if (work.isOutdated) {
+    const canEdit = !work.isEditRefused && facts.canEditFiles(apex);
+    return { kind: canEdit ? "edit-files" : "build" };
+  }
+  if (work.checks.length > 0) return { kind: "check" };
+
+  if (record === undefined || record.compiling || facts.isReceived(apex)) return null;
+  if (blocked !== null && blocked.retryAt <= facts.now()) return { kind: "reload" };
+  return rows === null ? null : chooseJobForRows(core, work, rows, facts);
+}
+
+function chooseSigningJob(
+  core: ControlCore,
+  work: ZoneWork,
+  record: ZoneRecord | undefined,
+  facts: ZoneFacts,
+): Job | null {
+  if (record === undefined || record.expired) return { kind: "pass" };
+
+  // Only a reload switches a zone between being built here and being received from its signer.
+  const order = facts.orderOf(record.zone);
+  const mustBeReceived = order.kind === "receive";
+  if (mustBeReceived !== facts.isReceived(work.apex)) return { kind: "reload" };
+
+  return nextSigning(core, work, record, order, facts);
+}
+
+function areRowsDone(
+  core: ControlCore,
+  { apex, rows }: ZoneWork,
+  record: ZoneRecord | undefined,
+  facts: RowFacts,
+): boolean {
+  // rows-of-primaries. A deletion is served when the zone has left the table.
+  if (record === undefined || !isPrimary(record.zone)) return !core.removed.has(apex);
+  return facts.hasRows(apex, "served", rows!.version);
+}
+
+function chooseJobForRows(
+  core: ControlCore,
+  { apex, isEditRefused }: ZoneWork,
+  rows: WantedRows,
+  facts: RowFacts,
+): Job | null {
+  // fail-once
+  if (rows.attempted === rows.version) return null;
+
+  if (core.zones.waiting.has(apex)) {
+    // New rows wait for the publication of that version. If the table has refused it, they may be the repair.
+    const isRefused = refusalOf(core, apex).length > 0;
+    if (!isRefused || facts.hasRows(apex, "waiting", rows.version)) return null;
+  } else {
+    const canEdit = !isEditRefused && facts.canEditRows(apex);
+    if (canEdit && facts.hasRows(apex, "served", rows.missed)) return { kind: "edit-rows" };
+  }
+
+  if (facts.awaitsFile(apex)) return null;
+  rows.attempted = rows.version;
+  return { kind: "reload" };
+}

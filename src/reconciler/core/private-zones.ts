@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Gives each publication the `allowQuery` lists of its zones, and publishes a changed list at once
+ * (access-first of core.ts).
+ */
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import type { PublishEffect } from "./effect.ts";
+import type { ControlCore, ZoneRecord } from "./state.ts";
+
+/** Notes the zones of the table whose list is another one in `wanted`. Must be called before their records are replaced. */
+export function noteChangedAccess(core: ControlCore, wanted: Iterable<Zone>): void {
+  for (const { apex, transfer } of wanted) {
+    const old = core.zones.get(apex);
+    // A zone that was removed and has come back is still in the table, and may be public there.
+    const isChanged =
+      old === undefined
+        ? core.removed.has(apex) && transfer.allowQuery !== undefined
+        : !sameValue(old.zone.transfer.allowQuery, transfer.allowQuery);
+    if (isChanged) core.changedAccess.add(apex);
+  }
+}
+
+export function listAccess(
+  core: ControlCore,
+  put: readonly ZoneRecord[],
+  hold: readonly string[],
+): PublishEffect["access"] {
+  const findZone = (apex: string): Zone[] => {
+    const record = core.zones.get(apex);
+    return record === undefined ? [] : [record.zone];
+  };
+  const isPrivate = ({ transfer }: Zone): boolean => transfer.allowQuery !== undefined;
+
+  // `put` may be from before a refusal, so its settings are looked up again.
+  const placed = [...put.map(({ zone }) => zone.apex), ...hold].flatMap(findZone);
+  return [...placed.filter(isPrivate), ...core.changedAccess.values().flatMap(findZone)];
+}

@@ -1,0 +1,376 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides when to publish, and what. Names such as whole-changes refer to the invariants of core.ts.
+ * `publishIfReady` is the entry, and requests one of three kinds of publication:
+ *
+ *   steering   New maps and policies, with the zones that wait.
+ *   zones      Zones, removals and placeholders, under the steering in force.
+ *   ahead      Only zones that have nothing to do with the new steering, while that is still being compiled.
+ *
+ * Example: a reload adds a policy and steers a name of a large zone with it. A small zone that is edited meanwhile is
+ * published `ahead`. The large zone and the policy follow together as `steering`.
+ */
+
+import { isHidden } from "../../base/common/alias-id.ts";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { POLICY_REGIONS_MAX } from "../../base/layout/limits.ts";
+import { STAGE_POLICIES_MAX } from "../../serving/table/plans.ts";
+import { awaitsCluster } from "../../steering/planning/following.ts";
+import { HANDOVER_MS_MAX, isHandingOver } from "../../steering/planning/handover.ts";
+import { isAwaitingOutcomes } from "../../steering/planning/plan.ts";
+import { plansOf } from "../../steering/planning/plan-contents.ts";
+import { served } from "../../steering/planning/state.ts";
+import { parentOf, resourceOf, zoneAbove } from "../../steering/resource/changes.ts";
+import { countPolicyRows, listPolicyKinds } from "../../steering/resource/equal-policies.ts";
+import { isBranch, withBranches } from "../../steering/resource/shares.ts";
+import type { Policy, Pool } from "../../steering/resource/types.ts";
+import { regionsOfPolicy } from "../../steering/rules/site-region.ts";
+import type { ControlEffect, Steer, SteeringChange } from "./effect.ts";
+import { listAccess } from "./private-zones.ts";
+import { coversServed, fewerZones, hasPolicy, unsignedSteering } from "./signed-zones.ts";
+import type { ControlCore, CoreView, Publishing, ZoneList, ZoneRecord } from "./state.ts";
+
+/** sources-first: the longest wait for a source or a host name. Milliseconds. */
+export const SOURCES_MS_MAX = 10_000;
+
+/** Whether any zone or map is being compiled. */
+export function isCompiling(core: CoreView): boolean {
+  return core.zones.compiling.size > 0 || mapsCompiling(core);
+}
+
+/** Whether a compilation or a publication will follow without a further change. */
+export function isBusy(core: ControlCore): boolean {
+  if (isCompiling(core)) return true;
+  // A publication that is still to come may end an earlier refusal.
+  if (core.isPublishScheduled || core.isSteeringDelayed) return true;
+  if (core.refusal.length > 0) return false;
+
+  // Steered zones cannot be published while a policy lacks its map.
+  const lacksMap = core.steeringDirty && !mapsComplete(core);
+  for (const { zone } of core.zones.waiting.values())
+    if (!lacksMap || zone.steered.length === 0) return true;
+
+  return hasZoneListChanged(core) || (core.steeringDirty && !lacksMap);
+}
+
+export const hasServedZones = ({ zones }: Pick<CoreView, "zones">): boolean =>
+  zones.absent.size < zones.size;
+
+/** The table has zones or data that it should not have, or lacks a placeholder. */
+function hasZoneListChanged({ zonesDirty, removed }: ControlCore): boolean {
+  return zonesDirty || removed.size > 0;
+}
+
+/** whole-changes: zones that belong to the new steering are still being compiled. */
+export function isSteeringHeldBack(core: ControlCore): boolean {
+  const { awaited, compiling } = core.zones;
+  if (compiling.size === 0) return false;
+  if (!core.hasStarted || awaited.size > 0) return true;
+
+  // Until a zone of the saved table has been read, it may name a policy that the new steering removes.
+  return (
+    dropsPolicy(core) &&
+    compiling.values().some(({ inForce, phase }) => inForce && phase === "loading")
+  );
+}
+
+export function mapsCompiling(core: CoreView): boolean {
+  for (const map of core.maps.values()) if (map.compiling) return true;
+  return false;
+}
+
+/** Requests a publication of all that is ready and need not wait (whole-changes, unsteered-goes-on). */
+export function publishIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
+  core.isSteeringDelayed = false;
+  if (!core.steeringDirty) return publishZones(core, now);
+
+  // The first table must have all zones.
+  const isFirstTable = !core.hasStarted && !hasServedZones(core);
+  if (isFirstTable && isCompiling(core)) return [];
+
+  if (isSteeringHeldBack(core) || mapsCompiling(core)) {
+    const able = core.zones.independent.values().filter((zone) => isSteeringInForce(core, zone));
+    return publishAhead(core, now, able.toArray());
+  }
+  return publishSteeringIfReady(core, now, steer);
+}
+
+/** For when no new steering is wanted. */
+function publishZones(core: ControlCore, now: number): ControlEffect[] {
+  if (core.zones.waiting.size === 0 && !hasZoneListChanged(core)) return [];
+
+  // The steering may have changed while a zone was being signed.
+  const waiting = [...core.zones.waiting.values()];
+  const allFit = waiting.every(
+    (record) => hasAliasPolicies(core, record) && coversServed(core, record),
+  );
+  return allFit ? [requestPublication(core, now, waiting, null)] : publishUnsteered(core, now);
+}
+
+/** For when the maps and zones of the new steering are compiled. If it waits or is refused, other zones go on. */
+function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
+  const waiting = [...core.zones.waiting.values()];
+  const unsigned = unsignedSteering(core);
+  const ready = waiting.filter((record) => hasAliasPolicies(core, record));
+  const awaitsAliases = ready.length < waiting.length && dropsPolicy(core);
+
+  const mustDelay = mustDelaySteering(core, now);
+  const hasMaps = mapsComplete(core);
+  core.isSteeringDelayed = mustDelay && hasMaps;
+  if (mustDelay || !hasMaps || unsigned === "signing" || awaitsAliases)
+    return publishUnsteered(core, now);
+
+  const refusal = refusePlans(core) ?? unsigned;
+  if (refusal === null) {
+    const put = ready.filter((record) => !mayBeLeftOut(core, record));
+    return publishSteering(core, now, put, steer);
+  }
+
+  const isNewRefusal = core.steeringRefusal.length === 0;
+  core.steeringRefusal = [refusal];
+  core.refusal = [refusal];
+  const notes = isNewRefusal ? refusalNote(core.refusal) : [];
+  return [...notes, ...publishUnsteered(core, now)];
+}
+
+/** An unsteered version that did not fit into the table would make the steering fail too. */
+function mayBeLeftOut(core: ControlCore, { waiting, zone, isWithSteering }: ZoneRecord): boolean {
+  if (!core.unfit.has(waiting!) || isWithSteering) return false;
+  return zone.steered.length + waiting!.policies.length === 0;
+}
+
+/** sources-first, outcomes-first, make-before-break. Also begins and ends these waits. */
+export function mustDelaySteering(core: ControlCore, now: number): boolean {
+  return awaitsSources(core, now) || awaitsOutcomes(core, now) || awaitsHandover(core, now);
+}
+
+/** The pool has no address until a source or a host name has answered. */
+export function isUnknownPool({ isPending, endpoints }: Pool): boolean {
+  return isPending === true && endpoints.every(({ v4, v6 }) => v4 === null && v6 === null);
+}
+
+/** sources-first */
+function awaitsSources(core: ControlCore, now: number): boolean {
+  const { pools, policies } = core.desired;
+  const wasKnown = ({ id, isPending }: Policy): boolean => {
+    const before = isPending && resourceOf(served(core).desired.policies, id);
+    return Boolean(before && !before.isPending);
+  };
+
+  const waits = pools.some((pool) => pool.isKept || isUnknownPool(pool)) && policies.some(wasKnown);
+  core.sourcesBy = waits ? (core.sourcesBy ?? now + SOURCES_MS_MAX) : null;
+  return core.sourcesBy !== null && now < core.sourcesBy;
+}
+
+/** make-before-break of src/steering/planning/handover.ts */
+function awaitsHandover(core: ControlCore, now: number): boolean {
+  core.handoverBy = isHandingOver(core) ? (core.handoverBy ?? now + HANDOVER_MS_MAX) : null;
+  return core.handoverBy !== null && now < core.handoverBy;
+}
+
+/** alias-needs-policy */
+function hasAliasPolicies({ desired }: ControlCore, { waiting }: ZoneRecord): boolean {
+  return waiting!.policies.every((id) => !isHidden(id) || hasPolicy(desired, id));
+}
+
+/** The new steering removes a policy, which the served version of a zone may still name. */
+function dropsPolicy({ desired, policiesInForce }: ControlCore): boolean {
+  return policiesInForce.keys().some((id) => !isHidden(id) && !hasPolicy(desired, id));
+}
+
+/** Every policy has a map that could be compiled; without it there are no regions to plan for. */
+export function mapsComplete(core: ControlCore): boolean {
+  return listPolicyKinds(core.desired.policies).every(
+    ({ sample }) => core.maps.get(sample.map)?.built,
+  );
+}
+
+/**
+ * Why there is no room for the plans of all policies; null if there is. The plans are only counted, because
+ * making a hundred times too many would keep the thread busy for minutes.
+ */
+export function refusePlans({ desired, maps }: ControlCore): Fault | null {
+  const policies = withBranches(desired.policies);
+  const rows = countPolicyRows(
+    policies,
+    (policy) => regionsOfPolicy(policy, maps.get(policy.map)!.regions).length,
+  );
+
+  if (rows <= POLICY_REGIONS_MAX && policies.length <= STAGE_POLICIES_MAX) return null;
+
+  // A plan row refers to a stage or branch by its number. The hidden policies of ALIAS records are numbered last,
+  // so they count only if one of them is a branch.
+  const hasHiddenBranch = policies.some(({ id }) => isHidden(id) && isBranch(id));
+  const { length } = hasHiddenBranch ? policies : policies.filter(({ id }) => !isHidden(id));
+  const exceedsStages =
+    length > STAGE_POLICIES_MAX && policies.some(({ id, staged }) => staged || isBranch(id));
+  if (rows <= POLICY_REGIONS_MAX && !exceedsStages) return null;
+
+  const detail = exceedsStages
+    ? `${length} policies are too many for shares or a staged revision, the maximum is ${STAGE_POLICIES_MAX}`
+    : `the policies need ${rows} plan rows (one for each policy and each region of its map), but the maximum is ${POLICY_REGIONS_MAX}`;
+  return fault("TABLE_TOO_MANY", { file: "", line: 0, column: 0 }, detail);
+}
+
+export function publishSteering(
+  core: ControlCore,
+  now: number,
+  put: readonly ZoneRecord[],
+  steer: Steer,
+): ControlEffect[] {
+  const changedMaps = [...core.maps]
+    .filter(([id, { regions }]) => core.mapFacts.get(id)?.regions !== regions)
+    .map(([id, { regions, latencies }]) => [id, { regions, latencies }] as const);
+  const effects = steer({ kind: "prepare", now, maps: new Map(changedMaps) });
+
+  const maps = [...core.maps.values()].flatMap((map) => map.built ?? []);
+  const steering = { state: core.desired, maps, ...plansOf(core.prepared!) };
+  return [...effects, requestPublication(core, now, put, steering)];
+}
+
+/** unsteered-goes-on: publishes the zones that can be served without new steering. */
+export function publishUnsteered(core: ControlCore, now: number): ControlEffect[] {
+  const able = [...core.zones.waiting.values()].filter((zone) => isSteeringInForce(core, zone));
+  const hasNoZones = able.length === 0 && listPlaceholders(core, able).length === 0;
+  if (hasNoZones && !hasZoneListChanged(core)) return [];
+  return [requestPublication(core, now, able, null)];
+}
+
+/** whole-changes: publishes only these zones. Removals and placeholders belong to the steering that still waits. */
+function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]): ControlEffect[] {
+  if (put.length + core.changedAccess.size === 0) return [];
+  core.revision += 1;
+  core.publishing = { kind: "ahead", put, hold: [] };
+  core.publishedAt = now;
+
+  const nothingElse = { hold: [], remove: [], keep: null, steering: null };
+  const zones = put.map((record) => record.waiting!);
+  const access = listAccess(core, put, []);
+  return [{ kind: "publish", revision: core.revision, put: zones, access, ...nothingElse }];
+}
+
+/** access-first: publishes the changed lists now, and whatever else is ready at the end of the turn. */
+export function publishAccess(core: ControlCore, now: number): ControlEffect[] {
+  return [...publishAhead(core, now, []), ...callAgain(core)];
+}
+
+/** Retries a refused publication with fewer zones (room-for-renewals of signed-zones.ts). */
+export function publishFewer(
+  core: ControlCore,
+  now: number,
+  { kind, put }: Publishing,
+): ControlEffect[] {
+  const fewer = fewerZones(put);
+  const tried = new Set(fewer);
+  for (const record of put) if (!tried.has(record)) core.unfit.add(record.waiting!);
+
+  if (fewer.length === 0) return [];
+  return kind === "ahead"
+    ? publishAhead(core, now, fewer)
+    : [requestPublication(core, now, fewer, null)];
+}
+
+export function refusalNote(faults: readonly Fault[]): ControlEffect[] {
+  const reason = faults.map(({ detail }) => detail).join("; ");
+  const note = { subject: "table", name: "", from: "", to: "refused", reason } as const;
+  return [{ kind: "note", notes: [note] }];
+}
+
+/** The zone needs no policy but those of the table: it can be served without new steering. */
+function isSteeringInForce(core: ControlCore, record: ZoneRecord): boolean {
+  const hasPolicies = record.waiting!.policies.every((policy) => core.policiesInForce.has(policy));
+  return hasPolicies && coversServed(core, record);
+}
+
+/** placeholders: apexes of the zones that are neither in the table nor in `put`. */
+function listPlaceholders(core: ControlCore, put: readonly ZoneRecord[]): string[] {
+  const { absent, waiting } = core.zones;
+  const coming = put.length === waiting.size ? waiting : new Set(put.map(({ zone }) => zone.apex));
+  return absent
+    .keys()
+    .filter((apex) => !coming.has(apex) && !isLeftToParent(core, apex, coming))
+    .toArray();
+}
+
+/** Each publication visits the zones that are left to their parents, so more than these get placeholders. */
+const LEFT_ZONES_MAX = 100;
+
+/** placeholders: a new zone is still being compiled, and the zone above answers for its names as it did before. */
+function isLeftToParent(
+  { zones, desired, hasStarted, removed }: ControlCore,
+  apex: string,
+  coming: Pick<ZoneList, "has">,
+): boolean {
+  if (!hasStarted || removed.size > 0 || zones.absent.size > LEFT_ZONES_MAX) return false;
+
+  const { compiling, expired, phase } = zones.get(apex)!;
+  if (!compiling || expired || phase !== "loading") return false;
+
+  const parent = zoneAbove(desired, parentOf(apex))?.apex;
+  return parent !== undefined && !coming.has(parent) && zones.get(parent)?.inForce === true;
+}
+
+function requestPublication(
+  core: ControlCore,
+  now: number,
+  put: readonly ZoneRecord[],
+  steering: SteeringChange | null,
+): ControlEffect {
+  core.revision += 1;
+  const hold = listPlaceholders(core, put);
+  core.publishing = { kind: steering === null ? "zones" : "steering", put, hold };
+  core.publishedAt = now;
+
+  const isSwept = core.mayHaveUnwanted && (core.zonesDirty || steering !== null);
+  return {
+    kind: "publish",
+    revision: core.revision,
+    put: put.map((record) => record.waiting!),
+    hold,
+    access: listAccess(core, put, hold),
+    remove: [...core.removed],
+    keep: isSwept ? listZonesToKeep(core) : null,
+    steering,
+  };
+}
+
+/** expired-has-no-data: leaves out expired zones that still have data, so that placeholders can take their place. */
+function listZonesToKeep(core: ControlCore): string[] {
+  const zones = core.zones.values().filter(({ expired, held }) => !expired || held);
+  return zones.map(({ zone }) => zone.apex).toArray();
+}
+
+/** outcomes-first. Once the wait has ended, it does not begin again. */
+function awaitsOutcomes(core: ControlCore, now: number): boolean {
+  const { settleBy, firstRoundBy } = core;
+  if (settleBy === null) return false;
+
+  const mayWait = now < Math.max(settleBy, firstRoundBy ?? 0) || awaitsCluster(core);
+  if (mayWait && isAwaitingOutcomes(core)) return true;
+
+  core.settleBy = null;
+  return false;
+}
+
+/** Between two publications while results keep coming. Milliseconds. */
+const PUBLISH_INTERVAL_MS = 50;
+
+/** one-publication: requests one `turn-ended` event for all results of a turn. */
+export function callAgain(core: ControlCore, afterMs = 0): ControlEffect[] {
+  if (core.isPublishScheduled) return [];
+  core.isPublishScheduled = true;
+  return [{ kind: "call-again", afterMs }];
+}
+
+export function onTurnEnded(
+  core: ControlCore,
+  now: number,
+  steer: Steer,
+): readonly ControlEffect[] {
+  core.isPublishScheduled = false;
+
+  const leftMs = core.publishedAt + PUBLISH_INTERVAL_MS - now;
+  // While more results are expected, the interval keeps 5,000 quick zones from causing 5,000 publications.
+  if (leftMs > 0 && isCompiling(core)) return callAgain(core, leftMs);
+  return publishIfReady(core, now, steer);
+}

@@ -1,0 +1,386 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides whether a zone or the steering is served, pending or failed, and whether the server is ready.
+ * Replies, exit codes, readiness and the reports to a cluster are made from these answers.
+ *
+ * Invariants
+ *   served-is-true    `served` means that the table has what is wanted at this moment.
+ *   pending-ends      `pending` ends without a further change. What may wait for ever is `failed`.
+ *   own-work-only     A zone is pending only for its own jobs, and for the steering that it needs.
+ *   own-result        Steering that is still compiled, signed or delayed is pending, whatever was refused before it.
+ *
+ * Example: a reload adds a policy and steers a name of example.org with it. While the zone is compiled, the zone and
+ * the steering are pending, and all other zones are served. If the table then has no room, both have failed with
+ * TABLE_FULL, and their previous versions stay in service.
+ */
+import { errorsOf, type Fault, type FaultKey, hasError } from "../../base/common/faults.ts";
+import { findLeftOut } from "../../dns/zone/left-out.ts";
+import { served } from "../../steering/planning/state.ts";
+import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
+import {
+  isBusy,
+  isSteeringHeldBack,
+  isUnknownPool,
+  mapsCompiling,
+  mapsComplete,
+} from "./publication.ts";
+import { uncoveredZones, unsignedSteering } from "./signed-zones.ts";
+import {
+  type ControlCore,
+  type CoreView,
+  isAwaited as lacksOnlyTransfer,
+  type ZoneRecord,
+} from "./state.ts";
+
+export type Serving =
+  | { readonly kind: "served" }
+  | { readonly kind: "pending"; readonly awaits: "job" | "keys" | "publication" }
+  /** An earlier version or a placeholder is served. `faults` has only the causes, and may be empty. */
+  | { readonly kind: "failed"; readonly faults: readonly Fault[] };
+
+/** Something that other servers send. The zone is tried again when it has come. */
+type Lack = "revision" | "store" | "keys" | "signatures";
+
+/** The work that runs outside the core. Without an apex, each method answers for any zone. */
+export interface Jobs {
+  /** The core counts a zone as compiled after the first result, even if another one follows. */
+  isRunning(apex?: string): boolean;
+  awaitsKeys(apex?: string): boolean;
+  /** Another server signs the zone for this one. */
+  isReceived(apex: string): boolean;
+}
+
+export interface ServingView extends Jobs {
+  /** A zone that is not configured is served once it has left the table. */
+  ofZone(apex: string): Serving;
+  /** POPs, pools, maps and policies. */
+  ofSteering(): Serving;
+  /** Only its compilation. `ofSteering` tells when it is in the table. */
+  ofMap(id: string): Serving;
+  /** `steering` is the result of `ofSteering`, which is too slow to be repeated for each name. */
+  ofSteeredName(apex: string, owner: string, steering: Serving): Serving;
+  /** What any zone or the steering still waits for. `errorsOfAll` lists the failures. */
+  awaited(): "job" | "keys" | null;
+  /** Why the table has refused the version of the zone that is ready; empty if it has not. */
+  refusalOf(apex: string): readonly Fault[];
+  /** The wanted POPs, pools, maps or policies differ from those in the table. */
+  hasNewSteering(): boolean;
+  /** New steering waits for a source or a host name to answer. */
+  awaitsSources(): boolean;
+  /** Zones that are not configured any more, and still in the table. */
+  readonly leaving: ReadonlySet<string>;
+  /** The zone is pending because it is read again or has an unpublished version, not just for a job on its rows. */
+  awaitsVersion(apex: string): boolean;
+  /** Secondaries of the API that the table still lacks, and `leaving`. Empty if more than `max` zones come or go. */
+  listAddedOrLeaving(max: number): string[];
+  /** For a server that has a table. */
+  judgeReadiness(facts: ReadinessFacts): Readiness;
+}
+
+/** What the core does not know. */
+interface ReadinessFacts {
+  /** The server has served no zone yet. A zone that is added later must not take its address out of service. */
+  readonly isStarting: boolean;
+  /** The server has started without a saved table. */
+  readonly isFirstTable: boolean;
+  /** Null once there is a configuration. Zones without data are in the table as placeholders, and return SERVFAIL. */
+  readonly savedTable: { readonly zoneCount: number; readonly hasZoneWithData: boolean } | null;
+  /** `away`: the store is lost, and the cluster will send it. `back`: it has done so since the start. */
+  readonly store: "kept" | "away" | "back";
+  /** The zones that another server signs. */
+  readonly received:
+    | {
+        any(): boolean;
+        has(apex: string): boolean;
+        isSigned(apex: string): boolean;
+        isUnsigned(apex: string): boolean;
+      }
+    | undefined;
+  readonly awaitsRevision: boolean;
+  readonly mayAwaitLookups: boolean;
+  /** Null if the server may not wait for the first transfers of secondary zones, or no longer. */
+  readonly transfers: FirstTransfers | null;
+  /** The server has a revision, but the zones and records of the API are still on their way. */
+  awaitsFirstRows(): boolean;
+  /** The signatures of the zone have expired. */
+  hasExpired(apex: string): boolean;
+}
+
+export interface FirstTransfers {
+  /** Every source of the zone has been tried in vain. */
+  hasFailed(apex: string): boolean;
+  /** Catalogs whose members are not known yet. */
+  listUnreadCatalogs(): readonly string[];
+}
+
+export interface Readiness {
+  /** A server is ready with `serving` and with `no-zones`. */
+  readonly kind:
+    | "serving"
+    | "no-zones"
+    | "no-revision"
+    | "none-loaded"
+    | "all-expired"
+    | `awaits-${"store" | "signatures" | "keys" | "publication" | "rows" | "lookups" | "transfers"}`;
+  /** The zones or pools concerned. */
+  readonly count?: number;
+}
+
+const SERVED: Serving = { kind: "served" };
+const AWAITS_JOB: Serving = { kind: "pending", awaits: "job" };
+const AWAITS_KEYS: Serving = { kind: "pending", awaits: "keys" };
+const AWAITS_PUBLICATION: Serving = { kind: "pending", awaits: "publication" };
+
+const LACKS: Partial<Record<FaultKey, Lack>> = {
+  ZONE_AWAITS_REVISION: "revision",
+  ZONE_STORE_UNREADABLE: "store",
+  DNSSEC_KEY_AWAITED: "keys",
+  DNSSEC_NOT_RECEIVED: "signatures",
+};
+
+export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
+  return {
+    ...jobs,
+    ofZone: (apex) => judgeZone(core, jobs, apex),
+    ofSteering: () => judgeSteering(core, jobs),
+    ofMap: (id) => judgeMap(core, id),
+    ofSteeredName(apex, owner, steering) {
+      const waitsForSteering = steering.kind !== "served" && core.zones.waiting.has(apex);
+      return waitsForSteering ? steering : judgeSteeredName(core, jobs, apex, owner);
+    },
+    refusalOf: (apex) => refusalOf(core, apex),
+    hasNewSteering: () => core.steeringDirty,
+    awaitsSources: () => core.sourcesBy !== null,
+    leaving: core.removed,
+    awaitsVersion(apex) {
+      const record = core.zones.get(apex);
+      const hasNewVersion = record !== undefined && (record.compiling || record.waiting !== null);
+      return hasNewVersion && judgeZone(core, jobs, apex).kind === "pending";
+    },
+    listAddedOrLeaving: (max) => listAddedOrLeaving(core, max),
+    judgeReadiness: (facts) => judgeReadiness(core, facts),
+    awaited() {
+      if (isBusy(core) || jobs.isRunning() || awaitsSigner(core, jobs)) return "job";
+      return jobs.awaitsKeys() ? "keys" : null;
+    },
+  };
+}
+
+/** Why the table has refused the waiting version. Empty while a publication is due, since that may succeed. */
+export function refusalOf(core: ControlCore, apex: string): readonly Fault[] {
+  return core.zones.waiting.has(apex) && !core.isPublishScheduled ? core.refusal : [];
+}
+
+/**
+ * The phase that the status and the console show. A zone that has compiled counts as `stale` or `failed` while the
+ * table refuses it, for example because it is full.
+ */
+export function phaseOf(
+  core: CoreView,
+  { phase, waiting, inForce }: ZoneRecord,
+): ZoneRecord["phase"] {
+  const isRefused = phase === "loaded" && waiting !== null && core.refusal.length > 0;
+  if (!isRefused) return phase;
+  return inForce ? "stale" : "failed";
+}
+
+/** What the zone still needs from other servers, going by its faults. */
+export function lackOf({ faults }: Pick<ZoneRecord, "faults">): Lack | undefined {
+  return faults.map(({ key }) => LACKS[key]).find((lack) => lack !== undefined);
+}
+
+function failWith(faults: readonly Fault[]): Serving {
+  return { kind: "failed", faults: errorsOf(faults) };
+}
+
+function listMapFaults({ maps }: CoreView): Fault[] {
+  return [...maps.values()].flatMap((map) => map.faults);
+}
+
+function judgeZone(core: ControlCore, jobs: Jobs, apex: string): Serving {
+  const record = core.zones.get(apex);
+  if (record === undefined)
+    return core.removed.has(apex) ? judgeUnpublished(core, jobs, false) : SERVED;
+
+  if (record.compiling || jobs.isRunning(apex)) return AWAITS_JOB;
+  if (record.waiting !== null)
+    return judgeUnpublished(core, jobs, record.waiting.policies.length > 0);
+  if (jobs.awaitsKeys(apex)) return AWAITS_KEYS;
+
+  return record.phase === "loaded" ? SERVED : failWith(record.faults);
+}
+
+/** For a version or a removal that is ready, and not in the table yet. */
+function judgeUnpublished(core: ControlCore, jobs: Jobs, isSteered: boolean): Serving {
+  if (core.isPublishScheduled) return AWAITS_PUBLICATION;
+
+  // The publication of new steering takes the zone along.
+  const steering = core.steeringDirty ? judgeSteering(core, jobs) : SERVED;
+  if (steering.kind === "pending") return AWAITS_PUBLICATION;
+  if (steering.kind === "failed" && isSteered) return steering;
+
+  return core.refusal.length > 0 ? failWith(core.refusal) : AWAITS_PUBLICATION;
+}
+
+function judgeSteering(core: ControlCore, jobs: Jobs): Serving {
+  if (mapsCompiling(core)) return AWAITS_JOB;
+  if (!core.steeringDirty) return SERVED;
+
+  // own-result: during these waits, `core.refusal` belongs to an earlier attempt.
+  if (isSteeringHeldBack(core)) return AWAITS_JOB;
+  if (uncoveredZones(core).some((apex) => jobs.isRunning(apex))) return AWAITS_JOB;
+  if (core.isPublishScheduled || core.isSteeringDelayed) return AWAITS_PUBLICATION;
+  if (awaitsSigner(core, jobs)) return AWAITS_PUBLICATION;
+
+  if (core.refusal.length > 0) return failWith(core.refusal);
+  return mapsComplete(core) ? AWAITS_PUBLICATION : failWith(listMapFaults(core));
+}
+
+/** own-result: after a refusal, new steering waits for another server's signatures, and has not been tried yet. */
+function awaitsSigner(core: ControlCore, { isReceived }: Jobs): boolean {
+  const isUntried = core.steeringDirty && core.steeringRefusal.length === 0;
+  if (core.refusal.length === 0 || !isUntried || !mapsComplete(core)) return false;
+
+  const needsSigner = uncoveredZones(core).some((apex) => isReceived(apex));
+  return needsSigner && unsignedSteering(core) === "signing";
+}
+
+function judgeMap({ maps }: CoreView, id: string): Serving {
+  const { compiling = false, faults = [] } = maps.get(id) ?? {};
+  if (compiling) return AWAITS_JOB;
+  return hasError(faults) ? failWith(faults) : SERVED;
+}
+
+function judgeSteeredName(core: ControlCore, jobs: Jobs, apex: string, owner: string): Serving {
+  const zone = judgeZone(core, jobs, apex);
+  if (zone.kind === "failed" && zone.faults[0]?.isLate) return AWAITS_JOB;
+  if (zone.kind !== "served") return zone;
+
+  // For the zone this is only a warning.
+  const leftOut = findLeftOut(core.zones.get(apex)?.faults ?? [], owner);
+  return leftOut === undefined ? SERVED : { kind: "failed", faults: [leftOut] };
+}
+
+function listAddedOrLeaving({ zones: { absent }, removed }: ControlCore, max: number): string[] {
+  if (absent.size + removed.size > max) return [];
+
+  const added = [...absent.values()].filter(({ zone }) => zone.isFromApi && isSecondary(zone));
+  return [...added.map(({ zone }) => zone.apex), ...removed];
+}
+
+/** The errors that are known so far, also while something is pending. `counts` selects the zones. */
+export function errorsOfAll(core: CoreView, counts: (record: ZoneRecord) => boolean): Fault[] {
+  const zoneFaults = core.zones.unsettled
+    .values()
+    .filter((record) => record.phase !== "loaded" && counts(record))
+    .flatMap(({ faults }) => faults);
+  return errorsOf([...core.refusal, ...zoneFaults, ...listMapFaults(core)]);
+}
+
+/** False if the table has refused new steering or a removal. A refused zone is like one with errors: the rest is served. */
+export function isConfigurationInForce(
+  core: CoreView,
+  view: Pick<ServingView, "hasNewSteering" | "leaving">,
+): boolean {
+  const isUnpublished = view.hasNewSteering() || view.leaving.size > 0;
+  return core.refusal.length === 0 || !isUnpublished;
+}
+
+function judgeReadiness(core: ControlCore, facts: ReadinessFacts): Readiness {
+  const { savedTable, isStarting } = facts;
+  const isServing = savedTable?.hasZoneWithData ?? core.zones.values().some((zone) => zone.inForce);
+  if (!isServing && facts.awaitsRevision) return { kind: "no-revision" };
+
+  const wait = isStarting ? findStartWait(core, facts) : null;
+  if (wait !== null) return wait;
+
+  if (!isServing) {
+    const count = savedTable?.zoneCount ?? core.zones.size;
+    return { kind: count > 0 ? "none-loaded" : "no-zones", count };
+  }
+  if (hasOnlyExpired(core, facts)) return { kind: "all-expired" };
+
+  const mayWait = isStarting && facts.mayAwaitLookups;
+  const count = mayWait ? served(core).desired.pools.filter(isUnknownPool).length : 0;
+  if (count > 0) return { kind: "awaits-lookups", count };
+
+  const awaited = isStarting && facts.transfers ? countAwaitedTransfers(core, facts.transfers) : 0;
+  return awaited > 0 ? { kind: "awaits-transfers", count: awaited } : { kind: "serving" };
+}
+
+/** Secondary zones whose first version is on its way. Those that have failed or expired do not count. */
+function countAwaitedTransfers(core: CoreView, transfers: FirstTransfers): number {
+  const { zones } = core;
+  const isComing = ({ zone: { apex }, inForce, expired, faults }: ZoneRecord): boolean =>
+    !inForce && !expired && lacksOnlyTransfer(core, { apex, faults }) && !transfers.hasFailed(apex);
+  const records = new Set([...zones.unsettled.values(), ...zones.waiting.values()]);
+
+  // The members of a catalog are added a moment after it is published.
+  const catalogs = transfers.listUnreadCatalogs().filter((apex) => zones.get(apex)?.inForce);
+  return [...records].filter(isComing).length + catalogs.length;
+}
+
+/** The server is cut off from its signers. Resolvers reject all its answers, while other servers may be healthy. */
+function hasOnlyExpired({ zones }: CoreView, { received, hasExpired }: ReadinessFacts): boolean {
+  if (!received?.any()) return false;
+  return zones
+    .values()
+    .every(({ zone: { apex }, inForce }) => !inForce || (received.has(apex) && hasExpired(apex)));
+}
+
+const START_WAITS = [
+  ["awaits-store", countWithoutStore],
+  ["awaits-signatures", countWithoutSignatures],
+  ["awaits-keys", countWithoutKeys],
+  ["awaits-publication", countUnpublished],
+] as const;
+
+function findStartWait(core: ControlCore, facts: ReadinessFacts): Readiness | null {
+  for (const [kind, countZones] of START_WAITS) {
+    const count = countZones(core, facts);
+    if (count > 0) return { kind, count };
+  }
+  return facts.isFirstTable && facts.awaitsFirstRows() ? { kind: "awaits-rows" } : null;
+}
+
+/** Zones that the saved table lacks, until they have been compiled with the store. */
+function countWithoutStore({ zones }: CoreView, { store }: ReadinessFacts): number {
+  if (store === "kept") return 0;
+
+  // A job that began before the store was back fails later, and is repeated with the next tick.
+  const isComing = (record: ZoneRecord): boolean =>
+    record.compiling || record.waiting !== null || lackOf(record) === "store";
+  return [...zones.unsettled.values()].filter(
+    (record) => isPrimary(record.zone) && !record.inForce && (store === "away" || isComing(record)),
+  ).length;
+}
+
+/** Zones whose signer has sent no signed version yet. A zone with an error of its own does not count. */
+function countWithoutSignatures({ zones }: CoreView, { received }: ReadinessFacts): number {
+  if (!received?.any()) return 0;
+
+  const isAwaited = (record: ZoneRecord): boolean =>
+    (record.compiling || lackOf(record) === "signatures") &&
+    received.has(record.zone.apex) &&
+    !received.isSigned(record.zone.apex);
+  const records = new Set([...zones.compiling.values(), ...zones.unsettled.values()]);
+  return [...records].filter(isAwaited).length;
+}
+
+/** Zones that a signer cannot serve until it has fetched their keys from the cluster. */
+function countWithoutKeys({ zones }: CoreView): number {
+  const isAwaited = (record: ZoneRecord): boolean => !record.inForce && lackOf(record) === "keys";
+  return [...zones.faulty.values()].filter(isAwaited).length;
+}
+
+/** Zones that will be served for the first time. Others that are published ahead of them do not make a server ready. */
+function countUnpublished(core: ControlCore, { isFirstTable, received }: ReadinessFacts): number {
+  // If the core is idle, a compiled zone was refused, and may wait for ever.
+  const compiled = isBusy(core)
+    ? [...core.zones.waiting.values()].filter(({ inForce }) => !inForce)
+    : [];
+
+  const isAwaited = ({ zone, inForce, waiting }: ZoneRecord): boolean =>
+    !inForce && !waiting && (isFirstTable ? isPrimary(zone) : !!received?.isUnsigned(zone.apex));
+  return compiled.length + [...core.zones.compiling.values().filter(isAwaited)].length;
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Gets new steering into a table that has refused it for lack of room, by leaving out what does not fit
+ * (room-for-steering of core.ts). Zones are tried first, and then maps.
+ *
+ * Example: a reload adds a map and a policy, and the map does not fit. Nothing of the reload is served. Then another
+ * zone changes an endpoint by API. Now the map is set aside, and all steering is published.
+ */
+import { fault } from "../../base/common/faults.ts";
+import type { UnfitMap } from "../../serving/table/room.ts";
+import { served as readServed } from "../../steering/planning/state.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
+import type { ControlEffect, Steer } from "./effect.ts";
+import type { PublicationDone } from "./event.ts";
+import { callAgain, publishSteering, publishUnsteered } from "./publication.ts";
+import { coversWanted, fewerZones } from "./signed-zones.ts";
+import type { ControlCore, Publishing, ZoneRecord } from "./state.ts";
+import { compileBare, hasDatabase } from "./wanted-maps.ts";
+
+/** What follows a refused publication of steering. */
+export function retrySteering(
+  core: ControlCore,
+  { put }: Publishing,
+  { faults, now, unfitMaps = [] }: PublicationDone,
+  steer: Steer,
+): ControlEffect[] {
+  if (!faults.some(({ key }) => key === "TABLE_FULL")) return publishUnsteered(core, now);
+
+  const separable = put.filter((record) => isSeparable(core, record));
+  if (separable.length > 0) {
+    const leftOut = new Set(separable);
+    for (const record of fewerZones(separable)) leftOut.delete(record);
+    const fewer = put.filter((record) => !leftOut.has(record));
+    return publishSteering(core, now, fewer, steer);
+  }
+
+  const effects = unfitMaps.flatMap((map) => setMapAside(core, map));
+  return [...effects, ...publishUnsteered(core, now)];
+}
+
+/** The steering can be served with the version of the zone that is in force, or with its placeholder. */
+function isSeparable(core: ControlCore, { zone, isWithSteering }: ZoneRecord): boolean {
+  return (!isWithSteering || core.hasSeveralChanges) && coversWanted(core, zone.apex);
+}
+
+/** The version in force stays. A new map is served without its database, so all its clients are of unknown location. */
+function setMapAside(core: ControlCore, { id, reason, served }: UnfitMap): ControlEffect[] {
+  const record = core.maps.get(id)!;
+  if (!core.hasSeveralChanges && !record.isSetAside) return [];
+
+  const faults = [fault("TABLE_FULL", { file: "", line: 0, column: 0 }, `map ${id}: ${reason}`)];
+  if (served !== null) {
+    const { isRouted } = record.source[0];
+    const regions = served.regions.map((region) => (isRouted ? { ...region, isRouted } : region));
+    core.maps.set(id, { ...record, built: served.built, regions, faults, isSetAside: true });
+    return callAgain(core);
+  }
+
+  if (wouldLoseLocations(core, id)) return [];
+  return compileBare(core, id, { ...record, faults, isSetAside: true }) ?? [];
+}
+
+/** A policy that is served with a database now is to move to this map. Its clients must not all get the default rule. */
+function wouldLoseLocations(core: ControlCore, mapId: string): boolean {
+  const { policies, maps } = readServed(core).desired;
+  return core.desired.policies.some(({ id, map }) => {
+    if (map !== mapId || !core.policiesInForce.has(id)) return false;
+
+    const former = resourceOf(maps, resourceOf(policies, id)?.map ?? "");
+    return former === undefined || hasDatabase(former);
+  });
+}
+
+/** After a publication of steering. */
+export function forgetShortages(core: ControlCore): void {
+  core.hasSeveralChanges = false;
+  for (const [id, record] of core.maps) {
+    const hasFitted = record.isSetAside && !record.faults.some(({ key }) => key === "TABLE_FULL");
+    if (hasFitted) core.maps.set(id, { ...record, isSetAside: false });
+  }
+}

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps signed zones and steering in step. An answer without a signature is SERVFAIL, so a table must
+ * never have a policy that can give an answer which one of its zones has not signed.
+ *
+ * A zone "covers" steering if it has signatures for the version of each policy that it uses. Example: an endpoint is
+ * added to a pool. The zone is signed for the old and the new version of the policy, and the steering waits for that.
+ *
+ * Invariants
+ *   covers-new           New steering is published only when every signed zone covers it, as it is in force or waits.
+ *   covers-served        Without new steering, a signed zone is published only if it covers the steering in force.
+ *   unsignable-refuses   A zone that cannot be signed for new steering refuses it. One that is being signed delays
+ *                        it.
+ *   room-for-renewals    A zone that does not fit into the table delays no renewal of signatures, and no set of
+ *                        zones that is smaller than it.
+ */
+import { isHidden } from "../../base/common/alias-id.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { policyVersion } from "../../serving/sign/variants.ts";
+import type { ReadyZone } from "../../serving/table/packed-zone.ts";
+import type { SignedFacts } from "../../serving/table/signed-facts.ts";
+import { served } from "../../steering/planning/state.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
+
+type Versions = SignedFacts["versions"];
+
+/** By policy: the versions that the zone is signed for. Null if it has no signed answers of policies. */
+function readSignedVersions(zone: ReadyZone | null): Versions | null {
+  const versions = zone?.signing?.facts.versions;
+  return versions === undefined || Object.keys(versions).length === 0 ? null : versions;
+}
+
+function covers(versions: Versions | null | undefined, state: DesiredState): boolean {
+  const entries = Object.entries(versions ?? {});
+
+  // Waiting cannot help a zone that names a missing policy. It passes here, and the table refuses the reference.
+  if (entries.some(([id]) => !hasPolicy(state, id))) return true;
+  return entries.every(([id, signed]) => signed.includes(policyVersion(state, id)));
+}
+
+const policyIds = new WeakMap<object, ReadonlySet<string>>();
+
+export function hasPolicy({ policies }: Pick<DesiredState, "policies">, id: string): boolean {
+  const ids = policyIds.get(policies) ?? new Set(policies.map((policy) => policy.id));
+  policyIds.set(policies, ids);
+  return ids.has(id);
+}
+
+/** covers-served: whether the waiting version of the zone covers the steering in force. */
+export function coversServed(core: CoreView, { zone, waiting }: ZoneRecord): boolean {
+  const versions = readSignedVersions(waiting);
+  if (versions === null) return true;
+  if (core.policies.size > 0 || core.saved !== null) return covers(versions, served(core).desired);
+
+  // The rules of the saved table are unknown. The served zone covers them, so the new one needs all its versions.
+  const inForce = core.signedVersions.get(zone.apex);
+  return Object.entries(versions).every(([id, signed]) =>
+    inForce?.[id]?.every((version) => signed.includes(version)),
+  );
+}
+
+/** Whether the version of the zone in the table covers the wanted steering. */
+export function coversWanted({ signedVersions, desired }: CoreView, apex: string): boolean {
+  return covers(signedVersions.get(apex), desired);
+}
+
+/** Whether a zone that another server has signed fits the steering that is wanted, or that in force. */
+export function canBeServed(
+  core: CoreView,
+  policies: readonly string[],
+  versions: Versions,
+): boolean {
+  // The zone's own ALIAS records may create the hidden policies. So it is accepted without them, and waits.
+  const own = policies.filter((id) => !isHidden(id));
+  const signed = Object.fromEntries(Object.entries(versions).filter(([id]) => !isHidden(id)));
+
+  return [core.desired, served(core).desired, ...core.heldBack].some(
+    (state) => own.every((id) => hasPolicy(state, id)) && covers(signed, state),
+  );
+}
+
+/** covers-new, unsignable-refuses: the fault that refuses new steering, "signing" if it must wait, or null. */
+export function unsignedSteering(core: CoreView): Fault | "signing" | null {
+  let found: "signing" | null = null;
+  for (const apex of uncoveredZones(core)) {
+    const fault = core.signingFaults.get(apex);
+    if (fault !== undefined) return fault;
+    found = "signing";
+  }
+  return found;
+}
+
+/**
+ * room-for-renewals: chooses the zones to try after these were refused together. It takes the longest run of smallest
+ * zones that the next zone outweighs. Failing that, it takes the signed zones, or their smaller half if all are signed.
+ * Simply halving would fill the table with a part of a large change, and leave no room for renewals.
+ *
+ * Example: of zones with 1, 1, 50 and 60 MiB it takes the first three, since 60 > 52. If these are refused too, it takes
+ * the first two. Of four unsigned zones of equal size it takes none.
+ */
+export function fewerZones(refused: readonly ZoneRecord[]): ZoneRecord[] {
+  const sorted = bySize(refused);
+
+  let outweighedCount = 0;
+  let sizeSoFar = 0;
+  for (const [index, { size }] of sorted.entries()) {
+    if (size > sizeSoFar) outweighedCount = index;
+    sizeSoFar += size;
+  }
+  if (outweighedCount > 0) return sorted.slice(0, outweighedCount).map(({ record }) => record);
+
+  const signed = sorted.filter(({ record }) => record.waiting!.signing);
+  const count = signed.length < sorted.length ? signed.length : signed.length >> 1;
+  return signed.slice(0, count).map(({ record }) => record);
+}
+
+/** Sorts waiting zones by the octets that each adds to the table, smallest first. Packed zones are estimated. */
+export function bySize(records: readonly ZoneRecord[]) {
+  const measure = (zone: ReadyZone): number =>
+    "shards" in zone ? zone.shards.at.at(-1)! : 256 * zone.ownerCount;
+  return records
+    .map((record) => ({ record, size: measure(record.waiting!) }))
+    .sort((a, b) => a.size - b.size);
+}
+
+/** The signed zones that the wanted steering waits for. */
+export function* uncoveredZones(
+  core: CoreView,
+  state = core.desired,
+): Generator<string, undefined> {
+  for (const apex of [...core.signedVersions.keys(), ...core.zones.signed.keys()]) {
+    const record = core.zones.get(apex);
+    if (record === undefined || record.expired) continue;
+    if (!covers(readLatestVersions(core, record), state)) yield apex;
+  }
+}
+
+/** For a zone of `uncoveredZones`: the policies that it is not signed for. */
+export function uncoveredPolicies(core: CoreView, apex: string, state: DesiredState): string[] {
+  const entries = Object.entries(readLatestVersions(core, core.zones.get(apex)!) ?? {});
+  return entries.flatMap(([id, signed]) => (signed.includes(policyVersion(state, id)) ? [] : id));
+}
+
+const readLatestVersions = (core: CoreView, { zone, waiting }: ZoneRecord) =>
+  waiting ? readSignedVersions(waiting) : core.signedVersions.get(zone.apex);
+
+/** Records what a published zone covers. `zone` is null if it has left the table. */
+export function noteSigned(core: ControlCore, apex: string, zone: ReadyZone | null): void {
+  const versions = readSignedVersions(zone);
+  if (versions !== null) core.signedVersions.set(apex, versions);
+  else if (core.signedVersions.size > 0) core.signedVersions.delete(apex);
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The state of the reconciler between two events: which zones and maps are wanted, compiled and published.
+ * Names such as whole-changes refer to the invariants of core.ts.
+ *
+ * A version of a zone is first `compiling`, then `waiting`, then `inForce`. These can hold at once: serial 1 is in
+ * force, serial 2 waits for its publication, and serial 3 is being compiled.
+ */
+
+import type { Fault } from "../../base/common/faults.ts";
+import type { BuiltMap } from "../../serving/table/build/build-map.ts";
+import type { ReadyZone } from "../../serving/table/packed-zone.ts";
+import type { SignedFacts } from "../../serving/table/signed-facts.ts";
+import type { PlacedPop } from "../../steering/geo/types.ts";
+import type { MapFacts, SteeringCore } from "../../steering/planning/state.ts";
+import type { DesiredState, GeoMap, Zone } from "../../steering/resource/types.ts";
+
+/**
+ * The result of the last compilation. After an error a zone is `stale` if an older version is served, else
+ * `failed`.
+ */
+export type ZonePhase = "loading" | "loaded" | "stale" | "failed" | "expired";
+
+/** One zone of the configuration. */
+export interface ZoneRecord {
+  readonly zone: Zone;
+  readonly phase: ZonePhase;
+  /** The serial and the number of owner names of the served version; 0 if there is none. */
+  readonly serial: number;
+  readonly owners: number;
+  readonly faults: readonly Fault[];
+  /** Compiled and not yet published. */
+  readonly waiting: ReadyZone | null;
+  /** A compilation was requested, and its result has not arrived. */
+  readonly compiling: boolean;
+  /** The next version must be published together with new steering (whole-changes). */
+  readonly isWithSteering: boolean;
+  /** The table has a version of the zone, from this run or from an earlier one. */
+  readonly inForce: boolean;
+  /**
+   * The zone must have a placeholder instead of data, because it is a secondary that has expired, or because it
+   * is forwarded.
+   */
+  readonly expired: boolean;
+  /** The table has a placeholder for the zone, so its names get SERVFAIL. */
+  readonly held: boolean;
+  readonly loadedAt: number | null;
+}
+
+export interface MapRecord extends MapFacts {
+  /** What the map was compiled from: the map's own fields, and the places of the POPs. */
+  readonly source: readonly [GeoMap, readonly PlacedPop[]];
+  /** Its octets are freed once the table has them (src/reconciler/jobs/publish.ts). */
+  readonly built: BuiltMap | null;
+  readonly faults: readonly Fault[];
+  readonly compiling: boolean;
+  /** The map is compiled from its rules alone, because its databases were refused or do not fit. */
+  readonly bare: boolean;
+  /** A version did not fit, and no later one has been published (shortage.ts). */
+  readonly isSetAside: boolean;
+}
+
+/** Zones by apex. Each access creates a new record, so records cannot be compared by identity. */
+export interface ZoneList {
+  readonly size: number;
+  has(apex: string): boolean;
+  get(apex: string): ZoneRecord | undefined;
+  keys(): IteratorObject<string>;
+  values(): IteratorObject<ZoneRecord>;
+}
+
+/** All zones, with an index for each question that is asked often. Only zone-table.ts changes it. */
+export interface ZoneTable extends ZoneList {
+  readonly compiling: ZoneList;
+  /** Compiled and not yet published. */
+  readonly waiting: ZoneList;
+  /** The zones of `compiling` that new steering waits for. */
+  readonly awaited: ZoneList;
+  /** The zones of `waiting` that do not belong to new steering. */
+  readonly independent: ZoneList;
+  /** The zones of `waiting` that Azimuth has signed. */
+  readonly signed: ZoneList;
+  /** Zones with errors or warnings. */
+  readonly faulty: ZoneList;
+  /** Zones for which the table has neither data nor a placeholder. */
+  readonly absent: ZoneList;
+  /** Zones that are not served in their latest version, and forwarded zones. */
+  readonly unsettled: ZoneList;
+  /** Zones with a new record since `takeTouched`. */
+  readonly touched: ZoneList;
+}
+
+/** A publication that was requested, and whose result has not arrived. */
+export interface Publishing {
+  /**
+   * `steering`: with new maps and policies. `zones`: with removals and placeholders.
+   * `ahead`: only `put`, since all else belongs to steering that still waits.
+   */
+  readonly kind: "steering" | "zones" | "ahead";
+  readonly put: readonly ZoneRecord[];
+  /** Apexes of zones that get a placeholder. */
+  readonly hold: readonly string[];
+}
+
+/** Changed by `step` of core.ts. The fields of `SteeringCore` change only by events of steering. */
+export interface ControlCore extends SteeringCore {
+  /** Counts the publications that changed the table, including one that is under way. */
+  revision: number;
+  /** States that would be wanted if signed zones covered them, the latest first (src/features/discovery/signed.ts). */
+  heldBack: readonly DesiredState[];
+  /** Written by the functions of zone-table.ts alone. */
+  readonly zones: ZoneTable;
+  readonly maps: Map<string, MapRecord>;
+
+  /** Maps, POPs, pools or policies differ from what was published. */
+  steeringDirty: boolean;
+  /** A configuration has been taken. Before that `desired` may have the rules of a saved table. */
+  isConfigured: boolean;
+  /** The first configuration has been published with its steering, or the saved table has that. */
+  hasStarted: boolean;
+
+  /** Since the last publication a zone has lost its data, or was added without any. It needs a placeholder. */
+  zonesDirty: boolean;
+  /** The table may have data that is not wanted: of a former run, or of a zone that has expired. */
+  mayHaveUnwanted: boolean;
+  /** Apexes that have left the configuration since the last publication. */
+  readonly removed: Set<string>;
+  /** Apexes whose `allowQuery` has changed since the last publication. */
+  readonly changedAccess: Set<string>;
+
+  /** outcomes-first: the end of the wait for the first results of probes; null without one. */
+  settleBy: number | null;
+  /** sources-first: the end of the wait; null without one. */
+  sourcesBy: number | null;
+  /** The end of the wait for verdicts on endpoints that replace others (src/steering/planning/handover.ts). */
+  handoverBy: number | null;
+  /** New steering is ready, and waits for sources, first outcomes or a handover. It has not been tried yet. */
+  isSteeringDelayed: boolean;
+
+  /** Policies that a zone may name without new steering. */
+  policiesInForce: Pick<ReadonlySet<string>, "has" | "keys" | "size">;
+  /** By apex: the versions of policies that the signed zones in the table cover (signed-zones.ts). */
+  readonly signedVersions: Map<string, SignedFacts["versions"]>;
+  /** By apex: why a zone cannot be signed as it is wanted. */
+  readonly signingFaults: Map<string, Fault>;
+
+  /** Null if no publication is under way. */
+  publishing: Publishing | null;
+  /** When the last publication was requested; minus infinity before the first. */
+  publishedAt: number;
+  /** one-publication: a `turn-ended` event is on its way. */
+  isPublishScheduled: boolean;
+  /** Versions that were left out of the retry after a refusal. New steering is published without them if it can be. */
+  readonly unfit: WeakSet<ReadyZone>;
+  /** The unpublished steering has a change that came after a refusal, or those from before the start. */
+  hasSeveralChanges: boolean;
+  /** Why the last publication was refused; empty if it was not. It is tried again after the next change. */
+  refusal: readonly Fault[];
+  /** Why the wanted steering was refused. This stays while zones alone are published. */
+  steeringRefusal: readonly Fault[];
+}
+
+/** The read-only part of the core that features see. serving.ts tells how far a change has come. */
+export interface CoreView
+  extends Readonly<SteeringCore>,
+    Readonly<
+      Pick<
+        ControlCore,
+        | "revision"
+        | "heldBack"
+        | "zones"
+        | "isConfigured"
+        | "hasStarted"
+        | "refusal"
+        | "steeringRefusal"
+      >
+    > {
+  readonly maps: ReadonlyMap<string, MapRecord>;
+  readonly signedVersions: ReadonlyMap<string, SignedFacts["versions"]>;
+  readonly signingFaults: ReadonlyMap<string, Fault>;
+}
+
+/** True for a secondary before its first transfer. Its file is missing, which is no error. */
+export function isAwaited(
+  core: CoreView,
+  { apex, faults }: { readonly apex: string; readonly faults: readonly Fault[] },
+): boolean {
+  const zone = core.zones.get(apex)?.zone;
+  const isSecondary = zone !== undefined && zone.transfer.primaries.length > 0;
+  return isSecondary && faults.every(({ key }) => key === "FILE_UNREADABLE");
+}

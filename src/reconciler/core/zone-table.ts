@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The zones of the configuration, with separate lists of the few that matter for the next
+ * publication.
+ *
+ * There may be a million, and a tick comes four times a second. So the records are kept in columns, where
+ * a zone has a row number and no object of its own, and each list is a bit of the row.
+ *
+ * Invariant
+ *   exact-lists          Each list contains exactly the zones in the state that `ZoneTable` describes for it.
+ */
+
+import type { Fault } from "../../base/common/faults.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { ReadyZone } from "../../serving/table/packed-zone.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
+import { sameNames } from "../../steering/resource/steered-names.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import type { ControlCore, ZoneList, ZonePhase, ZoneRecord, ZoneTable } from "./state.ts";
+
+/** Bits of a row. The first LIST_COUNT are the lists. */
+const USED = 1;
+const COMPILING = 2;
+const WAITING = 4;
+const ABSENT = 8;
+const UNSETTLED = 16;
+const TOUCHED = 32;
+const AWAITED = 64;
+const INDEPENDENT = 128;
+const SIGNED = 256;
+const HAS_FAULTS = 512;
+const LIST_COUNT = 10;
+const IN_FORCE = 1024;
+const HELD = 2048;
+const EXPIRED = 4096;
+const WITH_STEERING = 8192;
+const PHASE_SHIFT = 14;
+const PHASES: readonly ZonePhase[] = ["loading", "loaded", "stale", "failed", "expired"];
+
+/** The members of each list are counted for blocks of 2^this rows, so that empty ones are skipped. */
+const BLOCK_BITS = 10;
+const NO_FAULTS: readonly Fault[] = [];
+
+interface Block {
+  readonly bits: Uint32Array;
+  readonly serials: Uint32Array;
+  readonly owners: Uint32Array;
+  /** NaN for null. */
+  readonly loadedAt: Float64Array;
+  readonly zones: (Zone | null)[];
+  /** Null while no zone of the block waits. */
+  waiting: (ReadyZone | null)[] | null;
+  /** By list. */
+  readonly counts: Int32Array;
+}
+
+interface Columns {
+  readonly rows: Map<string, number>;
+  readonly blocks: Block[];
+  readonly freeRows: number[];
+  /** By row. */
+  readonly faults: Map<number, readonly Fault[]>;
+  readonly counts: Int32Array;
+  /** The row that was found last. */
+  lastRow: number;
+}
+
+type Table = ZoneTable & { readonly columns: Columns };
+
+const placeOf = (row: number): number => row & ((1 << BLOCK_BITS) - 1);
+const listOf = (bit: number): number => 31 - Math.clz32(bit);
+
+class List implements ZoneList {
+  readonly columns: Columns;
+  readonly #bit: number;
+
+  constructor(columns: Columns, bit: number) {
+    this.columns = columns;
+    this.#bit = bit;
+  }
+
+  get size(): number {
+    return this.columns.counts[listOf(this.#bit)]!;
+  }
+
+  has(apex: string): boolean {
+    return this.#rowOf(apex) >= 0;
+  }
+
+  get(apex: string): ZoneRecord | undefined {
+    const row = this.#rowOf(apex);
+    return row < 0 ? undefined : recordAt(this.columns, row);
+  }
+
+  *values(): Generator<ZoneRecord> {
+    for (const row of rowsWith(this.columns, this.#bit)) yield recordAt(this.columns, row);
+  }
+
+  *keys(): Generator<string> {
+    const { blocks } = this.columns;
+    for (const row of rowsWith(this.columns, this.#bit)) {
+      yield blocks[row >> BLOCK_BITS]!.zones[placeOf(row)]!.apex;
+    }
+  }
+
+  #rowOf(apex: string): number {
+    const row = this.size === 0 ? undefined : findRow(this.columns, apex);
+    if (row === undefined) return -1;
+    return this.columns.blocks[row >> BLOCK_BITS]!.bits[placeOf(row)]! & this.#bit ? row : -1;
+  }
+}
+
+/**
+ * Work on many zones asks for each several times, in the order of the rows. Two neighbours are in the
+ * processor's cache, and the entries of a large map are not.
+ */
+function findRow(columns: Columns, apex: string): number | undefined {
+  const { blocks, lastRow } = columns;
+  if (apexOfRow(blocks, lastRow) === apex) return lastRow;
+  const row = apexOfRow(blocks, lastRow + 1) === apex ? lastRow + 1 : columns.rows.get(apex);
+  if (row !== undefined) columns.lastRow = row;
+  return row;
+}
+
+function apexOfRow(blocks: readonly Block[], row: number): string | undefined {
+  return blocks[row >> BLOCK_BITS]?.zones[placeOf(row)]?.apex;
+}
+
+function* rowsWith({ blocks }: Columns, bit: number): Generator<number> {
+  for (const [number, { bits, counts }] of blocks.entries()) {
+    if (counts[listOf(bit)] === 0) continue;
+    for (let i = 0; i < bits.length; i += 1) if (bits[i]! & bit) yield (number << BLOCK_BITS) + i;
+  }
+}
+
+function recordAt({ blocks, faults }: Columns, row: number): ZoneRecord {
+  const block = blocks[row >> BLOCK_BITS]!;
+  const i = placeOf(row);
+  const bits = block.bits[i]!;
+  const loadedAt = block.loadedAt[i]!;
+  return {
+    zone: block.zones[i]!,
+    phase: PHASES[bits >> PHASE_SHIFT]!,
+    serial: block.serials[i]!,
+    owners: block.owners[i]!,
+    faults: bits & HAS_FAULTS ? faults.get(row)! : NO_FAULTS,
+    waiting: bits & WAITING ? block.waiting![i]! : null,
+    compiling: (bits & COMPILING) !== 0,
+    isWithSteering: (bits & WITH_STEERING) !== 0,
+    inForce: (bits & IN_FORCE) !== 0,
+    held: (bits & HELD) !== 0,
+    expired: (bits & EXPIRED) !== 0,
+    loadedAt: Number.isNaN(loadedAt) ? null : loadedAt,
+  };
+}
+
+export function createZoneTable(): ZoneTable {
+  const counts = new Int32Array(LIST_COUNT);
+  const columns: Columns = {
+    rows: new Map(),
+    blocks: [],
+    freeRows: [],
+    faults: new Map(),
+    counts,
+    lastRow: 0,
+  };
+  return Object.assign(new List(columns, USED), {
+    compiling: new List(columns, COMPILING),
+    waiting: new List(columns, WAITING),
+    awaited: new List(columns, AWAITED),
+    independent: new List(columns, INDEPENDENT),
+    signed: new List(columns, SIGNED),
+    faulty: new List(columns, HAS_FAULTS),
+    absent: new List(columns, ABSENT),
+    unsettled: new List(columns, UNSETTLED),
+    touched: new List(columns, TOUCHED),
+  });
+}
+
+export function putZone(table: ZoneTable, apex: string, record: ZoneRecord): void {
+  const { columns } = table as Table;
+  const row = findRow(columns, apex) ?? addRow(columns, apex);
+  const block = columns.blocks[row >> BLOCK_BITS]!;
+  const i = placeOf(row);
+  block.zones[i] = record.zone;
+  block.serials[i] = record.serial;
+  block.owners[i] = record.owners;
+  block.loadedAt[i] = record.loadedAt ?? Number.NaN;
+  setBits(columns, row, bitsOf(record));
+  if (record.faults.length > 0) columns.faults.set(row, record.faults);
+  if (record.waiting === null) return;
+  block.waiting ??= new Array<ReadyZone | null>(1 << BLOCK_BITS).fill(null);
+  block.waiting[i] = record.waiting;
+}
+
+function bitsOf(record: ZoneRecord): number {
+  const { phase, compiling, waiting, inForce, held, expired, faults } = record;
+  // It ends when the version is published, or has failed.
+  const isWithSteering = record.isWithSteering && (compiling || waiting !== null);
+  const isSettled = phase === "loaded" && inForce && waiting === null;
+  return (
+    USED |
+    TOUCHED |
+    (compiling ? COMPILING : 0) |
+    (waiting === null ? 0 : WAITING) |
+    (isWithSteering ? WITH_STEERING : 0) |
+    (isWithSteering && compiling ? AWAITED : 0) |
+    (isWithSteering || waiting === null ? 0 : INDEPENDENT) |
+    (waiting?.signing ? SIGNED : 0) |
+    (inForce || held ? 0 : ABSENT) |
+    (isSettled ? 0 : UNSETTLED) |
+    (inForce ? IN_FORCE : 0) |
+    (held ? HELD : 0) |
+    (expired ? EXPIRED : 0) |
+    (faults.length > 0 ? HAS_FAULTS : 0) |
+    (PHASES.indexOf(phase) << PHASE_SHIFT)
+  );
+}
+
+/** Also counts the lists, and lets go of what the row has no more. */
+function setBits(columns: Columns, row: number, bits: number): void {
+  const block = columns.blocks[row >> BLOCK_BITS]!;
+  const i = placeOf(row);
+  const before = block.bits[i]!;
+  block.bits[i] = bits;
+  for (let list = 0; list < LIST_COUNT; list += 1) {
+    const more = ((bits >> list) & 1) - ((before >> list) & 1);
+    block.counts[list]! += more;
+    columns.counts[list]! += more;
+  }
+  const lost = before & ~bits;
+  if (lost & HAS_FAULTS) columns.faults.delete(row);
+  if (lost & USED) block.zones[i] = null;
+  if (!(lost & WAITING)) return;
+  if (block.counts[listOf(WAITING)] === 0) block.waiting = null;
+  else block.waiting![i] = null;
+}
+
+function addRow({ rows, blocks, freeRows }: Columns, apex: string): number {
+  const row = freeRows.pop() ?? rows.size;
+  rows.set(apex, row);
+  const size = 1 << BLOCK_BITS;
+  blocks[row >> BLOCK_BITS] ??= {
+    bits: new Uint32Array(size),
+    serials: new Uint32Array(size),
+    owners: new Uint32Array(size),
+    loadedAt: new Float64Array(size),
+    zones: new Array<Zone | null>(size).fill(null),
+    waiting: null,
+    counts: new Int32Array(LIST_COUNT),
+  };
+  return row;
+}
+
+/** The zones that have got a new record. Each leaves that list when it is given. */
+export function* takeTouched(table: ZoneTable): Generator<ZoneRecord> {
+  const { columns } = table as Table;
+  for (const row of rowsWith(columns, TOUCHED)) {
+    setBits(columns, row, columns.blocks[row >> BLOCK_BITS]!.bits[placeOf(row)]! & ~TOUCHED);
+    yield recordAt(columns, row);
+  }
+}
+
+export function dropZone(table: ZoneTable, apex: string): void {
+  const { columns } = table as Table;
+  const row = columns.rows.get(apex);
+  if (row === undefined) return;
+  setBits(columns, row, 0);
+  columns.rows.delete(apex);
+  columns.freeRows.push(row);
+}
+
+/**
+ * Takes a zone that is forwarded: there is nothing to compile, and a placeholder in the table leads its
+ * queries to the transfer thread. False for any other zone.
+ */
+export function putForwarded(
+  core: Pick<ControlCore, "zones" | "zonesDirty" | "mayHaveUnwanted">,
+  zone: Zone,
+): boolean {
+  const { zones } = core;
+  if (zone.forward === undefined) {
+    if (zones.get(zone.apex)?.zone.forward !== undefined) dropZone(zones, zone.apex);
+    return false;
+  }
+  const nothing = { serial: 0, owners: 0, faults: [], waiting: null, loadedAt: null };
+  const state = { phase: "loaded", compiling: false, inForce: false, expired: true } as const;
+  putZone(zones, zone.apex, { zone, ...nothing, ...state, held: false, isWithSteering: false });
+  core.zonesDirty = true;
+  core.mayHaveUnwanted = true;
+  return true;
+}
+
+/** It would be compiled to the same. */
+export function isSameZone(a: Zone, b: Zone): boolean {
+  if (a === b) return true;
+  if (a.file !== b.file || (a.strict === true) !== (b.strict === true)) return false;
+  if (a.transfer.zonemd !== b.transfer.zonemd) return false;
+  // An operator may name the file in which a secondary was kept.
+  if (isSecondary(a) !== isSecondary(b)) return false;
+  // A zone of the API has no file either.
+  if ((a.forward === undefined) !== (b.forward === undefined)) return false;
+  return sameNames(a.steered, b.steered) && sameValue(a.aliases, b.aliases);
+}

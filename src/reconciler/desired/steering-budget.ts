@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Whether the plans of more policies fit. Planning cannot be stopped, and is needed again at each start, so steering
+ * that is too large has to be refused before it is in force.
+ */
+
+import { explainShortage, MIB, measureRoom } from "../../base/system/budget/room.ts";
+import { listPolicyKinds } from "../../steering/resource/equal-policies.ts";
+import type { DesiredState, GeoMap } from "../../steering/resource/types.ts";
+
+type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
+
+/**
+ * Octets for each region: of a rule, and of each POP that it may choose. `failover` is for the new plans while a POP
+ * is out, and is divided by the number of POPs. Equal policies share all this.
+ */
+const PER_REGION = { rule: 80, popOfRule: 0.7, popOfPool: 18, failover: 800 } as const;
+/** About as many as the built-in map and a city database have, and a country database. */
+const REGIONS = { states: 500, countries: 250 } as const;
+/** A map with a database, in the table. */
+const MAP_SIZE = 12 * MIB;
+/** A change plans the steering anew beside the present plans. This part of them must stay free for that. */
+const REPLAN_SHARE = 0.6;
+/** So much of that has room in the reserve. */
+const NOTABLE_SIZE = 32 * MIB;
+/** What a failover of many policies leaves behind until the next collection. */
+const FAILOVER_GARBAGE_MAX = 60 * MIB;
+/** With so much room for each policy, no estimate is needed. */
+const PLENTY_PER_POLICY = 4 * MIB;
+
+/** Null if the growth from `before` to `after` fits. */
+export function explainSteeringShortage(before: Steering, after: Steering): string | null {
+  if (before.policies === after.policies && before.maps === after.maps) return null;
+  if (measureRoom() > PLENTY_PER_POLICY * after.policies.length + 2 * MAP_SIZE * after.maps.length)
+    return null;
+
+  const { total, failover } = estimateSteering(after);
+  const growth = total - estimateSteering(before).total;
+  if (growth <= 0) return null;
+
+  const replanning = Math.max(0, REPLAN_SHARE * total - NOTABLE_SIZE);
+  const garbage = Math.min(failover, FAILOVER_GARBAGE_MAX);
+  return explainShortage(growth + replanning + failover + garbage);
+}
+
+/** Octets: what the steering takes, and how much more while a POP is down or drained. */
+export function estimateSteering({ maps, policies, pools }: Steering) {
+  const popCounts = new Map(
+    pools.map(({ id, endpoints }) => [id, new Set(endpoints.map(({ pop }) => pop)).size]),
+  );
+  const regionCounts = new Map(maps.map((map) => [map.id, countPlaces(map) + map.networks.length]));
+
+  let total = MAP_SIZE * maps.filter((map) => countPlaces(map) > 1).length;
+  let failover = 0;
+  const counted = new Set<string>();
+  const isFirst = (key: string): boolean => counted.size < counted.add(key).size;
+
+  for (const { sample: policy } of listPolicyKinds(policies)) {
+    const regions = regionCounts.get(policy.map) ?? 1;
+    const used = [...new Set(policy.match.flatMap((rule) => rule.pools))];
+    const pops = used.reduce((sum, pool) => sum + (popCounts.get(pool) ?? 0), 0);
+
+    total += regions * (PER_REGION.rule + PER_REGION.popOfRule * pops);
+    if (isFirst(`${policy.map} ${used}`)) total += regions * PER_REGION.popOfPool * pops;
+    if (used.some((pool) => popCounts.get(pool)! > 1))
+      failover += (regions * PER_REGION.failover) / pops;
+  }
+  return { total, failover };
+}
+
+function countPlaces({ isBuiltin, cityFile, countryFile }: GeoMap): number {
+  if (isBuiltin || cityFile !== "") return REGIONS.states;
+  return countryFile === "" ? 1 : REGIONS.countries;
+}

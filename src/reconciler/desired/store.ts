@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The store in the control thread: passes its changes to the services, reports how much of it is
+ * served, and commits the changes of services.
+ *
+ * Invariant
+ *   one-way-in  Services get the rows from the file, not from the writer. So a change of this server, one of
+ *       another server and one that was missed during a restart all take the same way.
+ */
+
+import { reasonOf } from "../../base/common/reason.ts";
+import { attempts } from "../../base/system/attempts.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { EMPTY_HEAD, type LocalHead } from "../../state/store/database.ts";
+import type { Lag, Made, Progress, Unserved } from "../../state/store/progress.ts";
+import { openServedStore, type StoreReader } from "../../state/store/reader.ts";
+import { horizonOf, type Row, type Transaction } from "../../state/store/transaction.ts";
+import type { Joining } from "./joining.ts";
+import type { ControlTransfer } from "./transfer.ts";
+import { JOINING } from "./unserved-text.ts";
+
+/** Rows that were written, in order; null if any row may have changed, as after a copy. */
+export type StoreChanges = readonly Row[] | null;
+
+/** Implemented by a service that keeps rows in the store. The service reads them by itself when it is created. */
+export interface StoreUser {
+  /** The store has changed. */
+  onStore?(changes: StoreChanges): void;
+  /** The changes that the service has received and that are not served yet. Called after each publication and tick. */
+  storeLags?(): readonly Lag[];
+}
+
+export type Committed<T> =
+  /** `unserved` is empty if every server and follower serves it. */
+  | {
+      readonly kind: "done";
+      readonly version: number;
+      readonly counters: readonly number[];
+      readonly unserved: readonly Unserved[];
+    }
+  /** `prepare` has returned no transaction. */
+  | { readonly kind: "declined"; readonly value: T }
+  /** Nothing can be changed at the moment. `reason` states if the change may still be made. */
+  | { readonly kind: "unavailable"; readonly reason: string };
+
+/** The result of `prepare`: a transaction without its base, or any other result, such as a refusal. */
+export type Prepared<T> =
+  /** `awaits`: scopes to wait for besides those that it writes. */
+  | { readonly transaction: Omit<Transaction, "base">; readonly awaits?: readonly string[] }
+  /** An earlier change has written the same. It may not be served yet, so it is waited for. */
+  | { readonly repeats: Made }
+  | { readonly declined: T };
+
+export interface ControlStore {
+  readonly reader: StoreReader;
+  /** The state of the store up to which the services have received its changes. */
+  head(): LocalHead;
+  /** Why the store cannot be read; "" if it can. */
+  trouble(): string;
+  /**
+   * Makes the change that `prepare` returns, and waits until it is served. `prepare` sees all changes that
+   * were acknowledged before, and is called again after a conflict.
+   */
+  commit<T>(prepare: () => Prepared<T> | Promise<Prepared<T>>): Promise<Committed<T>>;
+  /** Passes the new rows of the file to the services. */
+  poll(): void;
+  /** Reports the progress if it has changed; `again`: in any case. */
+  report(again?: boolean): void;
+  close(): void;
+}
+
+export interface ControlStoreOptions {
+  readonly stateFolder: string;
+  readonly log: Log;
+  readonly services: Required<StoreUser>;
+  readonly transfer: () => Pick<ControlTransfer, "store">;
+  readonly joining?: Pick<Joining, "holds" | "isHolding">;
+  /** Nothing is reported before the configuration is in force. */
+  readonly isServing: () => boolean;
+  readonly onProgress: (progress: Progress) => void;
+}
+
+/** With more changed rows the services read what they need by themselves. */
+const ROWS_MAX = 100_000;
+/** A change that has a conflict is prepared again for so long. Milliseconds. */
+const CONFLICTS_MS_MAX = 10_000;
+/** A report with lags that may end soon is held back for so long. Milliseconds. */
+const PASSING_MS = 5;
+
+export function createControlStore(options: ControlStoreOptions): ControlStore {
+  const { services, log, joining } = options;
+  const reader = openServedStore(options.stateFolder);
+  let trouble = "";
+
+  /** Null if the store cannot be read. Only the first of a series of failures is logged. */
+  const tryReading = <T>(read: () => T): T | null => {
+    try {
+      const result = reader.consistently(read);
+      trouble = "";
+      return result;
+    } catch (error) {
+      if (trouble === "") log.error({ reason: reasonOf(error) }, "the store cannot be read");
+      trouble = reasonOf(error);
+      return null;
+    }
+  };
+
+  // No store has -1 resets, so after a failure here the services read everything again.
+  let seen = tryReading(reader.head) ?? { ...EMPTY_HEAD, resets: -1 };
+  let reported = "";
+
+  const report: ControlStore["report"] = (again = false) => {
+    if (!options.isServing()) return;
+
+    const progress = {
+      version: joining?.isHolding() ? 0 : seen.version,
+      lagging: services.storeLags(),
+    };
+    const text = JSON.stringify(progress);
+    if (again || text !== reported) options.onProgress(progress);
+    reported = text;
+  };
+
+  const passChanges = (): void => {
+    if (joining?.isHolding()) return;
+
+    const wasUnreadable = trouble !== "";
+    const found = tryReading(() => readChanges(reader, seen));
+    if (found === null) return;
+    // The cluster has replaced the store, and the server's own rows are not merged into it yet.
+    if (found.changes === null && joining?.holds(false)) return;
+
+    seen = found.head;
+    // The services' own reads may have failed too, so they read everything again.
+    if (wasUnreadable) services.onStore(null);
+    else if (found.changes?.length !== 0) services.onStore(found.changes);
+  };
+
+  const poll = (): void => {
+    passChanges();
+    report();
+  };
+
+  /** Returns the version that the services know afterwards. Throws if no change can be made now. */
+  const catchUp = (): number => {
+    poll();
+    if (trouble !== "") throw new Error(`the store cannot be read: ${trouble}`);
+    if (joining?.isHolding()) throw new Error(JOINING);
+    return seen.version;
+  };
+
+  return {
+    reader,
+    head: () => seen,
+    trouble: () => trouble,
+    commit: (prepare) =>
+      commit(options.transfer(), prepare, catchUp).catch((error) => ({
+        kind: "unavailable",
+        reason: reasonOf(error),
+      })),
+    poll,
+    report,
+    close: reader.close,
+  };
+}
+
+/**
+ * Holds a report with lags back for a moment. Most end with the next publication, and each report
+ * wakes the transfer thread and goes to all servers.
+ */
+export function withoutPassingLags(send: (progress: Progress) => void): typeof send {
+  let latest: Progress;
+  let timer: NodeJS.Timeout | undefined;
+  const flush = (): void => {
+    clearTimeout(timer);
+    timer = undefined;
+    send(latest);
+  };
+
+  return (progress) => {
+    latest = progress;
+    // A lag with a reason is a failure, and will not pass by itself.
+    if (progress.lagging.every(({ reason }) => reason !== undefined)) flush();
+    else timer ??= setTimeout(() => setImmediate(() => timer && flush()), PASSING_MS).unref();
+  };
+}
+
+function readChanges(
+  reader: StoreReader,
+  seen: LocalHead,
+): { readonly head: LocalHead; readonly changes: StoreChanges } {
+  const head = reader.head();
+  const wasReplaced = head.resets !== seen.resets;
+  // Deleted rows are kept only up to the horizon, so older deletions would be missed.
+  const isTooOld = seen.version < horizonOf(head.version);
+  if (wasReplaced || isTooOld) return { head, changes: null };
+
+  const rows = head.version === seen.version ? [] : reader.changes(seen.version, ROWS_MAX);
+  return { head, changes: rows.length < ROWS_MAX ? rows : null };
+}
+
+/** Prepares and submits a change until no other change has come in between. */
+async function commit<T>(
+  { store }: Pick<ControlTransfer, "store">,
+  prepare: () => Prepared<T> | Promise<Prepared<T>>,
+  catchUp: () => number,
+): Promise<Committed<T>> {
+  for await (const _ of attempts({ ms: CONFLICTS_MS_MAX })) {
+    // After this, the file has every change that any server has acknowledged.
+    await store({ method: "confirm" });
+    const base = catchUp();
+
+    const prepared = await prepare();
+    if ("declined" in prepared) return { kind: "declined", value: prepared.declined };
+    if ("repeats" in prepared) {
+      const unserved = await store({ method: "served", change: prepared.repeats });
+      return { kind: "done", version: prepared.repeats.version, counters: [], unserved };
+    }
+
+    const transaction = { ...prepared.transaction, base };
+    const result = await store({ method: "submit", transaction });
+    if (result.kind === "done") {
+      const written = new Set(transaction.writes.map(({ scope }) => scope));
+      const scopes = [...written, ...(prepared.awaits ?? [])];
+      const change = { version: result.version, scopes };
+      return { ...result, unserved: await store({ method: "served", change }) };
+    }
+  }
+  return { kind: "unavailable", reason: "it kept conflicting with other changes: try again" };
+}

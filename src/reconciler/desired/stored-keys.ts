@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Adds the TSIG keys that were made by API to those of the configuration, before the zones that name them.
+ *
+ * Invariants
+ *   T1  A key of the files hides a stored one of its name or id, unless it has `fromApi`. So the API
+ *       cannot replace a secret of the operator.
+ *   T2  A store that cannot be read changes no key.
+ */
+import { hash } from "node:crypto";
+import { remembered } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import type { Write } from "../../state/store/transaction.ts";
+import type { DesiredState, TsigKey } from "../../steering/resource/types.ts";
+import type { StoredZones } from "./stored-zones.ts";
+
+/** The key of a row is the name of the TSIG key. Its value has the secret, and must never be shown. */
+export const TSIG_SCOPE = "tsig-keys";
+
+export type StoredKey = Pick<TsigKey, "algorithm" | "secret">;
+
+export function putKey(name: string, key: StoredKey | null): Write {
+  const value =
+    key && Buffer.from(JSON.stringify({ algorithm: key.algorithm, secret: key.secret }));
+  return { kind: "put", scope: TSIG_SCOPE, key: name, value };
+}
+
+/** What settings call the key of this absolute name. It is valid as an id in the files. */
+export function storedKeyId(name: string): string {
+  const bare = name.slice(0, -1);
+  return /^[a-z0-9][\w.-]{0,62}$/.test(bare) ? bare : `key-${hash("sha256", name).slice(0, 16)}`;
+}
+
+function readKeys(reader: StoreReader): readonly TsigKey[] {
+  return reader.list(TSIG_SCOPE).map(({ key: name, value }) => {
+    const { algorithm, secret }: StoredKey = JSON.parse(Buffer.from(value).toString());
+    return { id: storedKeyId(name), name, algorithm, secret, secretFile: "", isFromApi: true };
+  });
+}
+
+/** T1 */
+function withKeys(state: DesiredState, stored: readonly TsigKey[]): DesiredState {
+  if (stored.length === 0) return state;
+  const rest = new Map(stored.map((key) => [key.name, key]));
+  const ofFiles = state.keys.map((key) => {
+    const row = rest.get(key.name);
+    rest.delete(key.name);
+    return key.isFromApi && row ? { ...key, algorithm: row.algorithm, secret: row.secret } : key;
+  });
+  const ids = new Set(ofFiles.map(({ id }) => id));
+  const keys = [...ofFiles, ...rest.values().filter(({ id }) => !ids.has(id))];
+  return { ...state, keys: keys.sort((a, b) => (a.id < b.id ? -1 : 1)) };
+}
+
+/** `zones`, with the keys added to each state that it gets. */
+export function withStoredKeys(zones: StoredZones, reader: () => StoreReader): StoredZones {
+  let stored: readonly TsigKey[] = [];
+  let isRead = false;
+  let add = (state: DesiredState): DesiredState => state;
+  /** True if the keys are others now. */
+  const read = (): boolean => {
+    const before = stored;
+    try {
+      stored = readKeys(reader());
+      isRead = true;
+    } catch {
+      // T2. The zones report it.
+      isRead = false;
+    }
+    if (sameValue(before, stored)) return false;
+    add = remembered((state: DesiredState) => withKeys(state, stored));
+    return true;
+  };
+  return {
+    ...zones,
+    extend(state) {
+      if (!isRead) read();
+      return zones.extend(add(state));
+    },
+    take(changes) {
+      const isDue = !isRead || (changes?.some(({ scope }) => scope === TSIG_SCOPE) ?? true);
+      return [isDue && read(), zones.take(changes)].includes(true);
+    },
+    stage: (files) => zones.stage(files && add(files)),
+    preview: (next) => zones.preview(add(next)),
+    brokenBy: (next) => zones.brokenBy(add(next)),
+  };
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The zones and steering resources of the store on top of a configuration, for offline commands. */
+
+import { dirname, resolve } from "node:path";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { defaultCountryFile } from "../../base/system/default-country.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import { placeSite } from "../../state/config/site.ts";
+import { type Exported, isDeleted } from "../../state/merge/settings/home.ts";
+import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
+import { conflictLines, type Merged, merge } from "../../state/merge/steering/merge.ts";
+import { openStoreReader, type StoreReader } from "../../state/store/reader.ts";
+import { readOverrides } from "../../state/store/steering-rows.ts";
+import { apexOf, plainState } from "../../steering/resource/changes.ts";
+import {
+  CombineCache,
+  type CombineContext,
+  withCombined,
+} from "../../steering/resource/overlay/combine.ts";
+import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
+import type { PlainState } from "../../steering/resource/types.ts";
+import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
+import { withStoredKeys } from "./stored-keys.ts";
+import { createStoredZones } from "./stored-zones.ts";
+
+/** `node` is asked each time, since a reload may change the location of the server. */
+export function combineContext(configFile: string, node: () => NodeConfig): CombineContext {
+  const folder = dirname(resolve(configFile));
+  return {
+    resolvePath: (path) => resolve(folder, path),
+    get defaultCountryFile() {
+      return defaultCountryFile();
+    },
+    get learnedFolder() {
+      return node().stateFolder;
+    },
+    place: (decoded, placeOf, faults) => placeSite(decoded, node(), placeOf, faults),
+    cache: new CombineCache(),
+  };
+}
+
+export interface Stored {
+  /** What a server with these files and this store would serve. */
+  readonly state: PlainState;
+  /** Null if no steering resource was changed by API. */
+  readonly merged: Merged | null;
+  /** Of a zone of the API. */
+  settingsOf(apex: string): ZoneSettings | null;
+  exportedOf(apex: string): Exported | undefined;
+  /** Zones of the files that the API has deleted. It may have made them again. */
+  readonly deleted: readonly string[];
+  /** Settings of zones that give way to these files. */
+  readonly overridden: readonly string[];
+  /** The highest number that an export has had, one that was rolled back too. */
+  readonly lastExport: number;
+}
+
+/** Throws if the store cannot be read. */
+export function readStored(configFile: string, loaded: LastGood, reader: StoreReader): Stored {
+  const { node, revision } = loaded;
+  const error = (fields: object): never => {
+    throw new Error((fields as { readonly reason: string }).reason);
+  };
+  const { stateFolder } = node;
+  const zones = createStoredZones({
+    reader: () => reader,
+    stateFolder,
+    log: { error },
+    served: () => [],
+  });
+  const state = plainState(withStoredKeys(zones, () => reader).extend(loaded.state));
+  const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
+  const overrides = createOverridesAfterExport(() => reader)(readOverrides(reader), state);
+  const lastExport = overrides.rows
+    .values()
+    .flatMap(({ taken = [] }) => taken)
+    .reduce((last, one) => Math.max(last, one.exportNumber), zones.lastExport());
+  const ofZones = {
+    lastExport: Math.max(lastExport, state.exportNumber ?? 0),
+    settingsOf,
+    exportedOf: (apex: string) => zones.rowOf(apex)?.exported,
+    deleted: loaded.state.zones
+      .map(apexOf)
+      .filter((apex) => isDeleted(loaded.state, zones.rowOf(apex))),
+    overridden: [...zones.unsettled.keys()].flatMap(zones.overriddenOf),
+  };
+  if (overrides.rows.size === 0) return { state, merged: null, ...ofZones };
+  const context = combineContext(configFile, () => node);
+  const merged = merge(viewOfFiles(state), overrides, revision, context);
+  return { state: plainState(withCombined(state, merged)), merged, ...ofZones };
+}
+
+/** The same from a state folder, with a warning for each change by API that these files override. */
+export function withStored(
+  configFile: string,
+  loaded: LastGood,
+  stateFolder: string,
+): { readonly state: PlainState; readonly faults: readonly Fault[] } {
+  const warn = (detail: string): Fault =>
+    fault("CONFIG_OVERRIDE", { file: resolve(configFile), line: 0, column: 0 }, detail);
+  const reader = openStoreReader(stateFolder);
+  try {
+    const { state, merged, deleted, overridden } = reader.consistently(() =>
+      readStored(configFile, loaded, reader),
+    );
+    const lines = merged === null ? [] : [...merged.overridden, ...conflictLines(merged)];
+    const unserved = deleted.map(
+      (apex) =>
+        `the zone ${apex} is in the files, but is not served, because it was deleted by API`,
+    );
+    return { state, faults: [...unserved, ...overridden, ...lines].map(warn) };
+  } catch (error) {
+    const detail = `the changes by API in ${stateFolder} cannot be read: ${reasonOf(error)}`;
+    return { state: loaded.state, faults: [warn(detail)] };
+  } finally {
+    reader.close();
+  }
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The rows of all zones in memory, and how one row and the files together make a zone. stored-zones.ts keeps the cache
+ * for the files in force, and stored-zone-preview.ts makes copies of it for other files.
+ */
+
+import { join } from "node:path";
+import { remembered } from "../../base/common/remembered.ts";
+import { keysInExport, type LaterZone, zonesAfterExport } from "../../state/merge/after-export.ts";
+import { isEditedIn, settleHome, withLater } from "../../state/merge/settings/exported-zones.ts";
+import { withFields } from "../../state/merge/settings/fields.ts";
+import { changedFields, lastExportIn, zoneOfFiles } from "../../state/merge/settings/home.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { savedFile } from "../../steering/resource/decode/decode-zones.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import { canonicalText } from "../../steering/resource/written.ts";
+import {
+  type DecodedSettings,
+  decodeSettings,
+  hasPrimaries,
+  type ZoneSettings,
+} from "../../steering/resource/zone-settings.ts";
+import { type StoredZone, ZONES_SCOPE } from "./stored-zone-rows.ts";
+
+export interface ZoneCache {
+  readonly reader: () => StoreReader;
+  readonly stateFolder: string;
+  /** By apex, as the store has them. */
+  readonly rows: Map<string, StoredZone>;
+  /** The last argument and result of `extend`. */
+  last: { readonly given: DesiredState; readonly state: DesiredState } | null;
+  /** By the text of the settings: zones with equal settings share the result. */
+  readonly decoded: Map<string, DecodedSettings>;
+  /** By apex: the rows that the files have changed, as the store is to get them. */
+  readonly unsettled: Map<string, StoredZone>;
+  /** By apex: changes that the export in the files has not seen, until their rows are settled. */
+  later: Map<string, LaterZone>;
+  /** By apex: the error of a zone that refers to a key, remote or signing policy that the files lack. */
+  readonly broken: Map<string, string>;
+}
+
+/** Below the state folder: the copies that the secondaries of the API have received. */
+export const COPIES_FOLDER = "zones/api";
+
+export const NO_ROW: StoredZone = { settings: null, attributes: {} };
+
+/** Stands in for the row of a served zone while the store cannot be read. */
+const CLOSED_ROW: StoredZone = {
+  settings: { allowTransfer: [], allowUpdate: [], notify: [] },
+  attributes: {},
+};
+
+const standIns = new WeakSet([CLOSED_ROW]);
+
+/** `allowQuery` is the list that the table has. Without it a private zone would become public. */
+export function createStandIn(allowQuery: ZoneSettings["allowQuery"]): StoredZone {
+  if (allowQuery === undefined) return CLOSED_ROW;
+
+  const row = { ...CLOSED_ROW, settings: { ...CLOSED_ROW.settings, allowQuery } };
+  standIns.add(row);
+  return row;
+}
+
+const NO_STEERED_NAMES: Zone["steered"] = [];
+
+/** The zone of this name beside these files, if there is one. Also updates its entries in `unsettled` and `broken`. */
+export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string): Zone | undefined {
+  const stored = findRow(cache, files, apex);
+  const inFiles = zoneOfFiles(files, apex, stored);
+  cache.unsettled.delete(apex);
+  cache.broken.delete(apex);
+  if (stored === undefined) return inFiles;
+
+  const row = standIns.has(stored) ? stored : settleHome(files, apex, stored);
+  const inStore = cache.rows.get(apex);
+  if (row !== inStore && canonicalText(row) !== canonicalText(inStore))
+    cache.unsettled.set(apex, row);
+
+  // The API may have made an exported zone private.
+  const wasPrivate = standIns.has(row) && row !== CLOSED_ROW;
+  if (wasPrivate && inFiles !== undefined && inFiles.transfer.allowQuery === undefined)
+    return withFields(inFiles, decodeOnce(cache, row.settings!, files), ["allowQuery"]);
+
+  const settings = findOwnSettings(files, apex, row);
+  if (settings === null) return inFiles;
+
+  const decoded = decodeOnce(cache, settings, files);
+  const { transfer, strict, dnssec, errors } = decoded;
+  if (errors.length > 0) cache.broken.set(apex, errors[0]!.detail);
+  if (inFiles !== undefined) return withFields(inFiles, decoded, changedFields(row.exported));
+
+  const steered = NO_STEERED_NAMES;
+  const zone: Zone = hasPrimaries(settings)
+    ? { apex, file: locateCopy(cache, apex, row), steered, transfer, strict, isFromApi: true }
+    : { apex, file: "", steered, transfer, strict, isFromApi: true, isFromStore: true };
+  return dnssec === undefined ? zone : { ...zone, dnssec };
+}
+
+/** The same for several names, as changes to a list of zones. */
+export function resolveZones(cache: ZoneCache, files: DesiredState, apexes: Iterable<string>) {
+  const removed: string[] = [];
+  const put: Zone[] = [];
+  for (const apex of apexes) {
+    const zone = resolveZone(cache, files, apex);
+    if (zone === undefined) removed.push(apex);
+    else put.push(zone);
+  }
+  return { removed, put };
+}
+
+/** The row of the store, adjusted if the zone was changed after the export in these files. */
+export function findRow(
+  cache: ZoneCache,
+  files: DesiredState,
+  apex: string,
+): StoredZone | undefined {
+  const row = cache.rows.get(apex);
+  const later = cache.later.get(apex);
+  if (later === undefined || (row === undefined && !later.wasDeleted)) return row;
+  return withLater(files, row ?? NO_ROW, later);
+}
+
+/** The settings that the API has given the zone. Null if all come from the files (files-own-settings). */
+export function findOwnSettings(
+  files: DesiredState,
+  apex: string,
+  row: StoredZone,
+): ZoneSettings | null {
+  if (zoneOfFiles(files, apex, row) === undefined) return row.settings;
+  return changedFields(row.exported).length > 0 ? row.exported!.settings : null;
+}
+
+/** The value of `ZoneCache.later` for these files. With `prefix` it is complete only for apexes that begin with it. */
+export function findLaterZones(
+  { rows, reader }: ZoneCache,
+  files: DesiredState,
+  prefix?: string,
+): Map<string, LaterZone> {
+  const knowsOnlyEarlierExports = (apex: string): boolean => {
+    const last = lastExportIn(rows.get(apex) ?? NO_ROW);
+    return last > 0 && last < (files.exportNumber ?? 0);
+  };
+
+  try {
+    const later = zonesAfterExport(reader(), files, ZONES_SCOPE, knowsOnlyEarlierExports);
+
+    // The export was written with these rows, so an editor has made any difference.
+    for (const apex of keysInExport(reader(), files, ZONES_SCOPE, prefix)) {
+      const row = rows.get(apex) ?? NO_ROW;
+      const zone = zoneAt(files, apex);
+      const seen = { settings: row.settings ?? {}, wasDeleted: false };
+      if (!zone && row.settings !== null && !row.wasExported)
+        later.set(apex, { ...seen, isTakenOut: true });
+      else if (isEditedIn(files, zone, row)) later.set(apex, { ...seen, isEdited: true });
+    }
+    return later;
+  } catch {
+    // unreadable-keeps-zones. The error is logged where the rows are read.
+    return new Map();
+  }
+}
+
+/** The path of the file of a secondary. */
+export function locateCopy(
+  { stateFolder }: ZoneCache,
+  apex: string,
+  { copy = "0" }: StoredZone,
+): string {
+  return savedFile(join(stateFolder, COPIES_FOLDER), `${apex}${copy}.`);
+}
+
+export const settingsText = remembered((settings: ZoneSettings) => JSON.stringify(settings));
+
+function decodeOnce(
+  { decoded }: ZoneCache,
+  settings: ZoneSettings,
+  files: DesiredState,
+): DecodedSettings {
+  const text = settingsText(settings);
+  if (!decoded.has(text)) decoded.set(text, decodeSettings(settings, files));
+  return decoded.get(text)!;
+}

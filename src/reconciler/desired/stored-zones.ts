@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Adds the zones that were made by API to those of the configuration. Each has a row in the store with its settings.
+ * Its records are other rows (src/state/store/zone-rows.ts). This file follows the store and the files, and
+ * stored-zone-cache.ts makes each zone.
+ *
+ * Invariants
+ *   files-own-settings  While the files name a zone, its settings are theirs. The API cannot create a zone that they
+ *       name. src/state/merge/settings has the exceptions.
+ *   work-per-row  The work for a changed row does not depend on the number of zones.
+ *   unreadable-keeps-zones  A store that cannot be read removes no zone. At a start the zones of the saved table stay,
+ *       closed to transfers and updates.
+ *   fresh-copy  A secondary that is deleted and made again has another file, so no server takes the old copy.
+ */
+
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { withChanges } from "../../base/common/sorted-list.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { isSameExport } from "../../state/config/export-mark.ts";
+import { lastExportIn } from "../../state/merge/settings/home.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { apexOf, zoneChanges } from "../../steering/resource/changes.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import { type ZoneSettings } from "../../steering/resource/zone-settings.ts";
+import type { StoreChanges } from "./store.ts";
+import {
+  COPIES_FOLDER,
+  createStandIn,
+  findLaterZones,
+  locateCopy,
+  resolveZones,
+  type ZoneCache,
+} from "./stored-zone-cache.ts";
+import {
+  listBrokenZones,
+  listOverriddenNow,
+  listRolloutLosses,
+  previewZone,
+  previewZones,
+  type ZoneRequest,
+  type ZonesPreview,
+} from "./stored-zone-preview.ts";
+import {
+  decodeStoredZone,
+  listStoredZones,
+  type StoredZone,
+  ZONES_SCOPE,
+} from "./stored-zone-rows.ts";
+
+export interface StoredZones {
+  /** `state` with these zones. Returns the same object as long as nothing changes. */
+  extend(state: DesiredState): DesiredState;
+  /** Takes changes of the store, or reads it again after a failure. True if a row has changed. */
+  take(changes: StoreChanges): boolean;
+  /** The row as it counts beside the files in force. */
+  rowOf(apex: string): StoredZone | undefined;
+  /** By apex: the rows that the files have changed, as the store is to get them. */
+  readonly unsettled: ReadonlyMap<string, StoredZone>;
+  /** The highest number of an export that any row knows. */
+  lastExport(): number;
+  /** One line for each setting that the files in force override, until the row is settled. */
+  overriddenOf(apex: string): readonly string[];
+  /** What other files would do to these zones. */
+  preview(next: DesiredState): ZonesPreview;
+  /** Sets the files that are being rolled out; null ends the rollout. */
+  stage(files: DesiredState | null): void;
+  /** The zone as it will be with those files. Undefined if they remove it, and without a rollout. */
+  stagedZone(apex: string): Zone | undefined;
+  /** One line for each part of a change that will be lost when those files come into force. */
+  lostToRollout(request: ZoneRequest): readonly string[];
+  /** To be called when the result of `extend` is in force. Returns the files of secondaries that are gone. */
+  handedOn(): readonly string[];
+  warnings(): readonly string[];
+  /** One line for each zone whose settings fit the configuration in force, but not this one. */
+  brokenBy(next: DesiredState): readonly string[];
+}
+
+export interface StoredZonesOptions {
+  readonly reader: () => StoreReader;
+  readonly stateFolder: string;
+  readonly log: Pick<Log, "error">;
+  /** For unreadable-keeps-zones: the apexes of the table in force, without members of catalogs. */
+  readonly served: () => readonly string[];
+  /** The `allowQuery` that the table has for one of them; undefined if it is public. */
+  readonly readServedClients?: (apex: string) => ZoneSettings["allowQuery"];
+}
+
+interface LiveCache extends ZoneCache, StoredZonesOptions {
+  /** How the last reading of all rows has ended. After `failed`, `rows` may be incomplete. */
+  reading: "none" | "done" | "failed";
+  /** The apexes of the zones that `extend` has to make again. */
+  readonly outdated: Set<string>;
+  /** The files of secondaries that are gone, until `handedOn` returns them. */
+  readonly unusedCopies: string[];
+}
+
+/** The parts of the files that the settings of any zone may depend on. */
+const SHARED_PARTS = [
+  "keys",
+  "remotes",
+  "signing",
+  "zoneDefaults",
+  "exportNumber",
+  "restores",
+] as const;
+
+export function createStoredZones(options: StoredZonesOptions): StoredZones {
+  const cache: LiveCache = {
+    ...options,
+    rows: new Map(),
+    reading: "none",
+    outdated: new Set(),
+    last: null,
+    decoded: new Map(),
+    unsettled: new Map(),
+    later: new Map(),
+    broken: new Map(),
+    unusedCopies: [],
+  };
+  let staged: DesiredState | null = null;
+
+  return {
+    extend: (given) => extend(cache, given),
+    take: (changes) => takeChanges(cache, changes),
+    rowOf: (apex) => cache.unsettled.get(apex) ?? cache.rows.get(apex),
+    unsettled: cache.unsettled,
+    lastExport: () =>
+      cache.rows.values().reduce((last, row) => Math.max(last, lastExportIn(row)), 0),
+    overriddenOf: (apex) => listOverriddenNow(cache, apex),
+    preview: (next) => previewZones(cache, next),
+    stage(files) {
+      staged = files;
+    },
+    stagedZone: (apex) => (staged ? previewZone(cache, staged, apex) : undefined),
+    lostToRollout: (request) => (staged ? listRolloutLosses(cache, staged, request) : []),
+    handedOn: () => cache.unusedCopies.splice(0),
+    brokenBy: (next) => listBrokenZones(cache, next),
+    warnings() {
+      const [first] = cache.broken;
+      if (first === undefined) return [];
+
+      const [apex, error] = first;
+      const what = "zones whose settings were made by API and do not fit the configuration";
+      return [`${what}: ${cache.broken.size}, such as ${apex} (${error})`];
+    },
+  };
+}
+
+/** Applies the zones that the API has created, changed or deleted to `given`, the state from the files. */
+function extend(cache: LiveCache, given: DesiredState): DesiredState {
+  if (cache.reading === "none") readAllRows(cache);
+
+  const { last, outdated } = cache;
+  if (!isSameExport(last?.given ?? {}, given)) {
+    const before = cache.later;
+    cache.later = findLaterZones(cache, given);
+    for (const apex of [...before.keys(), ...cache.later.keys()]) outdated.add(apex);
+  }
+  if (last === null && outdated.size === 0) return given;
+  if (last?.given === given && outdated.size === 0) return last.state;
+
+  // work-per-row: only the outdated zones are replaced in the last result.
+  if (last !== null) markOutdated(cache, last.given, given);
+  const changes = resolveZones(cache, given, outdated);
+  const zones = withChanges((last?.state ?? given).zones, changes, apexOf);
+  outdated.clear();
+  cache.last = { given, state: { ...given, zones } };
+  return cache.last.state;
+}
+
+/** Marks the zones that a change of the files concerns. */
+function markOutdated(cache: LiveCache, before: DesiredState, after: DesiredState): void {
+  const { removed, put } = zoneChanges(before, after);
+  for (const apex of [...removed, ...put.map(apexOf)]) cache.outdated.add(apex);
+  if (SHARED_PARTS.every((part) => sameValue(before[part], after[part]))) return;
+
+  cache.decoded.clear();
+  for (const apex of cache.rows.keys()) cache.outdated.add(apex);
+}
+
+/** True if a row has changed. */
+function takeChanges(cache: LiveCache, changes: StoreChanges): boolean {
+  if (changes === null || cache.reading !== "done") return readAllRows(cache);
+
+  let hasChanged = false;
+  for (const { scope, key, value } of changes) {
+    if (scope !== ZONES_SCOPE) continue;
+    if (setRow(cache, key, value && decodeStoredZone(value))) hasChanged = true;
+  }
+  return hasChanged;
+}
+
+/** True if a row has changed. */
+function readAllRows(cache: LiveCache): boolean {
+  const isFirst = cache.reading === "none";
+  try {
+    const reader = cache.reader();
+    const { apexes, rows } = reader.consistently(() => listStoredZones(reader));
+
+    let hasChanged = false;
+    const inStore = new Set(cache.rows.size === 0 ? [] : apexes);
+    for (const apex of [...cache.rows.keys()])
+      if (!inStore.has(apex) && setRow(cache, apex, null)) hasChanged = true;
+    for (let i = 0; i < apexes.length; i += 1)
+      if (setRow(cache, apexes[i]!, rows[i]!)) hasChanged = true;
+
+    if (isFirst) collectStrayCopies(cache);
+    cache.reading = "done";
+    return hasChanged;
+  } catch (error) {
+    // unreadable-keeps-zones
+    if (cache.reading !== "failed") {
+      cache.log.error({ reason: reasonOf(error) }, "the zones of the store cannot be read");
+    }
+    cache.reading = "failed";
+    if (isFirst)
+      for (const apex of cache.served())
+        setRow(cache, apex, createStandIn(cache.readServedClients?.(apex)));
+    return isFirst;
+  }
+}
+
+/** Null deletes the row. False if the row is as it was. */
+function setRow(cache: LiveCache, apex: string, row: StoredZone | null): boolean {
+  const before = cache.rows.get(apex) ?? null;
+  if (before === row || (before !== null && sameValue(before, row))) return false;
+
+  // fresh-copy
+  if (before?.copy !== undefined && before.copy !== row?.copy)
+    cache.unusedCopies.push(locateCopy(cache, apex, before));
+
+  if (row === null) cache.rows.delete(apex);
+  else cache.rows.set(apex, row);
+  cache.unsettled.delete(apex);
+
+  // Once the row is written beside the export, it needs no adjustment any more.
+  if (cache.later.has(apex) && !findLaterZones(cache, cache.last!.given, apex).has(apex))
+    cache.later.delete(apex);
+  cache.outdated.add(apex);
+  return true;
+}
+
+/** Finds the copies of secondaries that were deleted while this server was stopped. */
+function collectStrayCopies(cache: LiveCache): void {
+  const folder = join(cache.stateFolder, COPIES_FOLDER);
+  let names: readonly string[];
+  try {
+    names = readdirSync(folder);
+  } catch {
+    // The folder exists only after the first transfer.
+    return;
+  }
+
+  const strays = new Set(
+    names.filter((name) => name.endsWith(".zone")).map((name) => join(folder, name)),
+  );
+  for (const [apex, row] of cache.rows)
+    if (row.copy !== undefined) strays.delete(locateCopy(cache, apex, row));
+  for (const file of strays) cache.unusedCopies.push(file);
+}

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The parts of the configuration that the transfer thread needs: keys with their secrets, other
+ * servers, the access rules of each zone, and the records that replace steered names in transfers.
+ */
+
+import { aliasOf, isHidden } from "../../base/common/alias-id.ts";
+import { differences, mapValues } from "../../base/common/packed-map.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { createFilter, withChanges } from "../../base/common/sorted-list.ts";
+import { typeNumber } from "../../dns/protocol/iana.ts";
+import type {
+  AliasRecords,
+  TransferWanted,
+  WantedKey,
+  WantedZone,
+} from "../../runtime/dataplane/transfer-link.ts";
+import type { Flattened } from "../../serving/transfer/hints.ts";
+import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import { replacesSignatures } from "../../steering/resource/signing.ts";
+import { packedNames } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, Policy, Zone } from "../../steering/resource/types.ts";
+import {
+  type Choice,
+  choiceOf,
+  flattenedRdatas,
+  isFlattened,
+} from "../../steering/rules/flatten.ts";
+import { listOrders, type Orders } from "../../steering/rules/orders.ts";
+
+/** `keys` are those of the state, as the keyring has them. */
+export function wantedOf(
+  state: DesiredState,
+  keys: readonly WantedKey[],
+  resolvers: readonly string[] = [],
+  orders = listOrders(state.pops),
+): TransferWanted {
+  const zones = wantedZones(state, orders, state.zones);
+  const absentKeys = listAbsentKeys(state, keys);
+  return {
+    keys,
+    remotes: state.remotes,
+    zones,
+    ...(absentKeys.length > 0 && { absentKeys }),
+    ...(resolvers.length > 0 && { resolvers }),
+  };
+}
+
+function listAbsentKeys(state: DesiredState, keys: readonly WantedKey[]) {
+  const present = new Set(keys.map(({ id }) => id));
+  return state.keys
+    .filter(({ id, secretFile }) => secretFile !== "" && !present.has(id))
+    .map(({ id, name }) => ({ id, name }));
+}
+
+const NOT_FLATTENED: WantedZone["flattened"] = [];
+
+function wantedZones(
+  state: DesiredState,
+  orders: Orders,
+  zones: Iterable<Zone>,
+): readonly WantedZone[] {
+  let policies: ReadonlyMap<string, Policy> | null = null;
+  const made = new Map<string, Choice>();
+  const choiceFor = (id: string): Choice => {
+    policies ??= new Map(state.policies.map((policy) => [policy.id, policy]));
+    const known = made.get(id) ?? choiceOf({ pools: state.pools, orders }, policies, id);
+    made.set(id, known);
+    return known;
+  };
+  return Array.from(zones, (zone) => ({
+    apex: zone.apex,
+    file: zone.file,
+    transfer: zone.transfer,
+    steered: zone.steered.length > 0,
+    ...(zone.steered.length > 0 ? { steeredNames: zone.steered } : {}),
+    ...(zone.strict === true ? { strict: true } : {}),
+    ...(replacesSignatures(zone) && { dropsSignatures: true as const }),
+    ...(zone.isFromStore === true ? { isFromStore: true } : {}),
+    ...(zone.forward === undefined ? {} : { forward: zone.forward }),
+    flattened: isFlattened(zone) ? flatten(zone, choiceFor) : NOT_FLATTENED,
+  }));
+}
+
+interface Wants {
+  readonly state: DesiredState;
+  readonly orders: Orders;
+  readonly wanted: TransferWanted;
+}
+
+/** The same value as long as state and keys are the same: so the receiver can compare by identity. */
+export function createWants(): typeof wantedOf {
+  let before: Wants | null = null;
+  const flattened = createFilter(apexOf, isFlattened);
+  return (state, keys, resolvers = [], orders = listOrders(state.pops)) => {
+    const steered = flattened(state.zones);
+    const isAlike =
+      sameValue(before?.wanted.keys, keys) &&
+      sameValue(before?.wanted.absentKeys ?? [], listAbsentKeys(state, keys)) &&
+      sameValue(before?.wanted.resolvers ?? [], resolvers);
+    const kept = isAlike ? before : null;
+    let wanted =
+      (kept && editedWants(kept, state, orders, steered)) ??
+      wantedOf(state, keys, resolvers, orders);
+    const aliases = transferredAliases(state, orders);
+    if (aliases !== (wanted.aliases ?? NO_ALIASES)) wanted = { ...wanted, aliases };
+    before = { state, orders, wanted };
+    return wanted;
+  };
+}
+
+const NO_ALIASES: AliasRecords = new Map();
+const aliasesOf = new WeakMap<
+  object,
+  Pick<DesiredState, "pools"> & { orders: Orders; records: AliasRecords }
+>();
+
+/** The same object for the same pools, policies and orders. */
+export function transferredAliases(state: DesiredState, orders: Orders): AliasRecords {
+  const { pools, policies } = state;
+  if (!isHidden(policies.at(-1)?.id ?? "")) return NO_ALIASES;
+  const known = aliasesOf.get(policies);
+  if (known?.pools === pools && known.orders === orders) return known.records;
+  const byId = new Map(policies.map((policy) => [policy.id, policy]));
+  const entries = policies.flatMap(({ id }) => {
+    const type = aliasOf(id)?.type;
+    if (type === undefined) return [];
+    const { listSent, ttlSecs: ttl } = choiceOf({ pools, orders }, byId, id);
+    const addresses = new Set(
+      listSent(type).flatMap(({ v4, v6 }) => (type === "A" ? v4 : v6) ?? []),
+    );
+    return addresses.size === 0 ? [] : [[id, { ttl, addresses: [...addresses].sort() }] as const];
+  });
+  aliasesOf.set(policies, { pools, orders, records: new Map(entries) });
+  return aliasesOf.get(policies)!.records;
+}
+
+/** Null if the remotes have changed. Zones that a change does not concern stay. */
+function editedWants(
+  { state: before, orders: earlierOrders, wanted }: Wants,
+  state: DesiredState,
+  orders: Orders,
+  allFlattened: ReadonlyMap<string, Zone>,
+): TransferWanted | null {
+  if (!sameValue(before.remotes, state.remotes)) return null;
+  const { removed, put } = zoneChanges(before, state);
+  const isSameSteering = before.policies === state.policies && before.pools === state.pools;
+  const flattened = isSameSteering && orders === earlierOrders ? [] : allFlattened.values();
+  const fresh = wantedZones(state, orders, [...put, ...flattened]);
+  const zones = withChanges(wanted.zones, { removed, put: fresh }, apexOf);
+  return zones === wanted.zones ? wanted : { ...wanted, zones };
+}
+
+/** Costs what differs from the list that it was given last. */
+const flattenedOf = createFilter(apexOf, isFlattened);
+
+/** The zones whose steered names are other records in a transfer after a change of steering. */
+export function reflattenedZones(before: DesiredState, after: DesiredState): readonly string[] {
+  const [old, now] = [before, after].map((state) => {
+    const zones = wantedZones(state, listOrders(state.pops), flattenedOf(state.zones).values());
+    return new Map(zones.map(({ apex, flattened }) => [apex, flattened]));
+  });
+  const apexes = new Set([...old!.keys(), ...now!.keys()]);
+  return [...apexes].filter((apex) =>
+    differences(old!.get(apex) ?? [], now!.get(apex) ?? []).some(
+      ([, was, is]) => was?.length || is?.length,
+    ),
+  );
+}
+
+/** The zones whose secondaries need other records of steered names, and get no new serial for them. */
+export function resentZones(before: DesiredState, after: DesiredState): string[] {
+  const isSent = (state: DesiredState, apex: string): boolean =>
+    (zoneAt(state, apex)?.transfer.allowTransfer.length ?? 0) > 0;
+  const apexes = reflattenedZones(before, after).filter(
+    (apex) => isSent(before, apex) && isSent(after, apex),
+  );
+  if (apexes.length === 0) return [];
+
+  // A drain raises the serial of a primary zone by itself (src/features/alias/serials.ts).
+  const edited = new Set(reflattenedZones(withoutDrains(before), withoutDrains(after)));
+  return apexes.filter((apex) => edited.has(apex) || !isPrimary(zoneAt(after, apex)!));
+}
+
+function withoutDrains(state: DesiredState): DesiredState {
+  const undrain = <T extends object>(resource: T): T => ({ ...resource, drain: false });
+  const pools = state.pools.map((pool) =>
+    undrain({ ...pool, endpoints: pool.endpoints.map(undrain) }),
+  );
+  return { ...state, pools, pops: state.pops.map(undrain) };
+}
+
+function flatten(zone: Zone, choiceFor: (policy: string) => Choice): Flattened {
+  return mapValues(packedNames(zone.steered), (steering) =>
+    steering.flatMap(({ types, policy }) => {
+      const { listSent, ttlSecs: ttl } = choiceFor(policy);
+      return types.flatMap((type) => {
+        const rdatas = flattenedRdatas(type, listSent(type));
+        return rdatas.length === 0 ? [] : [{ type: typeNumber(type), ttl, rdatas }];
+      });
+    }),
+  );
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Warnings that need a configuration and its compiled maps: missing failover, idle POPs, limits
+ * that are almost reached.
+ *
+ * `azimuth check` reports all of them. A server logs each one once, so that a reload does not
+ * repeat known warnings. It does so some time after a publication, because neither the first answer
+ * nor the verdicts of probes should wait for advice.
+ */
+
+import { isHidden } from "../../base/common/alias-id.ts";
+import type { Fault, Place } from "../../base/common/faults.ts";
+import { getOrCompute, indexById } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { findChangedPolicies, innerPolicies, reachOf } from "../../steering/resource/chain.ts";
+import { checkPlanRows } from "../../steering/resource/check/check.ts";
+import type { PlaceOf } from "../../steering/resource/place.ts";
+import { steeringIn } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, Policy } from "../../steering/resource/types.ts";
+import { type FailoverInput, failoverFaults } from "../../steering/rules/failover.ts";
+import { familyFaults } from "../../steering/rules/families.ts";
+import { unusedRowFaults } from "../../steering/rules/unused-rows.ts";
+import type { ControlCore, MapRecord } from "../core/state.ts";
+
+type Maps = ReadonlyMap<string, Pick<MapRecord, "regions">>;
+
+const adviceByState = new WeakMap<
+  DesiredState,
+  { readonly maps: Maps; readonly faults: readonly Fault[] }
+>();
+
+/**
+ * All warnings about `state`. They are cached, because the log and the reviews of two changes ask for the same
+ * state.
+ */
+export function adviceOn(state: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
+  const known = adviceByState.get(state);
+  const isSame =
+    known?.maps.size === maps.size &&
+    maps.entries().every(([id, { regions }]) => known.maps.get(id)?.regions === regions);
+  if (isSame) return known.faults;
+
+  const faults = findAdvice(state, maps, placeOf);
+  // The core changes `maps` in place, so the cache needs a copy to compare with.
+  const copies = new Map(maps.entries().map(([id, { regions }]) => [id, { regions }]));
+  adviceByState.set(state, { maps: copies, faults });
+  return faults;
+}
+
+/** Leaves out the hidden resources of ALIAS records, which an operator cannot edit. */
+function findAdvice(whole: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
+  const isShown = ({ id }: { readonly id: string }): boolean => !isHidden(id);
+  const pops = whole.pops.filter(isShown);
+  const pools = whole.pools.filter(isShown);
+  const state = { ...whole, pops, pools, policies: whole.policies.filter(isShown) };
+
+  const regions = new Map([...maps].map(([id, map]) => [id, map.regions]));
+  const regionCounts = new Map([...regions].map(([id, list]) => [id, list.length]));
+  return [
+    ...checkPlanRows(state.policies, regionCounts, placeOf),
+    ...adviseOnFailover({ state, regions, placeOf }),
+    ...unusedRowFaults(state.policies, regions, placeOf),
+    ...familyFaults(state, placeOf),
+  ];
+}
+
+/** A cached warning keeps its path in the configuration, because an edit elsewhere changes its line. */
+type UnresolvedPlace = Place & { readonly at: Parameters<PlaceOf> };
+
+/** The input and the warnings of the last call of `adviseOnFailover`. */
+interface Examined extends Pick<DesiredState, "pools" | "policies"> {
+  /** What the warnings of all policies depend on. */
+  readonly common: readonly unknown[];
+  readonly byPolicy: Map<string, Fault[]>;
+}
+
+let examined: Examined | null = null;
+
+/**
+ * Following a policy through all regions is slow, so only the policies that have changed since the last call are
+ * examined. Example: a new endpoint at a POP in use renews the warnings of the policies of its pool. A new POP
+ * changes `common`, and renews all.
+ */
+function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly Fault[] {
+  const { pops, pools, policies } = state;
+  const inner = innerPolicies(state);
+  const usedPops = new Set(pools.flatMap(({ endpoints }) => endpoints.map(({ pop }) => pop)));
+  const common = [pops, usedPops.size, [...regions], [...inner]];
+  const last = sameValue(examined?.common, common) ? examined : null;
+  const changed = findChangedPolicies(last ?? { pools: [], policies: [] }, state);
+
+  const byId = indexById(policies);
+  const reach = (policy: Policy) => [...reachOf(policy, byId).policies];
+  const due = new Set(
+    policies.filter(({ id }) => changed.has(id) && !inner.has(id)).flatMap(reach),
+  );
+  const found = failoverFaults({
+    state: { ...state, policies: [...due] },
+    regions,
+    placeOf: (...at): UnresolvedPlace => ({ file: "", line: 0, column: 0, at }),
+  });
+
+  const locate = ({ place }: Fault) => (place as UnresolvedPlace).at;
+  const byPolicy = last?.byPolicy ?? new Map<string, Fault[]>();
+  for (const id of changed) byPolicy.delete(id);
+  for (const warning of found) {
+    const [path] = locate(warning);
+    const id = String(path[1]);
+    if (changed.has(id)) getOrCompute(byPolicy, id, () => []).push(warning);
+  }
+  examined = { pools, policies, common, byPolicy };
+
+  // Steered names change without their policies, so this filter is not cached.
+  let askedForIpv6: ReadonlySet<string> | undefined;
+  const applies = ({ key }: Fault, id: string): boolean => {
+    if (key !== "STEER_IPV6_DENIAL") return true;
+    askedForIpv6 ??= listAskedForIpv6(state);
+    return askedForIpv6.has(id);
+  };
+
+  return policies
+    .flatMap(({ id }) => byPolicy.get(id)?.filter((warning) => applies(warning, id)) ?? [])
+    .map((warning) => ({ ...warning, place: placeOf(...locate(warning)) }));
+}
+
+function listAskedForIpv6({ zones }: Pick<DesiredState, "zones">): ReadonlySet<string> {
+  const steering = [...zones].flatMap(({ steered }) => steeringIn(steered));
+  return new Set(steering.flatMap(({ policy, types }) => (types.includes("AAAA") ? policy : [])));
+}
+
+export interface Adviser {
+  /** Steering was published: new advice is reported soon. */
+  published(core: ControlCore): void;
+  close(): void;
+}
+
+/** The wait after the latest publication, since a start publishes several times in a row. Milliseconds. */
+const DELAY_MS = 2000;
+
+export function createAdviser(
+  report: (faults: readonly Fault[]) => void,
+  /** Finds places in the configuration in force. */
+  places: () => PlaceOf,
+  delayMs = DELAY_MS,
+): Adviser {
+  let reported: ReadonlySet<string> = new Set();
+  let timer: NodeJS.Timeout | undefined;
+  const check = (core: ControlCore): void => {
+    const faults = adviceOn(core.desired, core.maps, places());
+    const fresh = faults.filter(({ detail }) => !reported.has(detail));
+    reported = new Set(faults.map(({ detail }) => detail));
+    if (fresh.length > 0) report(fresh);
+  };
+
+  return {
+    published(core) {
+      clearTimeout(timer);
+      timer = setTimeout(check, delayMs, core);
+    },
+    close: () => clearTimeout(timer),
+  };
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/** For each zone with rows: the file and the version of the store that it is served from (its basis). */
+import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { Children } from "../../serving/table/edit/edit-tree.ts";
+import { isPrimary } from "../../steering/resource/roles.ts";
+import type { CoreView } from "../core/state.ts";
+import { openSerialFloors, type SerialFloors } from "./serial-floors.ts";
+
+export interface Bases {
+  /** Of the versions in the table. */
+  readonly served: ReadonlyMap<string, ZoneBasis>;
+  /** Of the version that waits for its publication. */
+  waiting(apex: string): ZoneBasis | undefined;
+  /** The zones that have either. */
+  apexes(): string[];
+  /** Zones that are served from another file than their rows belong to. */
+  readonly unsettled: ReadonlySet<string>;
+  /** Of the latest version of a zone, once an edit has needed them. */
+  readonly children: Map<string, Children>;
+  readonly floors: SerialFloors;
+  /** A version with this basis is about to wait. Without one the zone has no rows. */
+  expect(apex: string, basis: ZoneBasis | undefined): void;
+  /** The version that waits gives way to the served one. Returns its basis. */
+  withdraw(apex: string): ZoneBasis | undefined;
+  /** The table has the zone with this basis. */
+  serve(apex: string, basis: ZoneBasis): void;
+  /** The table has taken or dropped these zones. */
+  published(apexes: readonly string[]): void;
+  onServed(listener: (apex: string) => void): void;
+}
+
+export function createBases({ zones }: CoreView, stateFolder: string): Bases {
+  const [served, waiting] = [new Map<string, ZoneBasis>(), new Map<string, ZoneBasis>()];
+  const unsettled = new Set<string>();
+  const children = new Map<string, Children>();
+  const floors = openSerialFloors(stateFolder);
+  const listeners: ((apex: string) => void)[] = [];
+  const forget = (apex: string): void => {
+    if (served.size + waiting.size === 0) return;
+    for (const list of [served, waiting, unsettled, children]) list.delete(apex);
+  };
+  const serve = (apex: string, basis: ZoneBasis): void => {
+    served.set(apex, basis);
+    waiting.delete(apex);
+    if (basis.rebase !== undefined) unsettled.add(apex);
+    else {
+      unsettled.delete(apex);
+      floors.drop(apex);
+    }
+    for (const listener of listeners) listener(apex);
+  };
+  return {
+    served,
+    unsettled,
+    children,
+    floors,
+    serve,
+    waiting: (apex) => (zones.waiting.has(apex) ? waiting.get(apex) : undefined),
+    apexes: () => [...served.keys(), ...waiting.keys()],
+    expect(apex, basis) {
+      if (basis === undefined) return forget(apex);
+      waiting.set(apex, basis);
+      children.delete(apex);
+    },
+    withdraw(apex) {
+      const basis = waiting.get(apex);
+      if (waiting.delete(apex)) children.delete(apex);
+      return basis;
+    },
+    published(apexes) {
+      for (const apex of apexes.filter((one) => waiting.has(one) || served.has(one))) {
+        const [record, basis] = [zones.get(apex), waiting.get(apex)];
+        if (record === undefined || !isPrimary(record.zone)) forget(apex);
+        else if (basis !== undefined && record.waiting === null) serve(apex, basis);
+      }
+    },
+    onServed: (listener) => void listeners.push(listener),
+  };
+}

@@ -1,0 +1,319 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The jobs that read the files of a zone: builds, edits by text, and checks of received texts. Builds are gathered
+ * during a turn of the queue, and go to the compilers together. A good result becomes a draft, which signing.ts
+ * signs if needed. The core gets every result as the event `zone-compiled`.
+ *
+ * Invariants
+ *   known-shards    A job leaves out the shards of the served version only if no other version waits. They are then
+ *                   sure to be in the table when its result is placed.
+ *   repair-passes   A change ends a build that has taken long, so a file that cannot be compiled does not hold back
+ *                   its own repair. Each restart doubles the time allowed (3, 6, 12 s, ...), so a large zone
+ *                   that changes often is built in the end.
+ */
+
+import type { Fault } from "../../base/common/faults.ts";
+import { isTransient, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
+import { lacksMemory } from "../../base/system/budget/room.ts";
+import { TICK_MS } from "../../runtime/failover/runner.ts";
+import { PackedZone, type ReadyZone, unpackZone } from "../../serving/table/packed-zone.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceOf } from "../../serving/table/table-image.ts";
+import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
+import { updatesFinder } from "../../state/files/updates-file.ts";
+import {
+  hasOwnFile,
+  isPrimary,
+  isSecondary,
+  verifiesZonemd,
+} from "../../steering/resource/roles.ts";
+import { type Zone } from "../../steering/resource/types.ts";
+import type { CompiledZone } from "../compile/batches.ts";
+import { type Build, textOf, type Wanted } from "../compile/batches.ts";
+import { createCheckedZones } from "../compile/checked.ts";
+import type { BuildOptions } from "../compile/compilers.ts";
+import { HELPER_SIZE_MIN } from "../compile/pool.ts";
+import { compileReceived, compileUnreceived } from "../compile/secondary-zone.ts";
+import { sameFiles, serialFaults } from "../compile/serials.ts";
+import { QUICK_SIZE_MAX, type ZoneJob } from "../compile/zone.ts";
+import { isSourceOf } from "../core/next-signing.ts";
+import { lackOf } from "../core/serving.ts";
+import { isAwaited } from "../core/state.ts";
+import { isSameZone } from "../core/zone-table.ts";
+import { type Blocked, NEVER } from "../core/zone-work.ts";
+import { uncompiledText } from "../desired/unserved-text.ts";
+import type { Edits } from "./edits.ts";
+import { logFaults, logOverridden } from "./log-faults.ts";
+import { sourceInForce } from "./parts.ts";
+import { putDraft, type Work } from "./queue.ts";
+import { versionBefore } from "./table-zones.ts";
+import {
+  adoptSavedBasis,
+  commonStoreJob,
+  hasCommonJob,
+  type RowParts,
+  storeJobOf,
+} from "./wanted-rows.ts";
+
+export interface Builds {
+  canEdit(apex: string): boolean;
+  edit(work: Work): void;
+  /** False if the job has to wait. */
+  build(work: Work): boolean;
+  check(work: Work): void;
+  /** Hands the builds and checks since the last call to the compilers. */
+  flush(isUrgent: boolean, backlog: number): void;
+  /** Ends the running build of the zone once it has taken too long (repair-passes). */
+  interrupt(work: Work): void;
+  /** By apex: texts of secondaries that could not be saved, and are read in the place of their files. */
+  readonly unsaved: Map<string, Uint8Array>;
+  /** Why a version with these policies must not be served; null if it may. */
+  admit: (apex: string, policies: readonly string[]) => Fault | null;
+  close(): void;
+}
+
+/** How long a first build may run before a change ends it. Milliseconds. */
+const PATIENCE_MS = 3000;
+/** Memory may have become free. Until then the budget refuses a repetition at once. Milliseconds. */
+export const MEMORY_RETRY_MS = 60_000;
+/** A zone whose settings change all the time must not hold back new steering for ever. */
+const SUPERSEDED_MAX = 3;
+
+export function createBuilds(s: RowParts, edits: Edits): Builds {
+  const checked = createCheckedZones();
+  const gathered: Build[] = [];
+  const findWantedZone = ({ apex }: Work): Wanted => {
+    const { zone } = s.core.zones.get(apex)!;
+    const unsaved = isSecondary(zone) ? builds.unsaved.get(apex) : undefined;
+    return unsaved === undefined ? zone : { ...zone, unsaved };
+  };
+  const take = (work: Work, zone: Wanted, result: CompiledZone): void => {
+    edits.keep(result, zone);
+    const refusal = result.built && builds.admit(work.apex, result.built.policies);
+    takeResult(s, work, zone, result, refusal);
+  };
+
+  const builds: Builds = {
+    unsaved: new Map(),
+    admit: () => null,
+    canEdit: (apex) => checked.has(apex) || edits.has(apex),
+    edit(work) {
+      const zone = findWantedZone(work);
+      const known = zone.unsaved ? null : checked.take(zone, () => sourceInForce(s, work.apex));
+      const result = known ?? edits.ofFiles(zone);
+      work.isEditRefused = work.isOutdated = result === null;
+      if (result !== null) take(work, zone, result);
+    },
+    build(work) {
+      if (!s.queue.begin(work, "build")) return false;
+      work.isEditRefused = work.isOutdated = false;
+      if (work.blocked !== null) work.blocked.retryAt = NEVER;
+      const zone = findWantedZone(work);
+      const done: Build["done"] = (result) => {
+        work.restarts = result === null ? work.restarts + 1 : 0;
+        if (s.queue.end(work) && result !== null) take(work, zone, result);
+      };
+
+      const result = compileWithoutJob(s, zone);
+      if (result === null) gathered.push({ zone, done });
+      else done(result);
+      return true;
+    },
+    check(work) {
+      const zone = work.checks[0]!;
+      work.checks = work.checks.slice(1);
+      s.queue.begin(work, "check");
+      const done: Build["done"] = (result, job = makeZoneJob(s, zone, null)) => {
+        // A check is never interrupted.
+        if (s.queue.end(work)) checked.keep(job, result!);
+        zone.check!.done(result!);
+      };
+
+      const result = edits.has(work.apex) ? edits.ofFiles(zone) : null;
+      if (result === null) gathered.push({ zone, done });
+      else done(result);
+    },
+    flush(isUrgent, backlog) {
+      if (gathered.length > 0)
+        s.compilers.build(gathered.splice(0), makeBuildOptions(s, isUrgent, backlog));
+    },
+    interrupt: ({ apex, restarts }) => s.compilers.interrupt(apex, PATIENCE_MS * 2 ** restarts),
+    close: checked.close,
+  };
+  return builds;
+}
+
+/** Null unless it is a secondary without a file, or with a small one. */
+function compileWithoutJob({ core, publisher }: RowParts, zone: Wanted): CompiledZone | null {
+  const tableOctets = publisher.memory.shared.table.byteLength;
+
+  // At a start all results wait for the first table, so they go through packs, which the budget of memory limits.
+  return (core.hasStarted ? compileReceived(zone, tableOctets) : null) ?? compileUnreceived(zone);
+}
+
+function makeBuildOptions(s: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
+  const findUpdates = updatesFinder(s.stateFolder);
+  const { shared, control } = s.publisher.memory;
+  return {
+    isUrgent,
+    backlog,
+    // Before the first table this thread has nothing else to do, so it builds larger zones itself.
+    ownSizeMax: currentRoot(control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
+    jobOf: (zone) => makeZoneJob(s, zone, findUpdates(zone)),
+    common: { ...commonStoreJob(s), tableOctets: shared.table.byteLength },
+    // A pack has no bounds. It leaves zones with includes to their own jobs.
+    isCommon: (zone) =>
+      hasCommonJob(s, zone) &&
+      !verifiesZonemd(zone) &&
+      findUpdates(zone) === null &&
+      !isOutside(findBounds(s, zone), zone.file),
+  };
+}
+
+/** The server itself writes the files of all other zones, into its state folder. */
+function findBounds(s: RowParts, zone: Zone): FileBounds | undefined {
+  return hasOwnFile(zone) ? s.bounds?.() : undefined;
+}
+
+function makeZoneJob(s: RowParts, zone: Wanted, updates: string | null): ZoneJob {
+  const { apex, file, steered, aliases, strict = false } = zone;
+  const text = textOf(zone);
+  return {
+    apex,
+    file,
+    steered,
+    aliases,
+    bounds: findBounds(s, zone),
+    isSecondary: !isPrimary(zone),
+    strict,
+    verifiesZonemd: verifiesZonemd(zone),
+    updates,
+    ...storeJobOf(s, zone),
+    ...(zone.isFromStore ? { isFromStore: true } : {}),
+    ...(typeof text === "string" ? { text } : { octets: text }),
+    received: zone.check?.value,
+    tableOctets: s.publisher.memory.shared.table.byteLength,
+    // known-shards
+    known: sourceInForce(s, apex)?.header.shardDigests ?? null,
+  };
+}
+
+/** `refusal`: why the version must not be served although it has compiled. */
+function takeResult(
+  s: RowParts,
+  work: Work,
+  zone: Wanted,
+  result: CompiledZone,
+  refusal: Fault | null,
+): void {
+  const { apex, built } = result;
+  work.blocked = built === null ? findBlockage(s, work, result) : null;
+
+  const deliver = (signed: ReadyZone | null, more: readonly Fault[]): void => {
+    const faults = noteResult(s, work, result, signed, more);
+
+    // The settings of the zone have changed during the job, so the core waits for the next result.
+    const wanted = work.isOutdated ? s.core.zones.get(apex)?.zone : undefined;
+    const isSuperseded = !!wanted && !isSameZone(wanted, zone) && work.superseded < SUPERSEDED_MAX;
+    work.superseded = isSuperseded ? work.superseded + 1 : 0;
+
+    const found = { apex, built: signed, faults, isSuperseded, isAsSaved: isAsSaved(s, result) };
+    s.feed({ kind: "zone-compiled", now: s.now(), ...found });
+  };
+
+  if (built === null || refusal !== null)
+    return void deliver(null, refusal === null ? [] : [refusal]);
+  if (isPrimary(zone)) reportEdit(s, result, built);
+  putDraft(work, { built, deliver });
+}
+
+/**
+ * Whether the result equals the zone in the saved table. A start compiles all zones that known-zones.ts cannot prove
+ * unchanged, and one that turns out unchanged need not wait for the steering (whole-changes of src/reconciler/core/core.ts).
+ */
+function isAsSaved({ core, table }: RowParts, { apex, built }: CompiledZone): boolean {
+  if (core.hasStarted || built === null || !core.zones.awaited.has(apex)) return false;
+  const saved = table.zoneOf(apex);
+  return saved !== null && isSourceOf(saved, unpackZone(built));
+}
+
+/** Passes the served and the new version of an edited file to the review, which warns of harmful changes. */
+function reportEdit(
+  s: RowParts,
+  { apex, files, faults: after }: CompiledZone,
+  built: ReadyZone,
+): void {
+  const readBefore = s.filesRead.zones.get(apex);
+  const record = s.core.zones.get(apex);
+  if (record === undefined || (readBefore !== undefined && sameFiles(readBefore, files))) return;
+
+  const isFirstBuild = readBefore === undefined;
+  if (isFirstBuild) {
+    // A start builds many zones in packs. Reviewing those with an unchanged serial would take too long.
+    const hasSameSerial = built instanceof PackedZone && built.serial === record.serial;
+    if (!record.inForce || record.zone.isFromStore || hasSameSerial) return;
+  }
+
+  const served = s.table.zoneOf(apex);
+  if (served === null || served.header.negativeSoa.length === 0) return;
+  const faults = { before: isFirstBuild ? after : record.faults, after };
+  s.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built, faults });
+}
+
+/** For a failed build: its cause and the time of the retry. Null if only a change of the zone can help. */
+function findBlockage({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {
+  const lack = lackOf(result);
+  // A file that could not be read for a lack of descriptors does not change, so the watcher reports nothing.
+  const isTemporary = result.faults.some(({ detail }) => isTransient(detail));
+  if (result.faults.some(lacksMemory)) return { by: "system", retryAt: now() + MEMORY_RETRY_MS };
+
+  const retryAt = isTemporary ? now() + TRANSIENT_RETRY_MS : NEVER;
+  if (lack === "revision") return { by: lack, retryAt };
+  if (lack !== "store") return isTemporary ? { by: "system", retryAt } : null;
+
+  // The store may have come back during the job. Only zones that were already blocked are woken by that, so
+  // a zone that is blocked for the first time tries again after a tick.
+  const again = blocked?.by === lack ? blocked.retryAt : now() + TICK_MS;
+  return { by: lack, retryAt: Math.min(again, retryAt) };
+}
+
+/**
+ * Records the files, faults and basis of a result, and returns all its faults. `built` is its version after signing,
+ * or null if it has failed. `more` has the faults that were found after the compilation.
+ */
+function noteResult(
+  s: RowParts,
+  work: Work,
+  result: CompiledZone,
+  built: ReadyZone | null,
+  more: readonly Fault[],
+): readonly Fault[] {
+  const { core, log, bases } = s;
+  const { apex, files, basis } = result;
+  s.last.compilations += 1;
+
+  const readBefore = s.filesRead.zones.get(apex);
+  const before = readBefore && built ? versionBefore(s.publisher.image, core, apex) : null;
+  const faults = [...more, ...result.faults, ...serialFaults(before, readBefore, result)];
+  s.filesRead.zones.set(apex, files);
+  s.onFiles(files, readBefore ?? []);
+
+  if (faults.length > 0 && !isAwaited(core, { apex, faults }))
+    logFaults(log, `zone ${apex}`, faults);
+  s.tracer?.()?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
+
+  // The same file may be compiled again before the store has followed it. Its overrides must not be reported twice.
+  if (basis?.file !== bases.served.get(apex)?.file) {
+    logOverridden(log, result);
+    if (built && result.overridden?.length) s.overridden.set(apex, result.overridden);
+    else s.overridden.delete(apex);
+  }
+
+  if (built === null) adoptSavedBasis(s, apex);
+  else bases.expect(apex, basis);
+  if (built && basis?.rebase && s.revision?.() === undefined) bases.floors.note(apex, basis);
+
+  const hasFailed = built === null && work.blocked?.by !== "revision";
+  if (work.rows !== null) work.rows.failure = hasFailed ? uncompiledText(faults) : null;
+  return faults;
+}

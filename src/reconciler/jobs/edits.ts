@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The jobs that apply a change to the served version of a zone, in a time that depends on the change and not on the
+ * size of the zone. The change comes from the text of a file, from steered names, from rows of the store or from an
+ * incremental transfer; src/serving/table/edit/edit-zone.ts applies all of them.
+ *
+ * An edit is only a shortcut. If it is refused, the zone is built as a whole (builds.ts), with the same result.
+ *
+ * Invariant
+ *   rows-need-the-file   A zone with rows is not edited by its text, since the rows must be merged with the file.
+ */
+
+import { Breach } from "../../base/common/assert.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
+import { updatesFinder } from "../../state/files/updates-file.ts";
+import { verifiesZonemd } from "../../steering/resource/roles.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import type { CompiledZone } from "../compile/batches.ts";
+import { textOf, type Wanted } from "../compile/batches.ts";
+import { editRows, isQuickEdit, type RowEdit } from "../compile/row-edit.ts";
+import { createSteeringEditor, type SteeringEditor } from "../compile/steering-edit.ts";
+import { digestOfFiles, stampOf, type ZoneResult } from "../compile/zone.ts";
+import { createSources, type Sources } from "../compile/zone-source.ts";
+import { mayBeOfRows, uncompiledText } from "../desired/unserved-text.ts";
+import { reloadZone, sourceInForce, withHold } from "./parts.ts";
+import { putDraft, type Work } from "./queue.ts";
+import { mayHaveRows, type RowParts, settledBasis, storeJobOf } from "./wanted-rows.ts";
+
+export interface Edits {
+  /** Takes each result of a zone, and keeps what later edits need. */
+  keep(result: CompiledZone | ZoneResult, zone: Zone): void;
+  has(apex: string): boolean;
+  /** Drops what is kept of all other zones. */
+  retain(isWanted: (apex: string) => boolean): void;
+  /** Edits the zone to match its present text and steered names. Null if it has to be built. */
+  ofFiles(zone: Wanted): ZoneResult | null;
+  /** Edits the zone to include `work.rows`. Sets `work.isEditRefused` if it has to be built. */
+  ofRows(work: Work): void;
+  /** Takes a zone that the transfer thread has edited. */
+  put(apex: string, built: BuiltZone): void;
+}
+
+export function createEdits(s: RowParts): Edits {
+  const sources = createSources();
+  const steering = createSteeringEditor();
+
+  return {
+    keep(result, zone) {
+      const whole = "source" in result ? result : null;
+      sources.keep(zone.apex, whole?.source ?? null);
+      steering.keep(zone, whole);
+    },
+    has: (apex) => sources.has(apex) || steering.has(apex),
+    retain(isWanted) {
+      sources.retain(isWanted);
+      steering.retain(isWanted);
+    },
+    ofFiles(zone) {
+      try {
+        return editByFiles(s, sources, steering, zone);
+      } catch (error) {
+        if (error instanceof Breach) throw error;
+        // The cause may be a lack of memory. If it lasts, the build reports it.
+        sources.keep(zone.apex, null);
+        return null;
+      }
+    },
+    ofRows(work) {
+      sources.keep(work.apex, null);
+      editByRows(s, work);
+    },
+    put(apex, built) {
+      sources.keep(apex, null);
+      s.queue.want([apex], (work) => putEdited(s, work, built, () => {}));
+    },
+  };
+}
+
+function editByFiles(
+  s: RowParts,
+  sources: Sources,
+  steering: SteeringEditor,
+  zone: Wanted,
+): ZoneResult | null {
+  const { apex, file } = zone;
+  const text = textOf(zone);
+  if (typeof text !== "string" || updatesFinder(s.stateFolder)(zone) !== null) return null;
+
+  // The digest covers the whole text.
+  if (verifiesZonemd(zone)) return null;
+
+  const inForce = () => sourceInForce(s, apex);
+  // rows-need-the-file
+  if (mayHaveRows(s, zone)) return steering.edit(zone, inForce, settledBasis(s));
+
+  const files = [{ file, stamp: stampOf(text) }];
+  const edit = sources.edit({ ...zone, text }, inForce);
+  if (edit === null) return null;
+  const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
+  if (storeJobOf(s, zone).updatable !== true) return result;
+
+  const digest = digestOfFiles([sha256(edit.source.text.octets)]);
+  const { serial } = edit.built;
+  return { ...result, basis: { file: digest, version: 0, resets: 0, counter: null, serial } };
+}
+
+function editByRows(s: RowParts, work: Work): void {
+  const { apex } = work;
+  const rows = work.rows!;
+  const basis = s.bases.served.get(apex)!;
+  const inForce = sourceInForce(s, apex);
+  const take = takeRowEdit.bind(null, s, work, rows.version);
+  if (inForce === null) return void take(null);
+
+  // The served version has these rows already.
+  for (const [key, { version }] of rows.changed)
+    if (version <= basis.version) rows.changed.delete(key);
+
+  const children = s.bases.children.get(apex) ?? { counts: null };
+  // The edit changes these counts in place, so they would be wrong if its result is dropped.
+  s.bases.children.delete(apex);
+  const job = { inForce, basis, rows: rows.changed, children };
+
+  // A quick edit is made in this thread. Undefined: it is too large for that. Null: it is refused.
+  let edit: RowEdit | null | undefined = null;
+  try {
+    edit = isQuickEdit(job) ? editRows(job) : undefined;
+  } catch {
+    // The build reports the damaged row.
+  }
+  if (edit !== undefined) return void take(edit);
+
+  rows.failure = null;
+  s.queue.begin(work, "edit-rows");
+  const copy = { ...job, rows: new Map(job.rows) };
+  void withHold(s, () => s.compilers.editRows(copy, work.isUrgent))
+    .catch(() => null)
+    .then((done) => {
+      if (!s.queue.end(work)) return;
+      // A build that was requested meanwhile reads all rows by itself.
+      if (work.rows === rows && !work.isOutdated) take(done);
+    });
+}
+
+/** `attempted`: the version of the store that the edit was made for. `edit` is null if it was refused. */
+function takeRowEdit(s: RowParts, work: Work, attempted: number, edit: RowEdit | null): void {
+  const { apex } = work;
+  const { bases } = s;
+
+  // An edit that brings no later version would be repeated for ever.
+  work.isEditRefused = edit === null || edit.basis.version <= bases.served.get(apex)!.version;
+  if (edit === null || work.isEditRefused) return;
+
+  const basis = { ...edit.basis, resets: s.store.head().resets };
+  const keepBasis = (record: typeof bases.serve): void => {
+    record(apex, basis);
+    bases.children.set(apex, edit.children);
+  };
+  work.rows!.failure = null;
+
+  // The rows change nothing in the table, so they are served already.
+  if (edit.built === null) return void keepBasis(bases.serve);
+  putEdited(s, work, edit.built, (failure) => {
+    if (failure === null) keepBasis(bases.expect);
+    else if (work.rows !== null) Object.assign(work.rows, { attempted, failure });
+  });
+
+  // The change may have removed the record that made the file or a steered name fail.
+  if (s.core.zones.get(apex)?.faults.some(mayBeOfRows)) reloadZone(s, apex);
+}
+
+function putEdited(
+  s: RowParts,
+  work: Work,
+  edited: BuiltZone,
+  onSigned: (failure: string | null) => void,
+): void {
+  s.last.compilations += 1;
+  putDraft(work, {
+    built: edited,
+    deliver(built, faults) {
+      const updated = built !== null;
+      onSigned(updated ? null : uncompiledText(faults));
+      s.feed({ kind: "zone-compiled", now: s.now(), apex: work.apex, built, faults, updated });
+    },
+  });
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Puts what the core wants published into the table. */
+
+import type { Fault } from "../../base/common/faults.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { freeBuffers } from "../../base/system/garbage.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import type { PlanLayout } from "../../runtime/dataplane/plan-layout.ts";
+import { type Publisher, publish } from "../../runtime/dataplane/publisher.ts";
+import { buildSteering } from "../../serving/table/build/build-steering.ts";
+import { digestText } from "../../serving/table/digest.ts";
+import { apexAt } from "../../serving/table/find-zone.ts";
+import { type TableChange } from "../../serving/table/patch.ts";
+import { currentEpoch } from "../../serving/table/publish.ts";
+import { listUnfitMaps, type UnfitMap } from "../../serving/table/room.ts";
+import { allHeaders, apexKey, headerOf, type TableImage } from "../../serving/table/table-image.ts";
+import { encodeAccess, hasAccess, isPrivateZone } from "../../serving/table/zone-access.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import type { PublishEffect } from "../core/effect.ts";
+import type { PublicationDone } from "../core/event.ts";
+import { bySize } from "../core/signed-zones.ts";
+import type { CoreView, ZoneRecord } from "../core/state.ts";
+import { logFaults } from "./log-faults.ts";
+import type { LoopParts } from "./parts.ts";
+import { zonesBeyond } from "./table-zones.ts";
+
+export type PublicationReport = Pick<PublicationDone, "faults" | "unchanged" | "unfitMaps">;
+
+/** `fill` writes the plans of new steering, before the new root is in force. */
+export function publishTable(
+  s: LoopParts,
+  effect: PublishEffect,
+  fill: (layout: PlanLayout) => void,
+): PublicationReport {
+  const { publisher, log, onTableChanged } = s;
+  const { steering, revision, put } = effect;
+  const epochBefore = currentEpoch(publisher.memory.control);
+  const done = publishEffect(publisher, effect, { remove: zonesToRemove(s, effect), fill });
+  if (!("epoch" in done)) {
+    s.last.refused += 1;
+    const unfitMaps = listUnfitMaps(publisher.image, steering?.maps ?? []);
+    const faults = done.map((one) => withCause(one, s.core.publishing?.put ?? [], unfitMaps));
+    logFaults(log, "publication refused", faults);
+    return { faults, unfitMaps };
+  }
+  freeMaps(effect);
+  if (done.epoch === epochBefore) {
+    // Rows that were kept may have other plans.
+    if (steering !== null) onTableChanged();
+    return { faults: [], unchanged: true };
+  }
+  const { epoch, placedOctets: octets } = done;
+  s.last.publications += 1;
+  s.last.placedOctets = octets;
+  const digest = digestText(done.digest);
+  const { zoneCount: zones } = publisher.image;
+  log.info({ epoch, revision, digest, zones, changed: put.length, octets }, "table published");
+  onTableChanged();
+  return { faults: [] };
+}
+
+/** A map has megabytes, and later publications find it in the table by its digest. */
+export function freeMaps({ steering }: PublishEffect): void {
+  for (const { octets } of steering?.maps ?? []) freeBuffers(octets);
+}
+
+/** For maps that never reached the table. An idle thread collects no garbage, and the next map may need the memory. */
+export function freeRemovedMaps({ maps }: CoreView, wanted: DesiredState): void {
+  const ids = new Set(wanted.maps.map(({ id }) => id));
+  for (const [id, { built }] of maps) {
+    if (built !== null && !ids.has(id)) freeBuffers(built.octets);
+  }
+}
+
+/** The table only knows the last piece that it has found no room for. */
+function withCause(fault: Fault, put: readonly ZoneRecord[], [map]: readonly UnfitMap[]): Fault {
+  if (fault.key !== "TABLE_FULL") return fault;
+  if (map !== undefined) return { ...fault, detail: `map ${map.id}: ${map.reason}` };
+
+  const largest = bySize(put).at(-1);
+  if (largest === undefined) return fault;
+  const zone = `${largest.record.zone.apex} with ${Math.ceil(largest.size / 1024)} KiB`;
+  return { ...fault, detail: `${fault.detail}; the largest unpublished zone is ${zone}` };
+}
+
+/** Also for commands without a server. */
+export function publishEffect(
+  publisher: Publisher,
+  effect: PublishEffect,
+  more: Pick<Parameters<typeof publish>[1], "remove" | "fill"> = {},
+): ReturnType<typeof publish> {
+  const { steering, revision, put } = effect;
+  const hold = effect.hold.flatMap((apex) => nameFromText(apex) ?? []);
+  const zones = { ...more, revision, put, hold, access: encodeAccessLists(effect.access) };
+  if (steering === null) return publish(publisher, zones);
+  const { state, maps, ...plans } = steering;
+  const { value, faults } = buildSteering(state, maps, sha256, publisher.steering);
+  if (value === null) return faults;
+  return publish(publisher, { ...zones, maps, steering: value, plans });
+}
+
+function encodeAccessLists(zones: readonly Zone[]): NonNullable<TableChange["access"]> {
+  // Zones that take their list from `zoneDefaults` or from a catalog share one.
+  const lists = new Map<unknown, Uint8Array>();
+  return new Map(
+    zones.map(({ apex: text, transfer: { allowQuery } }) => {
+      if (!lists.has(allowQuery)) lists.set(allowQuery, encodeAccess(allowQuery));
+      const apex = nameFromText(text)!;
+      return [apexKey(apex), { apex, list: lists.get(allowQuery)! }];
+    }),
+  );
+}
+
+/** The apexes of the zones that the table has with another `allowQuery`, which was changed while the server was stopped. */
+export function findOtherAccess(image: TableImage, state: DesiredState): string[] {
+  const { views } = image;
+  const candidates = new Set<Zone>();
+  for (const zone of state.zones) if (zone.transfer.allowQuery) candidates.add(zone);
+  for (const header of allHeaders(image)) {
+    const zone = isPrivateZone(views, header) && zoneAt(state, nameToText(apexAt(views, header)));
+    if (zone) candidates.add(zone);
+  }
+
+  return [...encodeAccessLists([...candidates]).values()].flatMap(({ apex, list }) => {
+    const header = headerOf(image, apex);
+    return header === 0 || hasAccess(views, header, list) ? [] : nameToText(apex);
+  });
+}
+
+/** Their apexes in wire form. */
+function zonesToRemove(
+  { core, publisher: { image } }: LoopParts,
+  { keep, remove }: PublishEffect,
+): readonly Uint8Array[] {
+  if (keep === null) return remove.flatMap((apex) => nameFromText(apex) ?? []);
+  // All zones but the absent ones are in the table. If it has no more, a million need not be compared.
+  const hasOthers = image.zoneCount !== core.zones.size - core.zones.absent.size;
+  return hasOthers ? zonesBeyond(image, new Set(keep)) : [];
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The zones that other servers sign for this one. They are neither compiled nor edited here: a supplier
+ * (src/cluster/signed) puts whole versions, with their sources, in the place of the results.
+ */
+import { type Fault, severityOf } from "../../base/common/faults.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
+import { keptZone } from "../../serving/table/kept-zone.ts";
+import type { Lag } from "../../state/store/progress.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import { isAwaited as isFirstTransfer } from "../core/state.ts";
+import { logFaults } from "./log-faults.ts";
+import type { LoopParts } from "./parts.ts";
+
+export interface Supplier {
+  /** With `isAwaited` the zone counts as being compiled until it is settled. */
+  want(apex: string, isAwaited: boolean): void;
+  /** Why the rows of the zone up to this version are not served; null while they are only late. */
+  lagOf(apex: string, version: number): Pick<Lag, "reason" | "isOfDisk"> | null;
+  /** Why no change of the zone can be prepared; "" if one can, null if that has to be waited for. */
+  obstacleOf(apex: string, hasBasis: boolean, isSameFile: () => boolean): string | null;
+}
+
+export interface ReceivedZones extends Omit<Supplier, "want"> {
+  /** `open` is called when the first zone is to be received. */
+  use(open: () => Promise<Supplier>): void;
+  has(apex: string): boolean;
+  any(): boolean;
+  /** Some of them are served, or are zones of the files. The others have nothing to do with a revision. */
+  concernsRevision(): boolean;
+  /** A signed version is in force, or waits. */
+  isSigned(apex: string): boolean;
+  /** Its signer has no keys for it, and serves it unsigned. So does this server, until there are keys. */
+  isUnsigned(apex: string): boolean;
+  markUnsigned(apex: string): void;
+  /** For one listener. */
+  onUnsigned(listener: (apexes: readonly string[]) => void): void;
+  /** `built` is null if the signer has no version. */
+  put(apex: string, built: BuiltZone | null, of: Origin): void;
+  /** Ends its compilation with these findings. False if there is neither a signed version nor an error. */
+  settle(apex: string, faults: readonly Fault[]): boolean;
+}
+
+/** How the zone stands on its signer. */
+interface Origin {
+  readonly basis?: ZoneBasis | undefined;
+  readonly signingFault?: Fault | undefined;
+}
+
+/** What the loop calls. */
+export interface ReceivedStage extends ReceivedZones {
+  /** Gives those that are to be compiled. */
+  take(zones: readonly Zone[], isToReceive: (zone: Zone) => boolean): readonly Zone[];
+  forget(apexes: readonly string[]): void;
+}
+
+export function createReceivedZones(context: LoopParts): ReceivedStage {
+  const { core, bases, queue, filesRead, feed, now, onFiles } = context;
+  const apexes = new Set<string>();
+  const unsigned = new Set<string>();
+  let onUnsigned: ((apexes: readonly string[]) => void) | null = null;
+  let open: (() => Promise<Supplier>) | null = null;
+  let opened: Promise<Supplier> | null = null;
+  let supplier: Supplier | null = null;
+  const want = async (taken: readonly string[], known: ReadonlyMap<string, unknown>) => {
+    supplier = await (opened ??= open!());
+    for (const apex of taken) supplier.want(apex, !known.has(apex));
+  };
+  return {
+    use(given) {
+      open = given;
+    },
+    has: (apex) => apexes.has(apex),
+    any: () => apexes.size > 0,
+    concernsRevision: () =>
+      apexes.values().some((apex) => {
+        const record = core.zones.get(apex);
+        return record !== undefined && (record.inForce || !record.zone.isFromApi);
+      }),
+    isSigned: (apex) => latestOf(context, apex) !== null,
+    isUnsigned: (apex) => unsigned.has(apex),
+    markUnsigned(apex) {
+      if (unsigned.has(apex)) return;
+      unsigned.add(apex);
+      onUnsigned?.([apex]);
+    },
+    onUnsigned(listener) {
+      onUnsigned = listener;
+    },
+    lagOf: (apex, version) => supplier?.lagOf(apex, version) ?? null,
+    obstacleOf: (...question) => supplier?.obstacleOf(...question) ?? null,
+    put(apex, built, { basis, signingFault = null }) {
+      feed({ kind: "zone-signed", now: now(), apex, built, fault: signingFault });
+      // A copy of the store does not change what a version of the cluster stands for.
+      if (built) bases.expect(apex, basis && { ...basis, resets: Number.POSITIVE_INFINITY });
+    },
+    settle: (apex, faults) => settle(context, apex, faults),
+    take(zones, isToReceive) {
+      if (open === null) return zones;
+      const taken = new Set(zones.filter(isToReceive).map(({ apex }) => apex));
+      if (taken.size + apexes.size === 0) return zones;
+      const own = zones.filter(({ apex }) => !taken.has(apex));
+      for (const { apex } of own) if (apexes.delete(apex)) core.signingFaults.delete(apex);
+      if (taken.size === 0) return zones;
+      const begun = [...taken].filter((apex) => !apexes.has(apex));
+      for (const apex of begun) {
+        apexes.add(apex);
+        unsigned.delete(apex);
+      }
+      queue.cancel(begun);
+      onFiles([], filesRead.zones.forget(begun));
+      const known = savedAmong(context, begun);
+      void want([...taken], known);
+      if (known.size > 0) feed({ kind: "zones-known", now: now(), zones: [...known.values()] });
+      return own;
+    },
+    forget(removed) {
+      for (const set of [apexes, unsigned])
+        if (set.size > 0) for (const apex of removed) set.delete(apex);
+    },
+  };
+}
+
+/** A start does not wait for the cluster with the zones that the saved table has signed. */
+function savedAmong({ core, table }: LoopParts, apexes: readonly string[]) {
+  const saved = apexes.flatMap((apex) => {
+    const header = core.zones.get(apex)?.loadedAt === null ? table.zoneOf(apex)?.header : undefined;
+    return header?.signing ? [{ apex, owners: header.ownerCount, faults: [] }] : [];
+  });
+  return new Map(saved.map((one) => [one.apex, one]));
+}
+
+/** The signed version that waits, else the one in force. */
+function latestOf({ core, table }: LoopParts, apex: string): BuiltZone | null {
+  const waiting = core.zones.get(apex)?.waiting ?? null;
+  if (waiting !== null) return waiting.signing ? waiting : null;
+  const zone = table.zoneOf(apex);
+  const signing = zone?.header.signing;
+  if (zone === null || signing === undefined) return null;
+  const source = keptZone({ ...zone, header: signing.source });
+  return { ...keptZone(zone), signing: { source, facts: signing.facts } };
+}
+
+function settle(context: LoopParts, apex: string, faults: readonly Fault[]): boolean {
+  const { core, last, log, feed, now } = context;
+  const hasFailed = faults.some((one) => severityOf(one) === "error");
+  const built = hasFailed ? null : latestOf(context, apex);
+  if (built === null && !hasFailed) return false;
+  const isNew = !sameValue(faults, core.zones.get(apex)?.faults);
+  if (isNew && !isFirstTransfer(core, { apex, faults })) logFaults(log, `zone ${apex}`, faults);
+  last.compilations += 1;
+  feed({ kind: "zone-compiled", now: now(), apex, built, faults });
+  return true;
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Saves the table shortly after each change, and once more at the end.
+ *
+ * A save runs in parallel with the other work of the control thread (io/table-file.ts) and does not
+ * affect the data plane. The pause between two saves grows with their duration, so a large table
+ * that changes constantly is not saved constantly. That duration includes waits for a busy thread or
+ * disk, so the size of a save limits the pause after it.
+ *
+ * Invariants
+ *   S1  One save runs at a time. Changes during a save are saved by the next one.
+ *   S2  After close(), the table that was in force at the call is on disk, or the log has the
+ *       reason why not. It has no increments then, so a release without them can read it too.
+ *   S3  A failed save is repeated automatically, so after a full disk no edit is needed.
+ *   S4  A failover is saved without the usual pause. After a crash the saved plans answer, and would
+ *       send clients back to the dead endpoint.
+ */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Publisher } from "../../runtime/dataplane/publisher.ts";
+import { keepTable } from "../../runtime/dataplane/saved/history.ts";
+import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
+import { createTableFile } from "../../runtime/dataplane/saved/table-file.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+
+/** From a change to its save, at least. Milliseconds. */
+const PAUSE_MS = 500;
+/** Saving may take this part of the time at most. */
+const SHARE_MAX = 1 / 20;
+/** After a small save the pause is never longer, however long that took. Milliseconds. */
+const SMALL_PAUSE_MS_MAX = 3000;
+/** Octets in a millisecond, on a slow disk. A save that was slower has waited for something else. */
+const RATE_MIN = 20_000;
+/** The plans of a failover are written within this time of its report. Milliseconds. */
+const HURRY_MS = 1000;
+/** From a save that failed to the next one. Milliseconds. */
+const RETRY_MS = 10_000;
+
+export interface Saver {
+  /** The table changed. */
+  soon(): void;
+  /** An endpoint has left the answers, or is about to. */
+  hurry(): void;
+  /** Why the last save failed; null if it did not. */
+  readonly problem: () => string | null;
+  /** Saves what is not saved yet; nothing is saved afterwards. */
+  close(): Promise<void>;
+}
+
+export interface SaverOptions {
+  readonly retryMs?: number;
+  readonly historyMiB?: number;
+  /** Writes what belongs to a table that was saved. Never rejects. */
+  readonly onSaved?: () => Promise<void>;
+  /** Called when the table is taken. Gives a function that writes what belongs to exactly that table. */
+  readonly onSaving?: () => () => Promise<void>;
+}
+
+const nowSecs = (): number => Math.floor(Date.now() / 1000);
+
+export function createSaver(
+  publisher: Publisher,
+  folder: string,
+  log: Log,
+  { retryMs = RETRY_MS, historyMiB = 0, onSaved = async () => {}, onSaving }: SaverOptions = {},
+): Saver {
+  const file = join(folder, SAVED_TABLE_NAME);
+  const table = createTableFile(file, publisher);
+  let timer: NodeJS.Timeout | null = null;
+  let running: Promise<void> | null = null;
+  let pauseMs = PAUSE_MS;
+  /** Only a large save delays the next one then. */
+  let hurriedPauseMs = 0;
+  let hurriesUntil = 0;
+  let dirty = false;
+  /** When the table last changed: from then on clients got what is saved next. */
+  let changedAtSecs = 0;
+  let closed = false;
+  let problem: string | null = null;
+  const save = async (): Promise<void> => {
+    dirty = false;
+    const startedAt = performance.now();
+    try {
+      const saveRules = onSaving?.();
+      const appended = closed ? 0 : await table.append(changedAtSecs);
+      const inForceSecs = changedAtSecs;
+      const octets = appended || (await table.replace(nowSecs()));
+      if (octets > 0) keep(folder, inForceSecs, historyMiB, log);
+      await Promise.all([saveRules?.(), onSaved()]);
+      const tookMs = performance.now() - startedAt;
+      pauseMs = pauseAfter(tookMs, octets);
+      hurriedPauseMs = Math.min(pauseMs, octets / RATE_MIN);
+      if (problem !== null) log.info({ file }, "the table could be saved again");
+      problem = null;
+      log.debug({ octets, tookMs: Math.round(tookMs) }, "table saved");
+    } catch (error) {
+      // A full disk must not stop steering.
+      problem = reasonOf(error);
+      dirty = true;
+      log.error({ file, reason: problem }, "the table could not be saved");
+    }
+  };
+
+  const wake = (): void => {
+    if (closed || !dirty || timer !== null || running !== null) return;
+    const waitMs = performance.now() < hurriesUntil ? hurriedPauseMs : pauseMs;
+    timer = setTimeout(begin, problem === null ? waitMs : retryMs);
+  };
+
+  const begin = (): void => {
+    timer = null;
+    running = save().finally(() => {
+      running = null;
+      wake();
+    });
+  };
+
+  return {
+    soon() {
+      changedAtSecs = nowSecs();
+      dirty = true;
+      wake();
+    },
+    hurry() {
+      const now = performance.now();
+      const isHurrying = now < hurriesUntil;
+      hurriesUntil = now + HURRY_MS;
+      if (isHurrying || timer === null || problem !== null) return;
+
+      clearTimeout(timer);
+      timer = null;
+      wake();
+    },
+    problem: () => problem,
+    async close() {
+      closed = true;
+      if (timer !== null) clearTimeout(timer);
+      await running;
+      if (dirty) await save();
+      // After a failure the increments stay, and nothing is lost.
+      else if (table.hasIncrements()) await table.replace(nowSecs()).catch(() => 0);
+      while (dirty && problem === null) await save();
+    },
+  };
+}
+
+function pauseAfter(tookMs: number, octets: number): number {
+  const longest = Math.max(SMALL_PAUSE_MS_MAX, octets / RATE_MIN / SHARE_MAX);
+  return Math.max(PAUSE_MS, Math.min(tookMs / SHARE_MAX, longest));
+}
+
+/** That a past answer cannot be explained is no reason to save again. */
+function keep(folder: string, inForceSecs: number, historyMiB: number, log: Log): void {
+  try {
+    const file = join(folder, SAVED_TABLE_NAME);
+    // Otherwise the history has this file already, with all that was appended.
+    if (statSync(file).nlink === 1) keepTable(folder, file, inForceSecs, historyMiB * 2 ** 20);
+  } catch (error) {
+    log.warn({ reason: reasonOf(error) }, "the table could not be kept for azimuth explain --at");
+  }
+}

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reports how far the rows of each zone are served, and finds the basis for the next change of a zone: the file, the
+ * version of the store and the serial that the served zone was made from.
+ *
+ * Example: a zone is served with the rows up to version 7 of the store, and version 9 changes it. The zone has a lag
+ * since version 8, and the reply to that change waits. The lag ends with the publication. If the build fails, the lag
+ * gets a reason, which becomes the error of the reply.
+ */
+
+import { remembered } from "../../base/common/remembered.ts";
+import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
+import { measureRoom } from "../../serving/table/room.ts";
+import type { Lag } from "../../state/store/progress.ts";
+import { NO_FILE, zoneScope } from "../../state/store/zone-rows.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
+import { type DesiredState, type Zone } from "../../steering/resource/types.ts";
+import { digestOfZoneFile } from "../compile/zone.ts";
+import { refusalOf } from "../core/serving.ts";
+import { isReplaced } from "../core/zone-work.ts";
+import type { StoreChanges } from "../desired/store.ts";
+import { uncompiledText } from "../desired/unserved-text.ts";
+import { reloadZone } from "./parts.ts";
+import type { Work } from "./queue.ts";
+import {
+  fileOfRows,
+  headOf,
+  isAsRead,
+  isCurrent,
+  type RowParts,
+  takeChanges,
+} from "./wanted-rows.ts";
+
+export interface ServedRows {
+  /** The store has changed. */
+  changed(changes: StoreChanges): void;
+  /** One for each zone with rows that are not served. */
+  lags(): readonly Lag[];
+  /** Waits for the basis of the zone. A string is the reason why the zone cannot be changed now. */
+  basisOf(apex: string): Promise<ZoneBasis | string>;
+  /** Sets the zones of the revision that is being rolled out; null if there is none. */
+  stage(zones: Pick<DesiredState, "zones"> | null): void;
+  /** The basis of the version in force, if it is known. */
+  served(apex: string): ZoneBasis | null;
+  /** Zones that are served from another file than their rows belong to. */
+  readonly unsettled: ReadonlySet<string>;
+  /** Zones whose rebase has not ended. Its last step reads a changed file, even after the zone has left `unsettled`. */
+  readonly rebasing: Set<string>;
+  /** Zones that were not built, because their rows belong to a later revision. */
+  early(): string[];
+  /** The listener is called when a zone is served from another basis. */
+  onBasis(listener: (apex: string) => void): void;
+}
+
+/** How long a change waits for its basis. A build of the whole zone may take seconds. Milliseconds. */
+const BASIS_MS_MAX = 25_000;
+/**
+ * How long a change waits for an old journal or a revision. These come within some ticks, or much later.
+ * Milliseconds.
+ */
+const AWAITED_MS_MAX = 3000;
+/** Up to this size, building a zone is quicker than waiting for the comparison with the saved table. */
+const QUICK_OWNERS_MAX = 5000;
+
+export function createServedRows(s: RowParts): ServedRows {
+  const listLagging = () => s.queue.works.values().filter(({ rows }) => rows !== null);
+  let staged: Pick<DesiredState, "zones"> | null = null;
+  return {
+    changed: (changes) => takeChanges(s, changes),
+    lags: () => Array.from(listLagging(), (work) => describeLag(s, work)),
+    async basisOf(apex) {
+      const basis = await waitForBasis(s, apex);
+
+      const next = staged && zoneAt(staged, apex);
+      if (typeof basis === "string" || !next || !hasOwnFile(next)) return basis;
+      const digest = digestOfStaged(next);
+      return digest === basis.file ? basis : { ...basis, staged: digest };
+    },
+    stage: (zones) => void (staged = zones),
+    served: (apex) => s.bases.served.get(apex) ?? null,
+    unsettled: s.bases.unsettled,
+    rebasing: new Set(),
+    early: () => Array.from(s.queue.works.values().filter(isEarly), ({ apex }) => apex),
+    onBasis: s.bases.onServed,
+  };
+}
+
+/** The digest is cached, because the files of a revision do not change. */
+export const digestOfStaged = remembered(({ file }: Zone) => digestOfZoneFile(file));
+
+const isEarly = (work: Work | undefined): boolean => work?.blocked?.by === "revision";
+
+/** Requests a new build of the zones whose revision has arrived. */
+export function retryEarly(s: RowParts): void {
+  for (const { apex, blocked } of s.queue.works.values().filter(isEarly))
+    if ((headOf(s, apex)?.file?.revision ?? 0) <= (s.revision?.() ?? 0)) blocked!.retryAt = 0;
+}
+
+/** Lets each change that waits for a basis look again. */
+export function answerQuestions({ questions }: RowParts): void {
+  for (const ofZone of questions.values()) for (const answer of ofZone) answer();
+}
+
+function describeLag(s: RowParts, work: Work): Lag {
+  const { apex, rows, blocked } = work;
+  const served = s.bases.served.get(apex);
+  const since = served !== undefined && isCurrent(s, served, 0) ? served.version + 1 : 1;
+  const lag = { scope: zoneScope(apex), since };
+
+  const refusal = refusalOf(s.core, apex)[0]?.detail ?? null;
+  if (refusal === null && s.received.has(apex))
+    return { ...lag, ...s.received.lagOf(apex, rows!.version) };
+
+  // While a job is left, a recorded failure belongs to an earlier change, and the reply to this one must wait.
+  if (!rows!.isExhausted || s.core.zones.compiling.has(apex)) return lag;
+  const reason = findFailure(s, work) ?? refusal;
+  if (reason === null) return lag;
+  return { ...lag, reason, ...(blocked?.by === "store" && { isOfDisk: true }) };
+}
+
+function findFailure(s: RowParts, { apex, rows }: Work): string | null {
+  const { failure, isExhausted } = rows!;
+  if (failure !== null || !isExhausted || s.core.zones.waiting.has(apex)) return failure;
+
+  const differs = fileOfRows(s, apex) === "other";
+  return differs ? "its zone file differs from that of the other servers" : null;
+}
+
+function waitForBasis(s: RowParts, apex: string): Promise<ZoneBasis | string> {
+  const questions = s.questions.get(apex) ?? new Set();
+  s.questions.set(apex, questions);
+  if (s.core.zones.compiling.has(apex) && !s.received.has(apex)) expedite(s, apex);
+
+  return new Promise((resolve) => {
+    const since = s.now();
+    const answer = (): void => {
+      const waitedMs = s.now() - since;
+      const isLate = waitedMs > BASIS_MS_MAX;
+      const found = isLate ? "the zone is still being compiled" : findBasis(s, apex, waitedMs);
+      if (found === null) return;
+
+      questions.delete(answer);
+      if (questions.size === 0) s.questions.delete(apex);
+      resolve(found);
+    };
+    questions.add(answer);
+    answer();
+  });
+}
+
+/**
+ * Moves the zone ahead. It may wait behind a million others, in the backlog or for the comparison with the
+ * saved table.
+ */
+function expedite(s: RowParts, apex: string): void {
+  if (s.queue.isReplaced(apex)) s.queue.want([apex], () => {});
+  else if ((s.table.zoneOf(apex)?.header.ownerCount ?? 0) < QUICK_OWNERS_MAX) reloadZone(s, apex);
+}
+
+/** A string is the reason why there is no basis. Null: the caller must wait and ask again. */
+function findBasis(s: RowParts, apex: string, waitedMs: number): ZoneBasis | string | null {
+  const record = s.core.zones.get(apex);
+  if (record === undefined || !isPrimary(record.zone))
+    return "this server is not a primary for the zone";
+
+  const work = s.queue.works.get(apex);
+  const isLate = waitedMs > AWAITED_MS_MAX;
+  const awaitsRevision = isEarly(work) && !isLate;
+  if (record.compiling || isReplaced(work) || awaitsRevision) return null;
+
+  const served = s.bases.served.get(apex);
+  const waiting = s.bases.waiting(apex);
+  const isGood = record.phase === "loaded";
+  const isReceived = s.received.has(apex);
+  // Most files are read without a digest, so a good zone may have no basis yet. Reading a bad one again gives none.
+  const hasBasis = !isGood || (served ?? waiting) !== undefined;
+
+  const isSameFile = (): boolean =>
+    record.owners < QUICK_OWNERS_MAX &&
+    served?.file === (hasOwnFile(record.zone) ? digestOfZoneFile(record.zone.file) : NO_FILE);
+  const obstacle = isReceived ? s.received.obstacleOf(apex, hasBasis, isSameFile) : "";
+  if (obstacle !== "") return obstacle;
+
+  // An edit of the file that the watcher has not reported yet is the earlier change, and must be read first.
+  if (!isAsRead(s, apex) || !hasBasis) {
+    reloadZone(s, apex);
+    return null;
+  }
+  // A version from another file must be published first, unless the table refuses it.
+  if (waiting && waiting.file !== served?.file) return refusalOf(s.core, apex)[0]?.detail ?? null;
+
+  // In a cluster the other servers may have loaded the file that fails here.
+  const revision = s.revision?.();
+  if (served && !isGood && revision !== undefined)
+    return `${uncompiledText(record.faults)}; apply corrected files, or roll back`;
+  if (!served) return uncompiledText(record.faults);
+  if (served.file === null)
+    return isLate
+      ? "the zone's journal from an earlier Azimuth release is still being imported: try again later"
+      : null;
+
+  const trouble = work?.rows && (isReceived ? describeLag(s, work).reason : findFailure(s, work));
+  const { resets } = Number.isFinite(served.resets) ? served : s.store.head();
+  const room = measureRoom(s.publisher.image);
+  return { ...served, resets, revision, isStale: !isGood, trouble: trouble ?? undefined, room };
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What the loop reads of the zones in the table: for compilers their sources, and for the signing stage
+ * the zones as they are served.
+ */
+
+import { hash } from "node:crypto";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { isDigestOnly } from "../../serving/sign/windows.ts";
+import { apexAt, forEachSlot } from "../../serving/table/find-zone.ts";
+import { shardDigestsOf } from "../../serving/table/packed-zone.ts";
+import type { SignedFacts } from "../../serving/table/signed-facts.ts";
+import {
+  allHeaders,
+  factsAt,
+  findZone,
+  headerOf,
+  policiesAt,
+  readZoneHeader,
+  sourceOf,
+  type TableImage,
+} from "../../serving/table/table-image.ts";
+import type { ZoneVersion } from "../compile/serials.ts";
+import type { ZoneInForce } from "../compile/zone-source.ts";
+import type { ControlCore } from "../core/state.ts";
+
+export interface SignedTable {
+  /** Also a placeholder. */
+  zoneOf(apex: string): ZoneInForce | null;
+  /** Null for a zone that was never signed, even if it has got a ZONEMD. */
+  factsOf(apex: string): SignedFacts | null;
+  /** Differs when the zone has other segments. */
+  markOf(apex: string): string;
+  /** The zones that Azimuth has signed, by apex. */
+  allSigned(): Map<string, SignedFacts>;
+}
+
+export function signedTable(imageNow: () => TableImage): SignedTable {
+  const read = <T>(apex: string, from: (image: TableImage, zone: number) => T): T | null => {
+    const [image, name] = [imageNow(), nameFromText(apex)];
+    const zone = name === null ? 0 : headerOf(image, name);
+    return zone === 0 ? null : from(image, zone);
+  };
+  return {
+    zoneOf: (apex) =>
+      read(apex, (image, zone) => ({
+        views: image.views,
+        header: readZoneHeader(image.views, zone),
+        policies: policiesAt(image, zone),
+      })),
+    factsOf: (apex) => read(apex, ({ views }, zone) => readSignedFacts(views, zone)),
+    // Nothing is built upon a placeholder. Other numbers of policies change the header alone.
+    markOf: (apex) =>
+      read(apex, ({ views }, zone) => {
+        const { negativeSoa, shardDigests, denialDigests, signing } = readZoneHeader(views, zone);
+        const parts = [shardDigests, denialDigests, signing?.source.shardDigests ?? NO_OCTETS];
+        return negativeSoa.length === 0 ? "" : hash("sha256", Buffer.concat(parts));
+      }) ?? "",
+    allSigned() {
+      const { views, index } = imageNow();
+      const found = new Map<string, SignedFacts>();
+      const visit = (zone: number): void => {
+        const facts = readSignedFacts(views, zone);
+        if (facts !== null) found.set(nameToText(apexAt(views, zone)), facts);
+      };
+      for (const { ref } of index) forEachSlot(views, ref, visit);
+      return found;
+    },
+  };
+}
+
+function readSignedFacts(views: TableImage["views"], zone: number): SignedFacts | null {
+  const facts = factsAt(views, zone);
+  return isDigestOnly(facts) ? null : facts;
+}
+
+const NO_OCTETS = new Uint8Array(0);
+
+/** Null if it is not there, or another version waits. */
+export function sourceInTable(
+  image: TableImage,
+  core: ControlCore,
+  apex: string,
+): ZoneInForce | null {
+  // Asked twice for each zone of a start.
+  if (image.zoneCount === 0 || core.zones.get(apex)?.waiting !== null) return null;
+  const name = nameFromText(apex);
+  const entry = name === null ? null : findZone(image, name);
+  if (entry === null) return null;
+  const { views } = image;
+  const header = sourceOf(readZoneHeader(views, entry.header.ref));
+  return { views, header, policies: entry.policies };
+}
+
+/** What a new version of a zone is compared with: the one that waits, else the one in force. */
+export function versionBefore(
+  image: TableImage,
+  core: ControlCore,
+  apex: string,
+): ZoneVersion | null {
+  const latest = core.zones.get(apex)?.waiting ?? null;
+  const waiting = latest?.signing?.source ?? latest;
+  if (waiting !== null) return { serial: waiting.serial, digests: shardDigestsOf(waiting) };
+  const zone = sourceInTable(image, core, apex);
+  // A zone without data has no serial.
+  if (zone === null || zone.header.negativeSoa.length === 0) return null;
+  return { serial: zone.header.serial, digests: zone.header.shardDigests };
+}
+
+/** Zones of the table that are not in `kept`. */
+export function zonesBeyond(image: TableImage, kept: ReadonlySet<string>): Uint8Array[] {
+  const apexes = allHeaders(image).map((zone) => apexAt(image.views, zone).slice());
+  return apexes.filter((apex) => !kept.has(nameToText(apex))).toArray();
+}

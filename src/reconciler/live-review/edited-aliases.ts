@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reviews the ALIAS and CNAME records of edited zones. A target may be in another zone of the same edit, or may still
+ * be looked up. So the changes are collected, and judged once all zones are served.
+ */
+
+import { type AliasEffects, aliasOf } from "../../base/common/alias-id.ts";
+import type { Repointed } from "../../base/common/chain-end.ts";
+import type { ZoneStatus } from "../../state/documents/documents.ts";
+import { zoneAt } from "../../steering/resource/changes.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { Loop } from "../jobs/loop.ts";
+import { addEffects, failingAliases, findBrokenAliases } from "../review/aliases.ts";
+import type { RecordHarms } from "../review/records.ts";
+import { type AliasSources, reviewAliases } from "./aliases.ts";
+import type { EditReport } from "./report.ts";
+import { reviewServedTargets } from "./targets.ts";
+
+export interface AliasHost extends AliasSources {
+  readonly services: AliasSources["services"] & { zonePart(apex: string): Partial<ZoneStatus> };
+}
+
+export class EditedAliases {
+  readonly #host: AliasHost;
+  readonly #loop: () => Loop;
+  readonly #report: EditReport;
+  /** By apex: the new ALIAS targets, and the names that have lost their addresses. */
+  readonly #effects = new Map<string, AliasEffects>();
+  /** Names with another target, which their own zone does not decide. */
+  readonly #repointed: { apex: string; before: DesiredState; names: readonly Repointed[] }[] = [];
+  /** By apex of each edited or new zone: the ALIAS targets that it had before, or that were reviewed already. */
+  readonly #knownTargets = new Map<string, (string | null)[]>();
+
+  constructor(host: AliasHost, loop: () => Loop, report: EditReport) {
+    this.#host = host;
+    this.#loop = loop;
+    this.#report = report;
+  }
+
+  get hasPendingChanges(): boolean {
+    return this.#effects.size + this.#repointed.length > 0;
+  }
+
+  noteNewZone(apex: string): void {
+    this.#knownTargets.set(apex, []);
+  }
+
+  /** `policies`: the ids in the zone before the edit, which include its ALIAS records. The first edit counts. */
+  noteEditedZone(apex: string, policies: readonly string[]): void {
+    if (this.#knownTargets.has(apex)) return;
+    const targets = policies.flatMap((id) => aliasOf(id)?.target ?? []);
+    this.#knownTargets.set(apex, targets);
+  }
+
+  addChanges(apex: string, before: DesiredState, { aliases, repointed }: RecordHarms): void {
+    if (repointed.length > 0) this.#repointed.push({ apex, before, names: repointed });
+    if (aliases.ended.size + aliases.targets.size === 0) return;
+
+    const earlier = this.#effects.get(apex);
+    if (earlier === undefined) this.#effects.set(apex, aliases);
+    else addEffects(earlier, aliases);
+  }
+
+  /** To be called when all zones are served. */
+  reportHarms(): void {
+    const report = this.#report;
+    try {
+      for (const { apex, before, names } of this.#repointed.splice(0))
+        report.addHarms(reviewServedTargets(this.#loop(), before, names), apex);
+
+      for (const [apex, effects] of this.#effects) {
+        report.addHarms(reviewAliases(this.#host, effects), apex);
+        const { aliases } = this.#host.services.zonePart(apex);
+        report.addHarms(failingAliases(effects.targets, aliases), apex);
+        for (const target of effects.targets.values()) this.#knownTargets.get(apex)?.push(target);
+      }
+    } catch (error) {
+      report.logFailure(error);
+    }
+    this.#effects.clear();
+  }
+
+  /** Warns of new ALIAS records that give no address. They take nothing away, so `reportHarms` does not name them. */
+  reportBrokenTargets(): void {
+    const { services } = this.#host;
+    // Few zones have an ALIAS, and a folder may bring a hundred thousand others.
+    const zonesWithAliases = new Set(
+      services
+        .aliasTargets()
+        .values()
+        .flatMap((apexes) => apexes.values()),
+    );
+
+    for (const [apex, known] of this.#knownTargets) {
+      const zone = zonesWithAliases.has(apex) && zoneAt(this.#loop().core.desired, apex);
+      if (!zone) continue;
+      const fresh = services
+        .zonePart(apex)
+        .aliases?.filter(({ target }) => !known.includes(target));
+      this.#report.addNewWarnings([], findBrokenAliases(zone, fresh), apex);
+    }
+  }
+
+  forgetKnownTargets(): void {
+    this.#knownTargets.clear();
+  }
+}

@@ -1,0 +1,347 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reviews the files that a server loads by itself: edits without a cluster, also while it was stopped, and the revision
+ * that replaces its own files when it joins one. Later revisions were reviewed before they were made.
+ *
+ * A review begins before an edit is served, while the table still shows the old state (`configured`, `edited`). It ends
+ * when all zones are served (`tick`, or the end of a reload). This file orders these steps, and report.ts keeps the result.
+ */
+
+import type { Fault } from "../../base/common/faults.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { finishInSlices } from "../../runtime/http/work-queue.ts";
+import { digest } from "../../runtime/keys/key-pair.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
+import { unpackZone } from "../../serving/table/packed-zone.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
+import type { Loaded } from "../../state/config/load.ts";
+import { staleExport } from "../../state/merge/after-export.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { isSameSteering } from "../../steering/planning/core.ts";
+import { zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
+import { placeNowhere } from "../../steering/resource/place.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { StoredZones } from "../desired/stored-zones.ts";
+import { logFaults } from "../jobs/log-faults.ts";
+import type { Loop } from "../jobs/loop.ts";
+import type { EditedZone } from "../jobs/parts.ts";
+import { warnOfForcedStates } from "../review/changed-endpoints.ts";
+import { childrenOf } from "../review/children.ts";
+import { isNoLongerHidden } from "../review/hidden-names.ts";
+import { servedNames } from "../review/served-names.ts";
+import { reviewAdded, reviewBuilt, typesInTable } from "../review/versions.ts";
+import { idleSettings, reviewZones } from "../review/zones.ts";
+import { readStateBeforeStart, type StartHost } from "./before-start.ts";
+import {
+  type ConfigEdit,
+  prepareAddressReview,
+  ResteeredZones,
+  readFormerNames,
+} from "./edited-addresses.ts";
+import { type AliasHost, EditedAliases } from "./edited-aliases.ts";
+import { EditReport } from "./report.ts";
+import { steeredAwayRows } from "./rows.ts";
+import { type FinishReport, shareReport } from "./shared-report.ts";
+import { createSigningReview } from "./signing.ts";
+import { findingsOf, type Steering, steeringOf } from "./steering.ts";
+import { type Snapshot, takeSnapshot } from "./targets.ts";
+
+export interface EditReview {
+  /** A configuration was loaded. To be called before `state` is fed to the loop. */
+  configured(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void;
+  /** A changed zone file was compiled, and is not served yet. */
+  edited(zone: EditedZone): void;
+  tick(): void;
+  /** A reload begins. It gets the harms and new findings that no reload has reported before this moment. */
+  beginReport(): FinishReport;
+  /** The harms of replacing the server's own files by those of its cluster. */
+  ofJoining(): readonly string[];
+  /** The zones whose secondaries miss an edit of steering, because the serial has not risen since. */
+  listStaleZones(): readonly string[];
+}
+
+type Host = AliasHost & StartHost & { readonly log: Log };
+type ZoneRows = Pick<StoredZones, "unsettled" | "overriddenOf">;
+
+export function createEditReview(
+  host: Host,
+  loop: () => Loop,
+  reader: () => StoreReader,
+  storedZones: ZoneRows,
+): EditReview {
+  const reviewer = new EditReviewer(host, loop, reader, storedZones);
+  return {
+    configured: (loaded, state, faults) => reviewer.reviewConfiguration(loaded, state, faults),
+    edited: (zone) => reviewer.reviewZoneFile(zone),
+    tick: () => reviewer.tick(),
+    beginReport: shareReport(() => reviewer.takeReport()),
+    ofJoining: () => reviewer.report.joiningHarms,
+    listStaleZones: () => reviewer.resteered.listStale(),
+  };
+}
+
+class EditReviewer {
+  readonly report: EditReport;
+  readonly #host: Host;
+  readonly #loop: () => Loop;
+  readonly #reader: () => StoreReader;
+  readonly #storedZones: ZoneRows;
+  readonly #aliases: EditedAliases;
+  readonly resteered: ResteeredZones;
+  readonly #signing: ReturnType<typeof createSigningReview>;
+
+  #loaded: LastGood | undefined;
+  #loadedFaults: readonly Fault[] = [];
+  /** The first revision of the cluster is loaded, and not wholly served yet. */
+  #isJoining = false;
+  /** Ends when all reviews that have begun are in the report. */
+  #pending: Promise<unknown> = Promise.resolve();
+  /** The second step of the review of addresses. */
+  #findAddressHarms: (() => readonly string[]) | null = null;
+  /** As it was before the first edit that no reload has reported. */
+  #formerSteering: Steering | null = null;
+  /** The table before the first edit. It is held until all edits are served. */
+  #snapshot: Snapshot | null = null;
+  /** Their names are known only when they are compiled. */
+  readonly #newZones: string[] = [];
+
+  constructor(host: Host, loop: () => Loop, reader: () => StoreReader, storedZones: ZoneRows) {
+    this.#host = host;
+    this.#loop = loop;
+    this.#reader = reader;
+    this.#storedZones = storedZones;
+    this.report = new EditReport(host.log, () => this.#hasRevision());
+    this.#aliases = new EditedAliases(host, loop, this.report);
+    this.resteered = new ResteeredZones(host.memory, loop);
+    this.#signing = createSigningReview(loop);
+  }
+
+  reviewConfiguration(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void {
+    const previous = this.#loaded;
+    const previousFaults = this.#loadedFaults;
+    const { core } = this.#loop();
+    this.#loaded = loaded;
+    this.#loadedFaults = faults;
+    if (previous === loaded) return;
+    if (previous?.revision !== undefined) {
+      this.#followRevision(core.desired, state);
+      return;
+    }
+
+    const isOwnFiles = loaded.revision === undefined;
+    if (previous && isOwnFiles) this.report.addNewWarnings(previousFaults, faults);
+    try {
+      const before = previous
+        ? core.desired
+        : readStateBeforeStart(this.#host, core.desired, loaded, state);
+      if (before === null) return;
+
+      if (isOwnFiles)
+        this.report.addHarms(staleExport(this.#reader(), previous?.state ?? before, loaded.state));
+      const changes = zoneChanges(before, state);
+      if (isOwnFiles) this.#signing.configured(before, state, changes);
+
+      // A zone folder can bring other zones although the text of the configuration is the same.
+      const hasSameZones =
+        changes.removed.length === 0 && before.zones.length === state.zones.length;
+      if (previous?.digest === loaded.digest && hasSameZones) return;
+
+      // The review of an earlier edit ends here, before this one changes the table.
+      this.#finishAddresses();
+      this.#isJoining = !isOwnFiles;
+      if (previous && isOwnFiles && !isSameSteering(before, state)) {
+        this.#formerSteering ??= steeringOf(core);
+        this.report.postponeExpiry();
+      }
+      this.#compareStates({ before, after: state, changes });
+    } catch (error) {
+      this.report.logFailure(error);
+    }
+  }
+
+  /** `apply` has reviewed it, and warned of stale secondaries. They are a trouble until their serial rises. */
+  #followRevision(before: DesiredState, after: DesiredState): void {
+    try {
+      this.resteered.add({ before, after });
+      this.resteered.markReported();
+    } catch (error) {
+      this.report.logFailure(error);
+    }
+  }
+
+  #compareStates(edit: ConfigEdit): void {
+    const { before, after, changes } = edit;
+    const { report } = this;
+    const served = servedNames(this.#host.memory);
+    report.addHarms([
+      ...reviewZones(before, changes, served),
+      ...idleSettings(before, changes.put, served),
+    ]);
+    report.addHarms(warnOfForcedStates([before, after], this.#loop().core.forced));
+
+    const formerNames = readFormerNames(edit, served);
+    this.#snapshot ??= takeSnapshot(this.#loop(), before);
+    this.resteered.add(edit);
+    this.#findAddressHarms = prepareAddressReview(this.#host, this.#loop, edit, formerNames);
+
+    report.addHarms([...steeredAwayRows(this.#reader(), before, changes.put, served.recordTypes)]);
+    for (const { apex, isFromApi } of changes.put) {
+      const formerZone = zoneAt(before, apex);
+      if (!isFromApi && !formerZone) {
+        this.#newZones.push(apex);
+        this.#aliases.noteNewZone(apex);
+      }
+
+      // The overridden settings of an unsettled row are logged when that row is written.
+      if (this.#storedZones.unsettled.has(apex))
+        for (const line of this.#storedZones.overriddenOf(apex)) report.addLine(line);
+      else if (!isFromApi && formerZone?.isFromApi)
+        report.addHarms(this.#storedZones.overriddenOf(apex));
+    }
+  }
+
+  reviewZoneFile({ before: { views, header, policies }, built, faults }: EditedZone): void {
+    if (this.#hasRevision() && !this.#isJoining) return;
+
+    const next = unpackZone(built);
+    const apex = nameToText(next.apex);
+    if (!this.#isJoining) this.#signing.edited(apex);
+    this.#aliases.noteEditedZone(apex, policies);
+
+    const root = () => currentRoot(this.#host.memory.control);
+    const inTable = (owner: Uint8Array) => typesInTable(views, this.#findInTable(next.apex), owner);
+    const children = childrenOf(views, root, next.apex, digest);
+    this.#snapshot ??= takeSnapshot(this.#loop(), this.#loop().core.desired);
+    const { state: before, zones: served } = this.#snapshot;
+    const neighbours = { inTable, children, isZone: this.#isZone, served };
+    const work = finishInSlices(reviewBuilt(views, header, policies, next, neighbours));
+    const reviewed = work.catch((error) => void this.report.logFailure(error));
+
+    // The results are reported in the order of the edits, since each may mend the harms of those before it.
+    const findings = this.#isJoining ? null : faults;
+    this.#pending = this.#pending.then(async () => {
+      this.report.markAsEarlier(apex);
+      if (findings !== null) this.report.addNewWarnings(findings.before, findings.after, apex);
+
+      const found = await reviewed;
+      if (found === undefined) return;
+      this.report.addHarms(found.harms, apex);
+      this.#aliases.addChanges(apex, before, found);
+    });
+  }
+
+  tick(): void {
+    const isDue = this.#findAddressHarms !== null || this.#signing.isDue();
+    if (isDue && this.#isServed()) {
+      this.#finishAddresses();
+      this.#finishSigning();
+      this.#finishNewZones();
+    }
+    if (this.#snapshot !== null && this.#isServed()) this.#releaseSnapshot();
+    if (this.#aliases.hasPendingChanges && this.#isServed()) this.#aliases.reportHarms();
+
+    const hasUnreported = !this.report.isEmpty || this.#formerSteering !== null;
+    if (hasUnreported && this.report.hasExpired()) this.#forget();
+  }
+
+  async takeReport(): Promise<readonly string[]> {
+    this.#finishAddresses();
+    this.#finishSigning();
+    this.#finishNewZones();
+    this.#releaseSnapshot();
+    await this.#pending;
+
+    this.#aliases.reportHarms();
+    this.#aliases.reportBrokenTargets();
+    this.#finishSteering();
+
+    const lines = [
+      ...this.report.listLines().filter((line) => !isNoLongerHidden(line, this.#isZone)),
+      ...this.resteered.listHarms(),
+    ];
+    const { omittedCount } = this.report;
+    this.resteered.markReported();
+    this.#forget();
+    return omittedCount === 0 ? lines : [...lines, `and ${omittedCount} more: see the log`];
+  }
+
+  #finishAddresses(): void {
+    try {
+      this.report.addHarms(this.#findAddressHarms?.() ?? []);
+      // Only logged, since the operator may still raise the serial before a reload asks.
+      if (this.#findAddressHarms !== null)
+        for (const harm of this.resteered.listHarms()) this.report.logHarm(harm);
+    } catch (error) {
+      this.report.logFailure(error);
+    }
+    this.#findAddressHarms = null;
+    this.#isJoining = false;
+  }
+
+  #finishSigning(): void {
+    // No other code makes these findings, so they are logged here.
+    const finished = this.#signing.take().then(
+      ({ before, after }) =>
+        logFaults(this.#host.log, "signing", this.report.addNewWarnings(before, after)),
+      (error) => this.report.logFailure(error),
+    );
+    this.#pending = this.#pending.then(() => finished);
+  }
+
+  #finishNewZones(): void {
+    if (this.#newZones.length === 0) return;
+    for (const apex of this.#newZones) {
+      const record = this.#loop().core.zones.get(apex);
+      if (record?.faults.length) this.report.addNewWarnings([], record.faults, apex);
+    }
+
+    const apexes = this.#newZones.splice(0);
+    const work = reviewAdded(this.#host.memory.table, apexes, this.#findInTable, this.#isZone);
+    const finished = finishInSlices(work).then(
+      (harms) => this.report.addHarms(harms),
+      (error) => this.report.logFailure(error),
+    );
+    this.#pending = this.#pending.then(() => finished);
+  }
+
+  #finishSteering(): void {
+    if (this.#formerSteering === null) return;
+
+    const placeOf =
+      (this.#loaded as Partial<Loaded>).placeOf ?? placeNowhere(this.#host.data.configFile);
+    this.report.addNewWarnings(
+      findingsOf(this.#formerSteering, placeOf),
+      findingsOf(steeringOf(this.#loop().core), placeOf),
+    );
+  }
+
+  /** Waits for the pending reviews, which still read it. */
+  #releaseSnapshot(): void {
+    this.#pending = this.#pending.then(this.#snapshot?.release);
+    this.#snapshot = null;
+  }
+
+  #forget(): void {
+    this.report.clear();
+    this.#formerSteering = null;
+    this.#aliases.forgetKnownTargets();
+  }
+
+  #hasRevision(): boolean {
+    return this.#loaded?.revision !== undefined;
+  }
+
+  #isServed(): boolean {
+    return this.#loop().serving.awaited() !== "job";
+  }
+
+  readonly #isZone = (name: string): boolean =>
+    zoneAt(this.#loop().core.desired, name) !== undefined;
+
+  readonly #findInTable = (apex: Uint8Array) => {
+    const { table, control } = this.#host.memory;
+    return sourceZone(table, currentRoot(control), apex);
+  };
+}

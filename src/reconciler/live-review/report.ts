@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Collects the harms and new warnings of edits until a reload reports them. The watcher is often faster than the
+ * operator, whose reload then finds no change, and would otherwise report nothing.
+ */
+
+import { type Fault, severityOf } from "../../base/common/faults.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import { faultLine } from "../desired/unserved-text.ts";
+
+/** Lines of one report. Further ones are only counted. */
+const LINES_MAX = 100;
+/** A report is dropped if nothing was added for so long. Milliseconds. */
+const KEPT_MS = 600_000;
+
+export class EditReport {
+  readonly #log: Log;
+  readonly #isInCluster: () => boolean;
+  /** Each line with the apex of its zone, if an edit of that zone's file has caused it. */
+  readonly #lines = new Map<string, string | undefined>();
+  #omittedCount = 0;
+  #changedAtMs = 0;
+  #joiningHarms: readonly string[] = [];
+
+  constructor(log: Log, isInCluster: () => boolean) {
+    this.#log = log;
+    this.#isInCluster = isInCluster;
+  }
+
+  get isEmpty(): boolean {
+    return this.#lines.size === 0;
+  }
+
+  get omittedCount(): number {
+    return this.#omittedCount;
+  }
+
+  /** The harms of the revision that has replaced the server's own files. They outlast `clear`. */
+  get joiningHarms(): readonly string[] {
+    return this.#joiningHarms;
+  }
+
+  listLines(): string[] {
+    return [...this.#lines.keys()];
+  }
+
+  /** For a line that other code logs. */
+  addLine(line: string, apex?: string): void {
+    this.postponeExpiry();
+    if (this.#lines.size < LINES_MAX) this.#lines.set(line, apex);
+    else this.#omittedCount += 1;
+  }
+
+  /** Adds the warnings of `after` that `before` lacks, and returns them. */
+  addNewWarnings(before: readonly Fault[], after: readonly Fault[], apex?: string): Fault[] {
+    const known = new Set(before.map(({ detail }) => detail));
+    const fresh = after.filter(
+      (fault) => severityOf(fault) === "warning" && !known.has(fault.detail),
+    );
+    for (const fault of fresh) this.addLine(faultLine(fault), apex);
+    return fresh;
+  }
+
+  /** Also logs them. */
+  addHarms(harms: readonly string[], apex?: string): void {
+    for (const harm of harms) {
+      this.logHarm(harm);
+      this.addLine(harm, apex);
+    }
+    if (this.#isInCluster())
+      this.#joiningHarms = [...this.#joiningHarms, ...harms].slice(0, LINES_MAX);
+  }
+
+  logHarm(harm: string): void {
+    this.#log.warn({ harm }, "the edited configuration does harm");
+  }
+
+  /** A review that fails is only logged, since it must not keep the files from being served. */
+  logFailure(error: unknown): void {
+    this.#log.error({ reason: reasonOf(error) }, "the review has failed");
+  }
+
+  /** The zone was edited again, which may have mended what its lines say. */
+  markAsEarlier(apex: string): void {
+    for (const [line, zone] of this.#lines) {
+      if (zone !== apex) continue;
+      this.#lines.delete(line);
+      this.addLine(`after an earlier edit: ${line}`);
+    }
+  }
+
+  postponeExpiry(): void {
+    this.#changedAtMs = performance.now();
+  }
+
+  hasExpired(): boolean {
+    return performance.now() > this.#changedAtMs + KEPT_MS;
+  }
+
+  clear(): void {
+    this.#lines.clear();
+    this.#omittedCount = 0;
+    this.#changedAtMs = 0;
+  }
+}

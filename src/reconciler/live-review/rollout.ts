@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the records and steered names of a change that the revision which is being rolled out will not serve. The
+ * review of that revision came before the change, and could not name them.
+ */
+
+import { join } from "node:path";
+import { firstLines } from "../../base/common/list-text.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { remembered } from "../../base/common/remembered.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { isSteeredAway } from "../../dns/zone/exclusion.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { createRevisionBounds } from "../../state/config/bounds.ts";
+import type { ChangeResult } from "../../state/documents/documents.ts";
+import { STAGED_FOLDER } from "../../state/revision/revision.ts";
+import type { StoreReader } from "../../state/store/reader.ts";
+import { nameOfKey, RRSET_KEYS, zoneScope } from "../../state/store/zone-rows.ts";
+import { parentOf, zoneAbove, zoneAt } from "../../steering/resource/changes.ts";
+import { hasOwnFile, isPrimary } from "../../steering/resource/roles.ts";
+import { lostToRolloutText } from "../../steering/resource/staged.ts";
+import { ownersBelow, sameNames } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import type { StagedZone } from "../compile/staged-zone.ts";
+import type { StoredZones } from "../desired/stored-zones.ts";
+import { digestOfStaged } from "../jobs/served-rows.ts";
+import type { Configuration } from "../reload/configuration.ts";
+import { steeredTypes } from "../review/addresses.ts";
+import { givesAddress, isAnswer } from "../review/records.ts";
+import { type ServedNames, servedNames } from "../review/served-names.ts";
+import { type ReviewHost, reviewInThread } from "./thread.ts";
+
+interface Host extends ReviewHost {
+  readonly configuration: Configuration;
+  readonly store: { readonly reader: StoreReader };
+  readonly storedZones: StoredZones;
+}
+
+/** A record type that a change sets, steers or deletes at a name. */
+export interface ChangedType {
+  /** Absolute, in lower case. */
+  readonly owner: string;
+  readonly type: number;
+  readonly change: "set" | "steer" | "delete";
+}
+
+export function changedTypes({ diff }: ChangeResult): ChangedType[] {
+  const listTypes = (change: ChangedType["change"], sets: readonly RRset[] = []) =>
+    sets.map(({ owner, type }) => ({ owner: nameToText(lowerName(owner)), type, change }));
+  return [...listTypes("delete", diff?.removed), ...listTypes("set", diff?.added)];
+}
+
+export type Hidden = ReturnType<ServedNames["hiddenBy"]>;
+
+export interface RolloutReview {
+  /** `files`: null without a rollout. `steering`: the same with the steering changes by API. */
+  stage(files: DesiredState | null, steering: DesiredState | null): void;
+  /**
+   * One line for each cause of a loss. `changed` is called only during a rollout. `isMade`: the change is in the store,
+   * and only then can the result say that the staged zone will fail with it.
+   */
+  losses(apex: string, changed: () => readonly ChangedType[], isMade: boolean): Promise<string[]>;
+  /** The names that the revision adds, and that a new zone at `apex` would hide. A string says why they are not known. */
+  hiddenBy(apex: string): Promise<Hidden | string>;
+}
+
+interface Rollout {
+  readonly files: DesiredState;
+  steering: DesiredState;
+  /** The zone as it will be with these files. The result is cached, and wrapped so that undefined is cached too. */
+  readonly findStaged: (zone: Zone) => { readonly zone: Zone | undefined };
+  /** By apex: the last comparison, and the version of the store up to which it holds. */
+  readonly compared: Map<string, { readonly result: Promise<StagedZone>; version: number }>;
+}
+
+const LINES_MAX = 10;
+/** After so many changed rows a zone is compared again in any case. */
+const ROWS_MAX = 1000;
+/** These decide whether other names and types are valid. */
+const STRUCTURAL_TYPES: readonly number[] = [Type.NS, Type.DS, Type.DNAME, Type.ALIAS];
+
+const describeFailure = (error: unknown): string =>
+  `the change could not be compared with the revision that is being rolled out: ${reasonOf(error)}`;
+
+export function createRolloutReview(host: () => Host): RolloutReview {
+  let rollout: Rollout | null = null;
+  const findStaged = ({ apex }: Zone) => ({ zone: host().storedZones.stagedZone(apex) });
+
+  return {
+    stage(files, steering) {
+      if (files === null || steering === null) rollout = null;
+      else if (files === rollout?.files) rollout.steering = steering;
+      else rollout = { files, steering, findStaged: remembered(findStaged), compared: new Map() };
+    },
+    async losses(apex, changed, isMade) {
+      if (rollout === null) return [];
+      try {
+        const found = await findLosses(host(), rollout, apex, { changed: changed(), isMade });
+        return firstLines([...new Set(found)], LINES_MAX);
+      } catch (error) {
+        rollout?.compared.delete(apex);
+        return [describeFailure(error)];
+      }
+    },
+    async hiddenBy(apex) {
+      try {
+        return rollout && (await findHiddenNames(host(), rollout, apex));
+      } catch (error) {
+        rollout?.compared.clear();
+        return describeFailure(error);
+      }
+    },
+  };
+}
+
+async function findHiddenNames(host: Host, rollout: Rollout, apex: string): Promise<Hidden> {
+  const { desired } = host.loop.core;
+  const stagedParent = zoneAbove(rollout.steering, apex);
+  if (!stagedParent || stagedParent.apex === apex) return null;
+  if (!zoneAt(rollout.files, stagedParent.apex)) return null;
+
+  // A zone of the API in between hides them already.
+  const parentInForce = zoneAt(desired, stagedParent.apex);
+  const nearest = zoneAbove(desired, apex);
+  if (nearest?.isFromApi && nearest.apex.length > stagedParent.apex.length) return null;
+
+  // So does a delegation.
+  const { added } = await compareWithStaged(host, rollout, [parentInForce, stagedParent], []);
+  const { recordTypes } = servedNames(host.memory);
+  for (let name = apex; name !== stagedParent.apex; name = parentOf(name)) {
+    const types = [...(added.get(name) ?? []), ...(recordTypes(name) ?? [])];
+    if (types.includes(Type.NS)) return null;
+  }
+
+  const isInNewZone = (name: string): boolean => name === apex || name.endsWith(`.${apex}`);
+  const newlySteered = [apex, ...ownersBelow(stagedParent.steered, apex)]
+    .filter((owner) => steeredTypes(parentInForce, owner).length === 0)
+    .map((owner) => [owner, steeredTypes(stagedParent, owner)] as const);
+  const sets = [...added.entries().filter(([name]) => isInNewZone(name)), ...newlySteered].flatMap(
+    ([name, types]) => types.map((type) => ({ owner: nameFromText(name)!, type })),
+  );
+  return sets.length === 0 ? null : { parent: stagedParent.apex, sets };
+}
+
+async function findLosses(
+  host: Host,
+  rollout: Rollout,
+  apex: string,
+  { changed, isMade }: { readonly changed: readonly ChangedType[]; readonly isMade: boolean },
+): Promise<string[]> {
+  const { desired } = host.loop.core;
+  const zone = zoneAt(desired, apex);
+  // The members of a catalog are in no revision.
+  const isConcerned = zone?.isFromApi || zoneAt(host.configuration.state.loaded.state, apex);
+  if (zone === undefined || !isConcerned || changed.length === 0) return [];
+
+  // The revision may end the whole zone, or all its records.
+  const staged = rollout.findStaged(zone).zone;
+  const additions = changed.filter(({ change }) => change !== "delete");
+  if (staged === undefined)
+    return additions.map(() => lostToRolloutText(`removes the zone ${apex}`));
+  if (!isPrimary(staged) && changed.some(({ change }) => change !== "steer"))
+    return [lostToRolloutText(`takes the records of ${apex} from other servers`)];
+
+  const { steered } = (!staged.isFromApi && zoneAt(rollout.steering, apex)) || zone;
+  const next = { ...staged, steered };
+  const { added, error } = await compareWithStaged(host, rollout, [zone, next], changed);
+  if (error !== undefined && isMade)
+    return [`the revision that is being rolled out will fail if the zone stays as it is: ${error}`];
+  if (added.get(apex)?.includes(Type.RRSIG))
+    return [lostToRolloutText(`has a signed file for ${apex}`)];
+
+  // Or it may hide single names.
+  const isNewZone = (name: string): boolean =>
+    zoneAt(rollout.files, name) !== undefined &&
+    zoneAt(desired, name) === undefined &&
+    host.storedZones.stagedZone(name) !== undefined;
+  return additions
+    .flatMap((addition) => findCause(addition, next, added, isNewZone) ?? [])
+    .map(lostToRolloutText);
+}
+
+/** Why the staged zone will not serve this type, as the predicate of a sentence about the revision. */
+function findCause(
+  { owner, type, change }: ChangedType,
+  next: Zone,
+  added: StagedZone["added"],
+  isNewZone: (name: string) => boolean,
+): string | null {
+  for (let name = owner; ; name = parentOf(name)) {
+    if (name !== owner && added.get(name)?.includes(Type.DNAME)) return `adds a DNAME at ${name}`;
+    if (name.length <= next.apex.length) break;
+
+    // The records of a delegation stay in the parent zone.
+    if (name === owner && !isAnswer(type)) continue;
+    if (isNewZone(name)) return `adds the zone ${name}`;
+    if (added.get(name)?.includes(Type.NS)) return `delegates ${name}`;
+  }
+
+  // Records and steering of one name can exclude each other.
+  const rivals = change === "steer" ? (added.get(owner) ?? []) : steeredTypes(next, owner);
+  const isLost = type === Type.ALIAS ? rivals.some(givesAddress) : isSteeredAway(rivals, type);
+  if (!isLost) return null;
+  return change === "steer" ? `has records for ${owner}` : `steers ${owner}`;
+}
+
+/** A comparison reads the whole zone in a thread. Most changes cannot alter its result, so they reuse the last one. */
+async function compareWithStaged(
+  host: Host,
+  { files, compared }: Rollout,
+  [zone, next]: readonly [inForce: Zone | undefined, next: Zone],
+  changed: readonly ChangedType[],
+): Promise<StagedZone> {
+  const { apex, file, aliases, steered, strict } = next;
+  const staysTheSame = (): boolean =>
+    digestOfStaged(zoneAt(files, apex)!) === host.loop.rows.served(apex)?.file &&
+    zone !== undefined &&
+    sameNames(zone.steered, steered) &&
+    zone.strict === strict;
+  if (!hasOwnFile(next) || staysTheSame()) return { added: new Map() };
+
+  const earlier = compared.get(apex);
+  const last = earlier && (await earlier.result);
+  const { reader } = host.store;
+  const { version } = reader.head();
+  if (last && !last.error && !strict) {
+    const altersResult = ({ owner, type }: NamedType): boolean =>
+      STRUCTURAL_TYPES.includes(type) || last.added.has(owner);
+    const isOutdated =
+      changed.some(altersResult) || hasStoredChange(reader, apex, earlier.version, altersResult);
+    if (!isOutdated) {
+      earlier.version = version;
+      return last;
+    }
+  }
+
+  // Changes that have waited for the same comparison share the next one.
+  if (compared.get(apex) === earlier || !compared.has(apex)) {
+    const folder = join(host.stateFolder, STAGED_FOLDER);
+    const bounds = { ...createRevisionBounds(host.configuration.state.loaded), folder };
+    const job = { apex, file, aliases, steered, strict, bounds };
+    compared.set(apex, { version, result: reviewInThread(host, "stagedZone", job) });
+  }
+  return compared.get(apex)!.result;
+}
+
+type NamedType = Omit<ChangedType, "change">;
+
+/** Finds changes that did not pass this review, such as those by UPDATE or on other servers. True if there are too many to tell. */
+function hasStoredChange(
+  reader: StoreReader,
+  apex: string,
+  sinceVersion: number,
+  matters: (changed: NamedType) => boolean,
+): boolean {
+  const rows = reader.changes(sinceVersion, ROWS_MAX);
+  const rrsets = rows
+    .filter(({ scope, key }) => scope === zoneScope(apex) && key.startsWith(RRSET_KEYS))
+    .map(({ key }) => nameOfKey(key));
+  return (
+    rows.length === ROWS_MAX ||
+    rrsets.some(({ owner, type }) => matters({ owner: nameToText(owner), type }))
+  );
+}

@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The commands that need only files and no server: check, compile and explain. Their results are
+ * those of a server that has just started and has not probed anything yet.
+ */
+
+import { existsSync, lchownSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { isHidden } from "../../base/common/alias-id.ts";
+import { type Fault, hasError } from "../../base/common/faults.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import { createMemory } from "../../runtime/dataplane/memory.ts";
+import { earlierTables, tableAt } from "../../runtime/dataplane/saved/history.ts";
+import { readTableFile } from "../../runtime/dataplane/saved/read-table.ts";
+import { saveTable } from "../../runtime/dataplane/saved/save-table.ts";
+import { publishTable } from "../../runtime/dataplane/saved/saved.ts";
+import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
+import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
+import type { Refusal } from "../../runtime/terminal/actions.ts";
+import { serverIn } from "../../runtime/threads/claim.ts";
+import { budgetOf } from "../../serving/sign/budget.ts";
+import { digestText } from "../../serving/table/digest.ts";
+import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
+import { byPlace, type Loaded, loadConfig } from "../../state/config/load.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import { salvageNode } from "../../state/config/salvage.ts";
+import type { ExplainDocument, ExplainQuery } from "../../state/documents/documents.ts";
+import { isToBeSigned } from "../../steering/resource/signing.ts";
+import { lookupWarnings } from "../desired/stored-lookups.ts";
+import { adviceOn } from "../jobs/advice.ts";
+import { createExplainer } from "../service-host/explainer.ts";
+import { hasStrategies, lacksMapFiles, listLeftToServers } from "./checkout-check.ts";
+import { compileAll } from "./compiled.ts";
+import { createScorer, strategyFaults } from "./offline-strategies.ts";
+import type { SigningReport } from "./signing-check.ts";
+import { namesToBeSigned } from "./to-be-signed.ts";
+
+/** What was found in a configuration and everything that it names. */
+export interface CheckReport {
+  readonly faults: readonly Fault[];
+  /** How many there are of what, in order: `{ zones: 3, policies: 2 }`. Plural nouns as keys. */
+  readonly summary: Readonly<Record<string, number>>;
+  /** Not given: no zone is to be signed. */
+  readonly signing?: SigningReport;
+  /** Maps with one point for each country, for which the built-in database would be better. */
+  readonly coarseMaps?: readonly string[];
+  /** Of a checkout: the files and options that it names, and that are not on this machine. */
+  readonly leftToServers?: readonly string[];
+}
+
+/** What came of compiling: the file that was written, or null if faults kept it from being. */
+export interface CompileReport {
+  readonly faults: readonly Fault[];
+  readonly written: null | {
+    readonly file: string;
+    readonly octets: number;
+    /** Hex digest of the table. */
+    readonly digest: string;
+  };
+}
+
+/** `azimuth check`: everything that a server would read, all faults at once. `anywhere`: of a checkout. */
+export async function checkConfig(
+  config: string,
+  anywhere = false,
+  distrust?: Distrust,
+): Promise<CheckReport> {
+  const bounds = findCheckoutBounds(config, distrust);
+  const { compiled, faults } = compileAll(config, { anywhere, bounds, isCheck: true });
+  if (compiled === null) return { faults: faults.map(refuse), summary: {} };
+  const { loaded } = compiled;
+  const { state, placeOf } = loaded;
+  // Advice on the regions of a stand-in would be wrong.
+  const lacking = anywhere ? state.maps.filter((map) => lacksMapFiles(map, bounds)) : [];
+  const standIns = new Set(lacking.map(({ id }) => id));
+  const maps = new Map([...compiled.core.maps].filter(([id]) => !standIns.has(id)));
+  // Only the servers know whether their limit is higher.
+  const isOverBudget =
+    loaded.lacksNode && budgetOf(state).signatures > signingOf(loaded.node).variantsMax;
+  const toSign = isOverBudget ? [] : state.zones.filter(isToBeSigned);
+  const signing =
+    toSign.length === 0
+      ? null
+      : (await import("./signing-check.ts")).checkSigning(compiled, toSign);
+  const { strategiesFolder } = loaded.node;
+  // Loading a strategy runs it, with all the rights of this command.
+  const skipsStrategies = bounds !== undefined || (anywhere && !hasStrategies(loaded));
+  const ofStrategies = skipsStrategies ? [] : await strategyFaults(compiled);
+  const ownFaults = [...faults, ...(signing?.faults ?? []), ...ofStrategies];
+  const coarseMaps = state.maps
+    .filter(
+      ({ isRouted, granularity, cityFile, countryFile }) =>
+        !isRouted && granularity === "country" && (cityFile || countryFile),
+    )
+    .map(({ id }) => id);
+  return {
+    ...(coarseMaps.length > 0 && { coarseMaps }),
+    ...(anywhere && { leftToServers: listLeftToServers(loaded, bounds) }),
+    ...(!anywhere && skipsStrategies && strategiesFolder && { leftToServers: [strategiesFolder] }),
+    ...(signing && { signing: signing.report }),
+    faults: [...ownFaults.map(refuse), ...adviceOn(state, maps, placeOf).toSorted(byPlace)],
+    summary: {
+      zones: state.zones.length,
+      pools: state.pools.length,
+      endpoints: compiled.core.endpoints.endpoints.filter(({ id }) => !isHidden(id)).length,
+      maps: state.maps.length,
+      policies: state.policies.length,
+    },
+  };
+}
+
+/**
+ * A server must start with what a released version has served, so to servers these are warnings.
+ * A check is the time to mend them, so here they are errors.
+ */
+const ERRORS_OF_CHECK: Partial<Record<Fault["key"], Fault["key"]>> = {
+  CONFIG_COUNTRY_UNKNOWN: "CONFIG_COUNTRY",
+  CONFIG_PROBE_HOST_FORM: "CONFIG_VALUE",
+  SECRET_FILE_INCOMPLETE: "SECRET_FILE",
+};
+
+function refuse(found: Fault): Fault {
+  return { ...found, key: ERRORS_OF_CHECK[found.key] ?? found.key };
+}
+
+/**
+ * `azimuth compile`: the saved table that a server would start from, in its state folder unless
+ * `wanted` names a file or another folder.
+ */
+export async function compileConfig(config: string, wanted: string | null): Promise<CompileReport> {
+  const { compiled, faults } = compileAll(config, { served: true });
+  if (compiled === null || hasError(faults)) return { faults, written: null };
+  const { publisher, loaded } = compiled;
+  refuseSigned(loaded);
+  const out = wanted === null ? ownTable(loaded.node.stateFolder) : fileAt(resolve(wanted));
+  const octets = (await saveTable(out, publisher, Math.floor(Date.now() / 1000)))?.octets ?? 0;
+  if (octets > 0 && dirname(out) === loaded.node.stateFolder) giveToOwner(out);
+  const digest = publisher.image.directory?.digest;
+  return {
+    faults,
+    written: { file: out, octets, digest: digest === undefined ? "" : digestText(digest) },
+  };
+}
+
+/** The table would have such zones without signatures, and validators would reject them. */
+function refuseSigned({ node, state }: Loaded): void {
+  const hasKeys = existsSync(join(node.stateFolder, KEYS_FOLDER));
+  if (!hasKeys && !state.zones.some(isToBeSigned)) return;
+  const text =
+    "this server signs zones, so it must build its table itself: start it without `azimuth compile`";
+  throw Object.assign(new Error(text), { code: "ZONES_SIGNED" });
+}
+
+/** A file that root writes into the state folder must be readable for the user of the server. */
+function giveToOwner(file: string): void {
+  const { uid, gid } = statSync(dirname(file));
+  if (process.geteuid?.() === 0 && uid !== 0) lchownSync(file, uid, gid);
+}
+
+/** The saved table of a server that does not run. */
+function ownTable(folder: string): string {
+  const pid = serverIn(folder);
+  if (pid !== null) {
+    const text = `process ${pid} is a server that uses ${folder} and saves its own table there; stop it, or give another file with --output`;
+    // A code makes it a refusal and no defect of the program; the system's own have other words.
+    throw Object.assign(new Error(text), { code: "STATE_IN_USE" });
+  }
+  makeFolder(folder, 0o700);
+  return join(folder, SAVED_TABLE_NAME);
+}
+
+/** The name that a server looks for, if a folder is meant. */
+function fileAt(path: string): string {
+  const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+  return isFolder ? join(path, SAVED_TABLE_NAME) : path;
+}
+
+/** By then a server goes by the scores of its strategies. Milliseconds. */
+const SCORED_AFTER_MS = 10_000;
+
+/** `azimuth explain --offline`. */
+export async function explainConfig(
+  config: string,
+  query: ExplainQuery,
+  atMs?: number,
+): Promise<ExplainDocument | Refusal> {
+  const { compiled, faults } = compileAll(config, {
+    atMs,
+    served: true,
+    allUp: atMs !== undefined,
+  });
+  if (compiled === null) return { error: `${config} has errors`, faults };
+  const scorer = createScorer(compiled, () => 0);
+  const refused = await scorer.score();
+  await scorer.close();
+  if (refused !== null) return { error: refused.refusal };
+  compiled.feed({ kind: "tick", now: SCORED_AFTER_MS });
+  const { memory, core, loaded } = compiled;
+  const signed = namesToBeSigned(loaded.state.zones);
+  const story = createExplainer(memory, core, loaded.node.udpPayloadSizeMax, signed).explain(query);
+  return "error" in story ? story : { ...story, ...lookupWarnings(faults) };
+}
+
+/**
+ * `azimuth explain --at`: the answer of a server at a time whose table is still kept; or in the future, if
+ * everything works then.
+ */
+export async function explainPast(
+  config: string,
+  query: ExplainQuery,
+  atMs: number,
+): Promise<ExplainDocument | Refusal> {
+  if (atMs > Date.now()) return explainConfig(config, query, atMs);
+  const { value, faults } = loadConfig(resolve(config), { defaultCountryFile: "" });
+  const node = value?.node ?? salvageNode(config);
+  if (node === null) return { error: `${config} has errors`, faults };
+  const atSecs = Math.floor(atMs / 1000);
+  const earlier = tableAt(node.stateFolder, atSecs);
+  if (earlier === null) {
+    const oldest = earlierTables(node.stateFolder).at(-1);
+    const since = oldest && new Date(oldest.savedAtSecs * 1000).toISOString();
+    const what = since === undefined ? "there are none" : `the oldest is from ${since}`;
+    return { error: `no saved table from that time exists in ${node.stateFolder}: ${what}` };
+  }
+  const memory = createMemory(Math.max(node.limits.tableMiB, Math.ceil(earlier.octets / 2 ** 20)));
+  const { header, ...read } = readTableFile(memory, earlier.file, atSecs);
+  if (header === null) return { error: `${earlier.file} cannot be read`, ...read };
+  publishTable(memory, header);
+  return createExplainer(memory, null, node.udpPayloadSizeMax).explain(query);
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What `azimuth check` says of zones that are to be signed: what they cost, and what is wrong with them.
+ *
+ * Each goes through the real signer, with blank signatures of the real size. So the figures and the
+ * findings are those of a server, and no key is read.
+ */
+import { createHash } from "node:crypto";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { generateKey } from "../../runtime/keys/key-pair.ts";
+import { createSigner } from "../../runtime/keys/signer.ts";
+import { type BudgetTerm, isBundledPolicy, termsOf } from "../../serving/sign/budget.ts";
+import { signingCost } from "../../serving/sign/effort.ts";
+import { FLAGS_KSK } from "../../serving/sign/key-records.ts";
+import { DEFAULT_ALGORITHM, firstState, specOf } from "../../serving/sign/key-state.ts";
+import { signPart } from "../../serving/sign/parts.ts";
+import type { PublicKey, Signer } from "../../serving/sign/types.ts";
+import { prepareSigning } from "../../serving/sign/zone.ts";
+import { arenaUse } from "../../serving/table/arena.ts";
+import { findZone, readZoneHeader } from "../../serving/table/table-image.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import type { SigningPolicy, Zone } from "../../steering/resource/types.ts";
+import { sendsFlattened } from "../../steering/rules/flatten.ts";
+import { isSigned, withChildren } from "../review/signed-zones.ts";
+import { servedSource, signingFindings } from "../review/signing.ts";
+import { createZoneTree } from "../review/zone-tree.ts";
+import type { Compiled } from "./compiled.ts";
+
+/** For one key; a rollover of the algorithm needs all of it twice. */
+export interface SigningCost {
+  readonly signatures: number;
+  /** Octets of the table, beside those of the zone without signatures. */
+  readonly bytes: number;
+  /** An estimate of the processor time for all signatures. */
+  readonly seconds: number;
+}
+
+export interface ZoneBudget {
+  readonly zone: string;
+  /** Null if it has no data yet, or cannot be signed. */
+  readonly cost: SigningCost | null;
+  /** The part of its signatures that counts for `variantsMax`. */
+  readonly steeredSignatures: number;
+  readonly largestTerms: readonly BudgetTerm[];
+  readonly bundledPolicies: readonly string[];
+}
+
+export interface SigningReport {
+  readonly variantsMax: number;
+  readonly zones: readonly ZoneBudget[];
+}
+
+const TERMS_MAX = 3;
+
+export function checkSigning(
+  compiled: Compiled,
+  zones: readonly Zone[],
+): { readonly report: SigningReport; readonly faults: readonly Fault[] } {
+  const { state, node, placeOf } = compiled.loaded;
+  const { image } = compiled.publisher;
+  const { variantsMax } = signingOf(node);
+  const faults: Fault[] = [];
+  const blanks = new Map<number, Blank>();
+  const placeOfZone = ({ file }: Zone): Fault["place"] =>
+    file === "" ? placeOf(["zones"], "key") : { file, line: 0, column: 0 };
+  const costOf = (zone: Zone, policy: SigningPolicy): SigningCost | null => {
+    const entry = findZone(image, nameFromText(zone.apex)!);
+    const header = entry && readZoneHeader(image.views, entry.header.ref);
+    if (entry === null || header === null || header.negativeSoa.length === 0) return null;
+    const inForce = { views: image.views, header, policies: entry.policies };
+    const { algorithm = DEFAULT_ALGORITHM } = policy;
+    const { key, signer } = blanks.get(algorithm) ?? makeBlank(algorithm);
+    blanks.set(algorithm, { key, signer });
+    const spec = specOf(firstState(policy, [key], 0));
+    const tools = { signer, digest: sha256, createHash };
+    const input = { inForce, source: null, spec, states: [state], nowSecs: 0, variantsMax };
+    const finish = prepareSigning(
+      { ...input, isFlattened: sendsFlattened(zone, entry.policies) },
+      tools,
+    );
+    const signed = finish((work) => work.parts.map((_, part) => signPart(work, part, tools)));
+    for (const one of signed.faults) faults.push({ ...one, place: placeOfZone(zone) });
+    if (signed.value === null) return null;
+    const { shards, denial, signing } = signed.value;
+    const signatures = signing!.made ?? 0;
+    const bytes = denial.segments.reduce((sum, one) => sum + one.octets.length, shards.at.at(-1)!);
+    return { signatures, bytes, seconds: (signatures * signingCost([key])) / 1e6 };
+  };
+  const budgets = zones.map((zone): ZoneBudget => {
+    const terms = termsOf(state, zone);
+    const policies = [...new Set(terms.map(({ policy }) => policy))].sort();
+    return {
+      zone: zone.apex,
+      cost: costOf(zone, zone.dnssec as SigningPolicy),
+      steeredSignatures: terms.reduce((sum, { signatures }) => sum + signatures, 0),
+      largestTerms: terms.slice(0, TERMS_MAX),
+      bundledPolicies: policies.filter((policy) => isBundledPolicy(state, policy)),
+    };
+  });
+  const childZones = createZoneTree();
+  for (const zone of state.zones.filter(isSigned)) {
+    const source = servedSource(image.views, image.directory?.ref ?? 0, zone.apex);
+    const signed = withChildren(state, zone, childZones);
+    for (const one of signingFindings(signed, source, placeOfZone(zone))) faults.push(one);
+  }
+  faults.push(...roomFaults(compiled, budgets));
+  return { report: { variantsMax, zones: budgets }, faults };
+}
+
+/** A key, and a signer whose signatures have the size of that key's. */
+interface Blank {
+  readonly key: PublicKey;
+  readonly signer: Signer;
+}
+
+function makeBlank(algorithm: number): Blank {
+  const { key, pkcs8 } = generateKey(algorithm, FLAGS_KSK);
+  const sample = { octets: new Uint8Array(1), ends: Uint32Array.of(1) };
+  const { length } = createSigner(new Map([[key.id, pkcs8]])).sign(key, sample);
+  const sign: Signer["sign"] = (_, { ends }) => new Uint8Array(length * ends.length);
+  return { key, signer: { sign, verify: () => true } };
+}
+
+function roomFaults({ loaded, publisher }: Compiled, budgets: readonly ZoneBudget[]): Fault[] {
+  const { total, free } = arenaUse(publisher.image.arena);
+  const neededMiB =
+    budgets.reduce((sum, { cost }) => sum + (cost?.bytes ?? 0), total - free) / 2 ** 20;
+  const { tableMiB } = loaded.node.limits;
+  if (neededMiB <= tableMiB) return [];
+  const detail = `with their signatures the zones need ${Math.ceil(neededMiB)} MiB, but node.limits.tableMiB is ${tableMiB}`;
+  return [fault("TABLE_FULL", loaded.placeOf(["node", "limits", "tableMiB"]), detail)];
+}

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks whether the files named in the configuration are usable, for `check` and at each reload.
+ */
+
+import { X509Certificate } from "node:crypto";
+import { accessSync, constants } from "node:fs";
+import { join } from "node:path";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { createFilter } from "../../base/common/sorted-list.ts";
+import { icmpObstacle } from "../../runtime/dataplane/icmp.ts";
+import { loadAuthorities, loadIdentity } from "../../runtime/net/authorities.ts";
+import {
+  isCertificateFor,
+  isValidNow,
+  type LoadedTls,
+  loadTls,
+} from "../../runtime/net/tls-files.ts";
+import { readSecret } from "../../runtime/net/token-file.ts";
+import { NO_ACCESS } from "../../state/config/node/api.ts";
+import type { EtcdConfig, RaftCluster } from "../../state/config/node/cluster.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import { apexOf } from "../../steering/resource/changes.ts";
+import type { KeyUsers } from "../../steering/resource/key-uses.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import { secretFaults, sharedSecretFaults } from "./keyring.ts";
+
+/** What is wrong with certificates and secrets. */
+export function fileFaults(
+  loaded: {
+    readonly node: Pick<
+      NodeConfig,
+      | "name"
+      | "tls"
+      | "edns"
+      | "apiAccess"
+      | "webhooks"
+      | "otlp"
+      | "databases"
+      | "cluster"
+      | "commandsFolder"
+    >;
+    readonly state: Pick<DesiredState, "probes" | "loads" | "keys"> & KeyUsers;
+  },
+  readKeyUsers?: () => KeyUsers,
+): readonly Fault[] {
+  const { node, state } = loaded;
+  const clientCa = node.apiAccess?.clientCa ?? "";
+  return [
+    ...certificateFaults(node),
+    ...(node.tls.files?.clientCa === undefined ? findUnmetRules(state) : []),
+    ...unusable("API_CLIENT_CA", new Set([clientCa])),
+    ...unusable("API_PROVIDER_CA", new Set([node.apiAccess?.oidc?.ca ?? ""])),
+    ...unusable("WEBHOOK_CA", new Set(node.webhooks?.map(({ ca }) => ca))),
+    ...unusable("DATABASE_CA", new Set(node.databases?.map(({ ca }) => ca))),
+    ...authorityFaults(state),
+    ...probeFaults(state),
+    ...commandFaults(state, node.commandsFolder),
+    ...clusterFaults(node),
+    ...secretFaults(loaded, readKeyUsers),
+  ];
+}
+
+const needsCertificate = ({ transfer }: Pick<Zone, "transfer">): boolean =>
+  transfer.allowTransfer.some((rule) => rule.certificate !== undefined);
+/** Costs what differs from the list that it was given last. */
+const selectCertified = createFilter<Zone>(apexOf, needsCertificate);
+
+/** Without `node.tls.clientCa` no client is asked for a certificate. */
+function findUnmetRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
+  const [zone = catalogs.find(needsCertificate)] = selectCertified(zones).values();
+  if (zone === undefined) return [];
+
+  const detail = `allowTransfer of ${zone.apex} asks for a certificate, but node.tls.clientCa is not set`;
+  return [fault("TLS_CLIENT_CA_MISSING", { file: "node.tls", line: 0, column: 0 }, detail)];
+}
+
+/** The same for the sections that the servers of a cluster share. */
+export function sharedFileFaults(
+  state: Pick<DesiredState, "probes" | "loads" | "keys" | "remotes">,
+): readonly Fault[] {
+  return [...authorityFaults(state), ...probeFaults(state), ...sharedSecretFaults(state)];
+}
+
+/** Those that cannot be used, of DNS and of the API. The listeners read the files again. */
+export function certificateFaults({
+  tls,
+  apiAccess = NO_ACCESS,
+}: Pick<NodeConfig, "tls" | "apiAccess">): readonly Fault[] {
+  return [tls.files, apiAccess.files].flatMap((files) => {
+    const loaded = files === null ? null : loadTls(files);
+    if (files === null || typeof loaded !== "string") return [];
+    return [fault("TLS_CERTIFICATE", { file: files.certificate, line: 0, column: 0 }, loaded)];
+  });
+}
+
+/** Files `ca`, and certificates for clients, that cannot be used. The prober and the transfer thread read them for themselves. */
+export function authorityFaults({
+  probes,
+  loads = [],
+  remotes,
+}: Pick<DesiredState, "probes" | "loads" | "remotes">): readonly Fault[] {
+  const ofRemotes = remotes.map(({ tls }) => tls?.ca ?? "");
+  return [
+    ...unusable("PROBE_CA", new Set([...probes, ...loads].map(({ ca }) => ca))),
+    ...unusable("REMOTE_CA", new Set(ofRemotes)),
+    ...remotes.flatMap(({ id, tls }) => {
+      const loaded = tls?.own && loadTls(tls.own);
+      if (typeof loaded !== "string") return [];
+      const place = { file: tls!.own!.certificate, line: 0, column: 0 };
+      return [fault("REMOTE_CERTIFICATE", place, `remote ${id}: ${loaded}`)];
+    }),
+    ...loads.flatMap(({ id, certificate, key }) => {
+      const loaded = certificate === "" ? null : loadIdentity("", certificate, key);
+      if (typeof loaded !== "string") return [];
+      const place = { file: certificate, line: 0, column: 0 };
+      return [fault("LOAD_CERTIFICATE", place, `load ${id}: ${loaded}`)];
+    }),
+  ];
+}
+
+/** What keeps probes from being sent on this machine. */
+function probeFaults({ probes }: Pick<DesiredState, "probes">): readonly Fault[] {
+  return probes.flatMap(({ id, kind, secrets = [] }) => {
+    const at = (file: string) => ({ file, line: 0, column: 0 });
+    const obstacle = kind === "icmp" ? icmpObstacle() : null;
+    if (obstacle !== null) return [fault("PROBE_ICMP", at(`probes.${id}`), obstacle)];
+    return secrets.flatMap((secret) => {
+      const value = readSecret(secret);
+      if (typeof value === "string") return [];
+      return [fault("PROBE_SECRET", at(secret.file), `probe ${id}: ${value.message}`)];
+    });
+  });
+}
+
+function commandFaults(
+  { probes }: Pick<DesiredState, "probes">,
+  folder?: string,
+): readonly Fault[] {
+  return probes.flatMap(({ id, command: [program] = [] }) => {
+    const obstacle = program === undefined ? null : commandObstacle(folder, program);
+    const place = { file: `probes.${id}`, line: 0, column: 0 };
+    return obstacle === null ? [] : [fault("PROBE_COMMAND", place, obstacle)];
+  });
+}
+
+function commandObstacle(folder: string | undefined, program: string): string | null {
+  if (folder === undefined) return "commands do not run on this server: set node.commands";
+  try {
+    accessSync(join(folder, program), constants.X_OK);
+    return null;
+  } catch {
+    return `${join(folder, program)} is missing or not executable`;
+  }
+}
+
+/** Files by which servers of a cluster, those that follow one, and an etcd know this server. */
+function clusterFaults({ name, cluster }: Pick<NodeConfig, "name" | "cluster">): Fault[] {
+  if (!cluster) return [];
+  const files = "etcd" in cluster ? cluster.publish?.files : cluster.files;
+  return [
+    ...("etcd" in cluster ? etcdFaults(cluster.etcd) : []),
+    ...(files === undefined ? [] : identityFaults(name, files)),
+  ];
+}
+
+function identityFaults(name: string, { certificate, key, ca }: RaftCluster["files"]): Fault[] {
+  const loaded = loadTls({ certificate, key });
+  const detail = typeof loaded === "string" ? loaded : refusalOf(name, certificate, loaded);
+  const own = detail === null ? [] : [clusterFault(certificate, detail)];
+  return [...own, ...unusable("CLUSTER_CERTIFICATE", new Set([ca]))];
+}
+
+/** Why other servers refuse a certificate that can be read; null if they accept it. */
+function refusalOf(name: string, file: string, { options }: LoadedTls): string | null {
+  const own = new X509Certificate(options.cert as Buffer);
+  if (!isCertificateFor(own, name)) return `the certificate ${file} is not for ${name} (node.name)`;
+  return isValidNow(own)
+    ? null
+    : `the certificate ${file} is only valid from ${own.validFrom} to ${own.validTo}`;
+}
+
+function etcdFaults({ ca, certificate, key }: EtcdConfig): Fault[] {
+  const loaded = certificate === "" ? null : loadTls({ certificate, key });
+  const own = typeof loaded === "string" ? [clusterFault(certificate, loaded)] : [];
+  return [...own, ...unusable("CLUSTER_CERTIFICATE", new Set([ca]))];
+}
+
+function clusterFault(file: string, detail: string): Fault {
+  return fault("CLUSTER_CERTIFICATE", { file, line: 0, column: 0 }, detail);
+}
+
+function unusable(
+  key:
+    | "API_CLIENT_CA"
+    | "API_PROVIDER_CA"
+    | "CLUSTER_CERTIFICATE"
+    | "DATABASE_CA"
+    | "PROBE_CA"
+    | "REMOTE_CA"
+    | "WEBHOOK_CA",
+  files: ReadonlySet<string>,
+): Fault[] {
+  return [...files].flatMap((file) => {
+    const loaded = file === "" ? null : loadAuthorities(file);
+    if (typeof loaded !== "string") return [];
+    return [fault(key, { file, line: 0, column: 0 }, loaded)];
+  });
+}

@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides which files are watched (watch.ts does the watching), and handles their changes. A change of the
+ * configuration or of a zone folder causes a reload. A changed certificate or secret is read again. Any other file
+ * becomes a `files-changed` event for the zones and maps that have read it.
+ *
+ * Invariant
+ *   revision-is-whole  The zone files of a revision wait for its configuration. A secondary would otherwise get the
+ *       new serial with the old addresses of steered names, and keep those.
+ */
+
+import { existsSync } from "node:fs";
+import { dirname, join, resolve, sep } from "node:path";
+import type { Fault } from "../../base/common/faults.ts";
+import { isTransient, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { readRegular } from "../../base/system/file.ts";
+import type { LastGood } from "../../runtime/threads/messages.ts";
+import { credentialFiles } from "../../state/config/credential-files.ts";
+import { mapFiles } from "../../state/config/load.ts";
+import { SHARED_FOLDER, SHARED_INCOMPLETE, SHARED_LOADED } from "../../state/revision/revision.ts";
+import { zoneChanges } from "../../steering/resource/changes.ts";
+import { hasOwnFile, isSecondary } from "../../steering/resource/roles.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import { type FileStamp, hasGrown, stampOf } from "../compile/zone.ts";
+import type { Loop } from "../jobs/loop.ts";
+import type { Configuration } from "./configuration.ts";
+import { reloadAfterShortage } from "./configuration.ts";
+import type { Members } from "./folder-events.ts";
+import { changedMembers, hasLargeFolders } from "./large-folders.ts";
+import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
+
+/** Jobs report what they have read one by one; the watcher gets it in batches. Milliseconds. */
+const GROUP_MS = 100;
+/** Finding unused files takes a pass over all zones, so it waits until this many per zone may be unused. */
+const GONE_SHARE_MAX = 1 / 20;
+
+export interface ChangedFiles {
+  /** Checks all files now, also those that jobs have only just reported. */
+  check(): void;
+  /** Whether `check` is still running, which takes a while with very many files. */
+  isChecking(): boolean;
+  /** Watches the files of the configuration in force, and all that jobs have read. */
+  configured(): void;
+  /** A job has read `files`. The previous job of that zone or map had read `before`. */
+  read(files: readonly FileStamp[], before: readonly FileStamp[]): void;
+  close(): void;
+}
+
+export interface ChangedFilesOptions {
+  readonly configFile: string;
+  readonly active: boolean;
+  /** Where received zones are kept. */
+  readonly savedZonesFolder: string;
+  readonly now: () => number;
+  readonly configuration: () => Configuration;
+  readonly loop: () => Loop;
+}
+
+export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
+  const reloadListed = createListedReload(options);
+  /** revision-is-whole: changed files that wait for the next `check`. */
+  const early = new Set<string>();
+  let isAsked = false;
+  const watcher: Watcher = createWatcher(
+    (files, members) => {
+      const isOfCheck = isAsked || watcher.isChecking();
+      const waiting = isOfCheck ? [] : listFilesOfNextRevision(options, files);
+      for (const file of waiting) early.add(file);
+      const due = waiting.length === 0 ? files : files.filter((file) => !early.has(file));
+      if (due.length > 0) onChange(options, reloadListed, due, members);
+    },
+    options.active,
+    (path) => isReceived(options, path),
+  );
+
+  let timer: NodeJS.Timeout | null = null;
+  /** Files that jobs have read, and that the watcher has not got yet. */
+  let fresh: FileStamp[] = [];
+  /** How many watched files may be unused by now. */
+  let gone = 0;
+  let watched: LastGood | null = null;
+
+  const watchAll = (): void => {
+    const { loaded, readAt } = options.configuration().state;
+    const before = new Set(watched?.files);
+    watched = loaded;
+    gone = 0;
+
+    const { zones, maps } = options.loop().filesRead;
+    const others = loaded.files.map((file) => ({ file, stamp: "" }));
+    const list = [...others, ...listAwaitedFiles(loaded.state.zones)];
+    for (const files of zones.all()) list.push(...files);
+    for (const files of maps.all()) list.push(...files);
+    watcher.setFiles(list, loaded.folders);
+
+    // These may have changed between the reading of the configuration and now.
+    const added = [resolve(options.configFile), ...loaded.folders].filter(
+      (path) => !before.has(path),
+    );
+    watcher.recheck(added, readAt);
+  };
+
+  const watchFresh = (): void => {
+    timer = null;
+    if (gone > GONE_SHARE_MAX * options.loop().core.zones.size) watchAll();
+    else watcher.addFiles(fresh);
+    fresh = [];
+  };
+
+  const retry = setInterval(
+    () => retryTransient(options.configuration()),
+    TRANSIENT_RETRY_MS,
+  ).unref();
+
+  return {
+    check() {
+      if (timer !== null) {
+        clearTimeout(timer);
+        watchFresh();
+      }
+
+      const { folders } = options.configuration().state.loaded;
+      for (const folder of folders) early.delete(folder);
+      if (early.size > 0) onChange(options, reloadListed, [...early], null);
+      early.clear();
+
+      isAsked = true;
+      watcher.check();
+      isAsked = false;
+    },
+    isChecking: watcher.isChecking,
+    configured() {
+      const { loaded } = options.configuration().state;
+      const before = watched;
+      if (before === null) return watchAll();
+      const hasSameFiles = sameValue(
+        [before.files, before.folders],
+        [loaded.files, loaded.folders],
+      );
+      if (!hasSameFiles) return watchAll();
+
+      // The files of a removed zone are reported when it leaves the table.
+      const { zones } = options.loop().filesRead;
+      const { put } = zoneChanges(before.state, loaded.state);
+      watcher.addFiles(
+        listAwaitedFiles(put.filter(({ apex, file }) => zones.get(apex)?.[0]?.file !== file)),
+      );
+      watched = loaded;
+    },
+    read(files, before) {
+      fresh.push(...files);
+      // The files are only counted here, because another zone may still read them.
+      gone += before.length === 0 ? 0 : countGone(before, files);
+      timer ??= setTimeout(watchFresh, GROUP_MS);
+    },
+    close() {
+      if (timer !== null) clearTimeout(timer);
+      clearInterval(retry);
+      reloadListed.close();
+      watcher.close();
+    },
+  };
+}
+
+/**
+ * revision-is-whole: those of the files that belong to a revision which is not loaded yet. Example: revision 8 is being
+ * written while 7 is loaded, so its zone files wait. The cluster then requests a reload, whose `check` releases them.
+ */
+function listFilesOfNextRevision(
+  { configuration }: ChangedFilesOptions,
+  files: readonly string[],
+): readonly string[] {
+  const { loaded, isRefused } = configuration().state;
+  const { stateFolder } = loaded.node;
+  const folder = join(stateFolder, SHARED_FOLDER);
+  const shared = files.filter((file) => file === folder || file.startsWith(folder + sep));
+  if (loaded.revision === undefined || shared.length === 0) return [];
+  if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return shared;
+
+  const list = readRegular(join(stateFolder, SHARED_LOADED));
+  const written =
+    typeof list === "string"
+      ? 0
+      : Number.parseInt(String.fromCharCode(...list.subarray(0, 12)), 10);
+  return written > loaded.revision && !isRefused ? shared : [];
+}
+
+/**
+ * Whether the transfer thread writes this file (W11 of watch.ts). If the state folder is also the folder of the
+ * configuration, its subfolder `zones` may be a zone folder of the operator.
+ */
+function isReceived(
+  { savedZonesFolder, configuration }: ChangedFilesOptions,
+  path: string,
+): boolean {
+  if (!path.startsWith(savedZonesFolder + sep)) return false;
+  return !configuration().state.loaded.folders.includes(dirname(path));
+}
+
+function countGone(before: readonly FileStamp[], files: readonly FileStamp[]): number {
+  const names = new Set(files.map(({ file }) => file));
+  return before.filter(({ file }) => !names.has(file)).length;
+}
+
+/** Reads the configuration after its large folders were listed. Requests share a listing that has not begun. */
+function createListedReload({ configuration }: ChangedFilesOptions) {
+  let isRunning = false;
+  let isWanted = false;
+  let isClosed = false;
+
+  return {
+    async request(): Promise<void> {
+      isWanted = true;
+      if (isRunning) return;
+
+      isRunning = true;
+      while (isWanted && !isClosed) {
+        isWanted = false;
+        const members = await changedMembers(configuration().state.loaded);
+        if (!isClosed) configuration().reload(false, members);
+      }
+      isRunning = false;
+    },
+    close(): void {
+      isClosed = true;
+    },
+  };
+}
+
+/** A file that could not be read for a lack of descriptors does not change, so no event comes. */
+function retryTransient({ state, reload, refresh }: Configuration): void {
+  const hasTransient = (faults: readonly Fault[]) =>
+    faults.some(({ detail }) => isTransient(detail));
+  if (state.isRefused && hasTransient(state.faults)) reload(false);
+  else if (hasTransient(state.credentialFaults)) refresh();
+}
+
+function onChange(
+  options: ChangedFilesOptions,
+  listed: ReturnType<typeof createListedReload>,
+  files: readonly string[],
+  members: Members,
+): void {
+  const { state, reload, refresh } = options.configuration();
+  const loop = options.loop();
+  const changed = new Set(files);
+  const { folders } = state.loaded;
+  const hasChanged = (path: string): boolean => changed.has(path);
+
+  const needsReload = hasChanged(resolve(options.configFile)) || folders.some(hasChanged);
+  const needsListing = needsReload && members === null && hasLargeFolders(state.loaded);
+  if (needsListing) void listed.request();
+  const isReloaded = needsReload && !needsListing && reload(false, members);
+  if (needsReload && !needsListing && !isReloaded)
+    void reloadAfterShortage({ state, reload }, false);
+
+  // Even if the new configuration is refused, the one in force needs its renewed certificates.
+  if (!isReloaded && credentialFiles(state.loaded).some(hasChanged)) refresh();
+
+  // `filesRead` lacks the files of a first compilation that still runs, and this change may be their repair.
+  const ownZones = loop.core.zones.compiling
+    .values()
+    .filter(({ zone }) => changed.has(zone.file))
+    .map(({ zone }) => zone.apex);
+  const ownMaps = loop.core.desired.maps
+    .filter((map) => mapFiles(map).some(hasChanged))
+    .map(({ id }) => id);
+
+  const readers = new Set([...ownZones, ...loop.filesRead.zones.readersOf(changed)]);
+  const zones = [...readers].filter((apex) => !isAnnounced(loop, apex));
+  const maps = [...new Set([...ownMaps, ...loop.filesRead.maps.readersOf(changed)])];
+  if (zones.length + maps.length > 0) {
+    loop.feed({ kind: "files-changed", now: options.now(), zones, maps });
+  }
+}
+
+/** The transfer thread has announced this file of a secondary, or announces what it appends to it. */
+function isAnnounced({ core, filesRead }: Loop, apex: string): boolean {
+  const zone = core.zones.get(apex)?.zone;
+  const [read] = filesRead.zones.get(apex) ?? [];
+  if (zone === undefined || read === undefined || !isSecondary(zone)) return false;
+  const stamp = stampOf(read.file);
+  return stamp === read.stamp || hasGrown(read.stamp, stamp);
+}
+
+/** Files that jobs will read. The transfer thread announces the files that it writes. */
+function listAwaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
+  return zones.filter(hasOwnFile).map(({ file }) => ({ file, stamp: AWAITED }));
+}

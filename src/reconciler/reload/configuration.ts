@@ -1,0 +1,454 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Holds the configuration in force, and the result of the last reading. `reload` reads the file, checks it together
+ * with the changes of the API and of catalogs, and passes it to `onApply`.
+ *
+ * The previous configuration stays in force in three cases:
+ * - The new one has an error, or its plans do not fit into memory.
+ * - It removes most of the zones, and no operator has requested the reload. A truncated file looks the same.
+ * - A server of a cluster has lost its revisions. It serves what it has until it gets a revision again.
+ */
+
+import { resolve } from "node:path";
+import { errorsOf, type Fault, fault, severityOf } from "../../base/common/faults.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { awaitCollection } from "../../base/system/budget/admission.ts";
+import { estimateZones } from "../../base/system/budget/estimates.ts";
+import { explainShortage, lacksMemory } from "../../base/system/budget/room.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import type { ControlData, LastGood, Packed } from "../../runtime/threads/messages.ts";
+import { budgetFaults, budgetOf } from "../../serving/sign/budget.ts";
+import type { Loaded } from "../../state/config/load.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import { NOTHING_DESIRED } from "../../steering/planning/state.ts";
+import { applyPeriods } from "../../steering/resource/periods.ts";
+import { type PlaceOf, placeNowhere } from "../../steering/resource/place.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import { refuseRemoval } from "../core/removals.ts";
+import type { Composer } from "../desired/compose.ts";
+import type { Joining } from "../desired/joining.ts";
+import { estimateSteering, explainSteeringShortage } from "../desired/steering-budget.ts";
+import { faultLine, faultText } from "../desired/unserved-text.ts";
+import { fileFaults } from "./certificates.ts";
+import { AS_SERVED, createConfigReader } from "./config-reader.ts";
+import type { Members } from "./folder-events.ts";
+import { createLastGoodWriter, createPacker, openLastGood, readLastGood } from "./last-good.ts";
+
+export interface ConfigurationState {
+  /** The configuration in force. Without a good one, this is an empty stand-in while the saved table is served. */
+  readonly loaded: LastGood;
+  /** False while the saved table serves as it is, and nothing is compared with it. */
+  readonly isConfigured: boolean;
+  /** The errors and warnings of the last configuration that was read. */
+  readonly faults: readonly Fault[];
+  /** The faults of the certificates and secrets that the configuration in force names, at their last reading. */
+  readonly credentialFaults: readonly Fault[];
+  /** The last configuration that was read is not in force. */
+  readonly isRefused: boolean;
+  /** The last configuration that was read waits until this server has joined its cluster. */
+  readonly isHeld: boolean;
+  /** Keys of section `node` that wait for the next start. */
+  readonly unapplied: readonly string[];
+  /** When the last reading began. Milliseconds of UNIX time. */
+  readonly readAt: number;
+}
+
+export interface Configuration {
+  readonly state: ConfigurationState;
+  /** What the operator wants, and what the catalogs among it list. */
+  desired(): DesiredState;
+  readonly placeOf: PlaceOf;
+  /** Reads the file, unless that was done when it was opened. */
+  readFirst(): void;
+  /** Applies what was read first, if that was good. */
+  begin(): void;
+  /** Reads the file and applies it; false if it was refused. `asked`: by a person. */
+  reload(asked: boolean, members?: Members): boolean;
+  /** Reads certificates and secrets of the configuration in force again, and not its file. */
+  refresh(): void;
+  /** Applies the configuration again if one of its periods has begun or ended. Called at each tick. */
+  checkPeriods(): void;
+  /** Applies the configuration in force again, because the store, a catalog or a lookup has changed. */
+  apply(): void;
+}
+
+export interface ConfigurationOptions {
+  readonly data: Pick<ControlData, "configFile" | "lastGood" | "node">;
+  readonly composer: Pick<Composer, "extend">;
+  readonly log: Log;
+  readonly transitions: Pick<TransitionRing, "record">;
+  /** A saved table is served: a start without any good configuration is possible. */
+  readonly servesSaved: boolean;
+  readonly joining?: Pick<Joining, "holds">;
+  /**
+   * Brings `loaded` into force. `keep` saves it, and returns it packed for a restart of this thread, or null if
+   * it is unchanged.
+   */
+  readonly onApply: (loaded: LastGood, keep: () => Packed | null) => void;
+}
+
+const LAST_GOOD = "the last good one stays in use";
+const SAVED = "there is no last good one, so only the saved table is served";
+
+/** From a failure to save the last good configuration to the next attempt. Milliseconds. */
+const RETRY_MS = 10_000;
+
+export const NEEDS_RESTART = "changes of section node take effect at the next start";
+
+/** Throws if there is nothing at all that could be served. */
+export function openConfiguration(options: ConfigurationOptions): Configuration {
+  const { data, composer, log } = options;
+  const before = unpackLastGood(data);
+  const read = createConfigReader(data.configFile, AS_SERVED, before);
+  const state = createUnreadState(data);
+  let keep = createKeeper(options, null);
+  /** Why the first reading was refused although it has no error: it removes most zones, or is too large. */
+  let unasked: Fault | null = null;
+
+  const readFirst = (): void => {
+    if (state.readAt > 0) return;
+    const readAt = Date.now();
+    const chosen = chooseFirst(options, before, read());
+    Object.assign(state, createFirstState(options, chosen, readAt));
+    unasked = chosen.unasked;
+    if (state.isRefused) keep = createKeeper(options, chosen.good);
+  };
+  // Large folders take seconds to read, and the saved table is to follow health meanwhile.
+  if (before !== null || !options.servesSaved) readFirst();
+
+  const notes = createNotes(options);
+  const wanted = (): DesiredState => composer.extend(state.loaded.state);
+  const { desired, check } = createPeriods(wanted, () => apply());
+  const apply = (): void => {
+    if (state.isConfigured) options.onApply(state.loaded, keep.bind(null, state.loaded));
+  };
+
+  return {
+    state,
+    desired,
+    apply,
+    checkPeriods: check,
+    refresh() {
+      state.credentialFaults = readCredentials(state, wanted, log);
+      apply();
+    },
+    placeOf: (path, part) => findPlaces(state.loaded, data.configFile)(path, part),
+    readFirst,
+    begin() {
+      readFirst();
+      // A zone of the API may need a key that the files do not, and the store is open only now.
+      const lacksKey = state.credentialFaults.some(({ key }) => key === "SECRET_FILE_ABSENT");
+      if (lacksKey) state.credentialFaults = fileFaults(state.loaded, wanted);
+      for (const fault of state.credentialFaults) logFault(log, fault);
+      // With large folders no other thread has read all of it, and printed its warnings.
+      const isUnreported = state.isRefused || before === null;
+      if (isUnreported) for (const fault of state.faults) log.warn(faultLine(fault));
+      if (state.isRefused) notes.refused(state, unasked);
+      apply();
+    },
+    reload(asked, members) {
+      state.readAt = Date.now();
+      // The folders of a refused configuration are not watched.
+      const next = read(state.isRefused ? null : members);
+      state.isHeld = next.value !== null && awaitsJoining(options, next.value);
+      if (state.isHeld) return true;
+
+      const refusal = next.value && refuseExtended(options, desired, next.value, asked);
+      state.faults = refusal === null ? next.faults : [...next.faults, refusal];
+      for (const fault of state.faults) log.warn(faultLine(fault));
+      state.isRefused = next.value === null || refusal !== null;
+      if (next.value === null || refusal !== null) {
+        notes.refused(state, refusal);
+        return false;
+      }
+
+      state.unapplied = changesOfNode(next.value.node, data.node);
+      if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
+      // The revision was removed from the disk while the server runs. It stays in force until the next one comes.
+      if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
+
+      notes.loaded(state, next.value);
+      state.loaded = next.value;
+      state.credentialFaults = readCredentials(state, wanted, log);
+      state.isConfigured ||= !state.loaded.awaitsRevision;
+      apply();
+      return true;
+    },
+  };
+}
+
+/** Why good files are refused together with what catalogs and the API add to them; null if they are not. */
+function refuseExtended(
+  { composer, data }: ConfigurationOptions,
+  desired: () => DesiredState,
+  next: LastGood,
+  asked: boolean,
+): Fault | null {
+  const [before, after] = [desired(), composer.extend(next.state)];
+  // The members of catalogs count too: removing a catalog removes them, and their saved data.
+  const removal = asked ? null : refuseRemoval(before, after, data.configFile);
+  const refusal =
+    removal ??
+    refuseGrowth(before, after, data.configFile) ??
+    refuseZones(before, after, data.configFile);
+  if (refusal !== null || after === next.state) return refusal;
+
+  const placeOf = findPlaces(next, data.configFile);
+  const [excess = null] = budgetFaults(after, signingOf(next.node).variantsMax, placeOf);
+  if (excess === null) return null;
+
+  // A server that is over the budget already must accept a change that makes it no worse.
+  return budgetOf(after).signatures > budgetOf(before).signatures ? excess : null;
+}
+
+/** A reload cannot wait for memory. If it was refused for that, this repeats it once after a collection. */
+export async function reloadAfterShortage(
+  { state, reload }: Pick<Configuration, "state" | "reload">,
+  asked: boolean,
+): Promise<boolean> {
+  if (!state.faults.some(lacksMemory)) return false;
+  await awaitCollection();
+  return reload(asked);
+}
+
+/** Null if the memory of the server has room for the plans of `after`. */
+function refuseGrowth(before: DesiredState, after: DesiredState, file: string): Fault | null {
+  const shortage = explainSteeringShortage(before, after);
+  if (shortage === null) return null;
+  return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to plan its policies, ${shortage}`);
+}
+
+/** The same for the number of its zones. Each zone's records are estimated when it is built. */
+function refuseZones(before: DesiredState, after: DesiredState, file: string): Fault | null {
+  const shortage = explainShortage(estimateZones(after.zones.length - before.zones.length));
+  if (shortage === null) return null;
+  return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to serve its new zones, ${shortage}`);
+}
+
+/** At a start: the refusal of steering that does not fit, if the last good configuration has less. */
+function refuseAtStart(options: ConfigurationOptions, { state }: LastGood) {
+  const { data, servesSaved } = options;
+  const refusal = servesSaved ? refuseGrowth(NOTHING_DESIRED, state, data.configFile) : null;
+  const last = refusal && readSaved(options);
+  return last && estimateSteering(last.state).total < estimateSteering(state).total
+    ? { refusal, last }
+    : null;
+}
+
+function createUnreadState({ node, configFile }: ConfigurationOptions["data"]): {
+  -readonly [K in keyof ConfigurationState]: ConfigurationState[K];
+} {
+  return {
+    loaded: { node, state: NOTHING_DESIRED, digest: "", files: [resolve(configFile)], folders: [] },
+    isConfigured: false,
+    faults: [],
+    credentialFaults: [],
+    isRefused: false,
+    isHeld: false,
+    unapplied: [],
+    readAt: 0,
+  };
+}
+
+function createFirstState(
+  options: ConfigurationOptions,
+  { good, first, unasked }: ReturnType<typeof chooseFirst>,
+  readAt: number,
+): ConfigurationState {
+  const loaded = good ?? createUnreadState(options.data).loaded;
+  const isHeld = good !== null && awaitsJoining(options, good);
+  const keepsSavedTable = options.servesSaved && Boolean(good?.awaitsRevision);
+
+  return {
+    loaded,
+    isConfigured: good !== null && !isHeld && !keepsSavedTable,
+    faults: unasked ? [...first.faults, unasked] : first.faults,
+    credentialFaults: fileFaults(loaded),
+    isRefused: first.value === null || unasked !== null,
+    isHeld,
+    unapplied: [],
+    readAt,
+  };
+}
+
+const awaitsJoining = ({ joining }: ConfigurationOptions, { revision }: LastGood): boolean =>
+  joining?.holds(revision !== undefined) ?? false;
+
+/** Chooses the configuration of a start: the file if it is good, else the last good one. */
+function chooseFirst(
+  options: ConfigurationOptions,
+  before: LastGood | null,
+  first: ReturnType<ReturnType<typeof createConfigReader>>,
+) {
+  const { data, servesSaved } = options;
+  const tooLarge = first.value && refuseAtStart(options, first.value);
+  if (tooLarge) return { good: tooLarge.last, first, unasked: tooLarge.refusal };
+
+  // After a restart of this thread alone, no reload of the present file was requested.
+  const unasked =
+    first.value && before && refuseRemoval(before.state, first.value.state, data.configFile);
+
+  // The main thread does not read large folders, so it may have passed no last good configuration.
+  const isRefused = first.value === null || unasked !== null;
+  const good = isRefused ? (before ?? readSaved(options)) : first.value;
+  if (good === null && !servesSaved) throw new Error(first.faults.map(faultLine).join("\n"));
+  return { good, first, unasked };
+}
+
+/** Returns the present faults of certificates and secrets, and logs the new ones. */
+function readCredentials(
+  { loaded, credentialFaults }: ConfigurationState,
+  wanted: () => DesiredState,
+  log: Log,
+): readonly Fault[] {
+  const known = new Set(credentialFaults.map(faultLine));
+  const faults = fileFaults(loaded, wanted);
+  for (const fault of faults) if (!known.has(faultLine(fault))) logFault(log, fault);
+  return faults;
+}
+
+function logFault(log: Log, fault: Fault): void {
+  log[severityOf(fault) === "error" ? "error" : "warn"](faultLine(fault));
+}
+
+function readSaved({ data, log }: ConfigurationOptions): LastGood | null {
+  return readLastGood(data.node.stateFolder, data.configFile, (problem) => log.error(problem));
+}
+
+function unpackLastGood({ lastGood, configFile }: ConfigurationOptions["data"]): LastGood | null {
+  return Array.isArray(lastGood) ? openLastGood(Buffer.concat(lastGood), configFile) : lastGood;
+}
+
+/** A last good configuration that was saved has no line numbers, so its places name only the file. */
+function findPlaces(loaded: LastGood & Partial<Pick<Loaded, "placeOf">>, file: string): PlaceOf {
+  return loaded.placeOf ?? placeNowhere(file);
+}
+
+/**
+ * Returns a function that saves each configuration once, for a start while the file has errors. That function returns
+ * the packed form for a restart of this thread, or null if it has done so before. `onDisk` is saved already.
+ */
+function createKeeper(
+  { data, log }: ConfigurationOptions,
+  onDisk: LastGood | null,
+): (loaded: LastGood) => Packed | null {
+  const pack = createPacker(data.configFile);
+  const write = createLastGoodWriter(data.node.stateFolder);
+  let last = onDisk;
+  let retry: NodeJS.Timeout | undefined;
+
+  const save = (pieces: Packed, isRetry: boolean): void => {
+    clearTimeout(retry);
+    try {
+      write(pieces);
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (!isRetry) log.error({ reason }, "the last good configuration could not be saved");
+      retry = setTimeout(() => save(pieces, true), RETRY_MS).unref();
+    }
+  };
+
+  return (loaded) => {
+    if (last === loaded) return null;
+    last = loaded;
+    const pieces = pack(loaded);
+    save(pieces, false);
+    return pieces;
+  };
+}
+
+/** Records the transitions of the configuration: a change, a refusal, and the end of a refusal. */
+function createNotes({ log, transitions }: ConfigurationOptions) {
+  /** The reason of the refusal that lasts. */
+  let refusal: string | null = null;
+  const record = (from: string, to: string, reason: string): void => {
+    const about = { kind: "server", subject: "configuration" } as const;
+    transitions.record({ atMs: Date.now(), ...about, from, to, reason });
+  };
+  return {
+    loaded({ isConfigured, loaded: before }: ConfigurationState, next: LastGood): void {
+      const isChanged = next.digest !== before.digest;
+      const what =
+        next.revision === undefined ? "its files have changed" : `revision ${next.revision}`;
+      if (refusal !== null)
+        record(
+          "refused",
+          "loaded",
+          isChanged ? what : "the refused edit was taken back, so the files are those in force",
+        );
+      else if (isConfigured && isChanged) record("changed", "loaded", what);
+      refusal = null;
+    },
+    /** `removal`: why a configuration without an error was refused. */
+    refused({ isConfigured, faults }: ConfigurationState, removal: Fault | null): void {
+      log.error(`the configuration was refused; ${isConfigured ? LAST_GOOD : SAVED}`);
+      const reason = removal?.detail ?? summariseErrors(faults);
+      if (reason !== refusal) record("changed", "refused", reason);
+      refusal = reason;
+    },
+  };
+}
+
+/** Without the detail, which may quote the file: transitions are saved and exported. */
+function summariseErrors(faults: readonly Fault[]): string {
+  const [first, ...more] = errorsOf(faults);
+  if (first === undefined) return "";
+  const text = faultText({ ...first, detail: first.key });
+  return more.length === 0 ? text : `${text}, and ${more.length} more`;
+}
+
+/** The fields of `NodeConfig` that have another name in the file. */
+const NODE_KEYS: Readonly<Record<string, string>> = {
+  stateFolder: "state",
+  strategiesFolder: "strategies",
+  commandsFolder: "commands",
+  logLevel: "log.level",
+};
+
+/** The fields of section node that take effect with a reload. */
+const AT_ONCE: ReadonlySet<keyof NodeConfig> = new Set([
+  "edns",
+  "requireForce",
+  "overload",
+  "signing",
+  "location",
+  "apiAccess",
+  "webhooks",
+  "databases",
+  "resolvers",
+]);
+
+/**
+ * Lists the changed options of section node that need a restart, such as `node.listen`. An API port of 0 means
+ * any free port, so it does not differ from the port that `running` has got.
+ */
+export function changesOfNode(next: NodeConfig, running: NodeConfig): readonly string[] {
+  const port = next.api?.port === 0 ? running.api?.port : next.api?.port;
+  const wanted: NodeConfig = { ...next, api: next.api && { ...next.api, port: port ?? 0 } };
+  // An optional key may be in the running configuration only.
+  return (Object.keys({ ...wanted, ...running }) as (keyof NodeConfig)[])
+    .filter(
+      (key) => !AT_ONCE.has(key) && JSON.stringify(wanted[key]) !== JSON.stringify(running[key]),
+    )
+    .map((key) => `node.${NODE_KEYS[key] ?? key}`);
+}
+
+/** `desired` applies the periods that are active now. `check` calls `onChange` once a period has begun or ended. */
+function createPeriods(wanted: () => DesiredState, onChange: () => void) {
+  let endsAt = Number.POSITIVE_INFINITY;
+  return {
+    desired(): DesiredState {
+      const now = applyPeriods(wanted(), Date.now());
+      // The earlier time stays, or a call just after the end of a period would make `check` miss that end.
+      endsAt = Math.min(endsAt, now.nextAt);
+      return now.state;
+    },
+    check(): void {
+      if (Date.now() < endsAt) return;
+      endsAt = Number.POSITIVE_INFINITY;
+      onChange();
+    },
+  };
+}

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Warns before the certificates of this server expire. Open connections outlive a certificate, so without
+ * a warning the expiry might show at the next restart, perhaps of all servers at once.
+ */
+import { X509Certificate } from "node:crypto";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { PEM_SIZE_MAX } from "../../runtime/net/tls-files.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import type { Symptom } from "../../state/documents/symptom.ts";
+
+const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+const HOUR_MS = 3_600_000;
+/** The warning comes in the last quarter of the lifetime, so short-lived certificates do not always warn. */
+const WARN_SHARE = 1 / 4;
+const WARN_MS = { min: HOUR_MS, max: 30 * 24 * HOUR_MS } as const;
+
+/** All three are UNIX time in milliseconds. */
+export function warnAtMs(fromMs: number, toMs: number): number {
+  return toMs - Math.min(WARN_MS.max, Math.max(WARN_MS.min, (toMs - fromMs) * WARN_SHARE));
+}
+
+interface Expiry {
+  readonly file: string;
+  /** UNIX time in milliseconds, as is `warnAtMs`. */
+  readonly atMs: number;
+  readonly warnAtMs: number;
+}
+
+/** `ca` may be "". */
+interface CertificateFiles {
+  readonly certificate: string;
+  readonly ca: string;
+}
+
+type CertificateConfig = Pick<NodeConfig, "tls" | "apiAccess" | "cluster">;
+
+/** What certificates are for. */
+interface Use {
+  readonly name: string;
+  /** What happens after the expiry. */
+  readonly harm: string;
+  readonly metric: Extract<
+    MetricName,
+    `azimuth_${"tls" | "api" | "cluster"}_certificate_${string}`
+  >;
+  filesOf(node: CertificateConfig): readonly CertificateFiles[];
+}
+
+const USES = {
+  dns: {
+    name: "DNS over TLS and HTTPS",
+    harm: "clients of DNS over TLS and HTTPS reject it",
+    metric: "azimuth_tls_certificate_expiry_timestamp_seconds",
+    filesOf: ({ tls }) => (tls.files ? [{ ...tls.files, ca: "" }] : []),
+  },
+  api: {
+    name: "the API",
+    harm: "clients of the API reject it",
+    metric: "azimuth_api_certificate_expiry_timestamp_seconds",
+    filesOf: ({ apiAccess }) => (apiAccess?.files ? [{ ...apiAccess.files, ca: "" }] : []),
+  },
+  cluster: {
+    name: "the cluster",
+    harm: "new connections in the cluster fail",
+    metric: "azimuth_cluster_certificate_expiry_timestamp_seconds",
+    filesOf({ cluster }) {
+      if (!cluster) return [];
+      if (!("etcd" in cluster)) return [cluster.files];
+      return [cluster.etcd, ...(cluster.publish ? [cluster.publish.files] : [])];
+    },
+  },
+} as const satisfies Readonly<Record<string, Use>>;
+
+export interface CertificateWatch {
+  /** The same list object as long as its content is the same. */
+  warnings(): readonly string[];
+  symptoms(): readonly Symptom[];
+  families(): readonly Family[];
+}
+
+/** `state.credentialFaults` is another list whenever certificates were read again. */
+export function watchCertificates(
+  purpose: keyof typeof USES,
+  nodeInForce: () => CertificateConfig,
+  state: { readonly credentialFaults: readonly Fault[] },
+  log: Pick<Log, "warn">,
+  unixNow: () => number = Date.now,
+): CertificateWatch {
+  const use: Use = USES[purpose];
+  let readWith: readonly Fault[] | null = null;
+  let expiries: readonly Expiry[] = [];
+  let warnings: readonly string[] = [];
+  // After a failed renewal the previous certificate stays in use, so its expiry still counts.
+  const isKept = ({ key, place }: Fault): boolean =>
+    key === "TLS_CERTIFICATE" && expiries.some(({ file }) => file === place.file);
+  const read = (): readonly Expiry[] => {
+    if (readWith === state.credentialFaults) return expiries;
+    readWith = state.credentialFaults;
+    if (!readWith.some(isKept)) expiries = use.filesOf(nodeInForce()).flatMap(expiriesOf);
+    return expiries;
+  };
+  return {
+    warnings() {
+      const now = unixNow();
+      const next = read()
+        .filter(({ warnAtMs }) => warnAtMs <= now)
+        .map((one) => textOf(one, use, now));
+      for (const text of next) if (!warnings.includes(text)) log.warn(text);
+      if (next.join() !== warnings.join()) warnings = next;
+      return warnings;
+    },
+    symptoms: () => expirySymptoms(read(), use.name, unixNow()),
+    families() {
+      const byFile = new Map(read().map(({ file, atMs }) => [file, atMs / 1000]));
+      const samples = [...byFile].map(([file, value]) => ({ labels: { file }, value }));
+      return samples.length === 0 ? [] : [family(use.metric, samples)];
+    },
+  };
+}
+
+/** The same warnings as findings of `check`. A file that has one of `others` needs no second finding. */
+export function expiryFaults(node: CertificateConfig, others: readonly Fault[]): readonly Fault[] {
+  const now = Date.now();
+  return Object.values(USES).flatMap((use: Use) =>
+    use
+      .filesOf(node)
+      .flatMap(expiriesOf)
+      .filter(
+        ({ file, warnAtMs }) => warnAtMs <= now && !others.some((one) => one.place.file === file),
+      )
+      .map((one) =>
+        fault("CERTIFICATE_EXPIRY", { file: one.file, line: 0, column: 0 }, textOf(one, use, now)),
+      ),
+  );
+}
+
+function textOf({ file, atMs }: Expiry, { harm }: Use, now: number): string {
+  const when = `${atMs < now ? "has expired" : "expires"} at ${new Date(atMs).toISOString()}`;
+  // systemd copies credentials only when it starts the service.
+  const restart = file.startsWith("/run/credentials/") ? " and restart the service" : "";
+  return `a certificate in ${file} ${when}: renew it${restart}, or ${harm}`;
+}
+
+/** `use`: what the certificates are for. */
+function expirySymptoms(
+  expiries: readonly Expiry[],
+  use: string,
+  nowMs: number,
+): readonly Symptom[] {
+  return expiries
+    .filter((one) => one.warnAtMs <= nowMs)
+    .map(({ file: subject, atMs, warnAtMs: sinceMs }) => {
+      const details = [
+        `the certificate is used for ${use}, and is valid until ${new Date(atMs).toISOString()}`,
+      ];
+      if (atMs < nowMs) return { kind: "certificate-expired", subject, details, sinceMs: atMs };
+      return { kind: "certificate-expiring", subject, details, sinceMs };
+    });
+}
+
+/** Of `ca` only the issuer counts: other servers warn of their own, and replaced ones may stay in it. */
+export function expiriesOf({ certificate, ca }: CertificateFiles): readonly Expiry[] {
+  const chain = certificatesIn(certificate).map((one) => ({
+    one,
+    expiry: expiryOf(certificate, one),
+  }));
+  const last = chain.at(-1)?.one;
+  const issuers = certificatesIn(ca)
+    .filter((one) => last?.checkIssued(one) && one.fingerprint256 !== last.fingerprint256)
+    .map((one) => expiryOf(ca, one));
+  const byTime = (a: Expiry, b: Expiry): number => a.atMs - b.atMs;
+  const own = chain.map(({ expiry }) => expiry).sort(byTime);
+  // A renewed authority may stand beside the old one.
+  return [...own.slice(0, 1), ...issuers.sort(byTime).slice(-1)];
+}
+
+function expiryOf(file: string, { validFromDate, validToDate }: X509Certificate): Expiry {
+  const atMs = validToDate.getTime();
+  return { file, atMs, warnAtMs: warnAtMs(validFromDate.getTime(), atMs) };
+}
+
+/** None of a file that cannot be used: that is a fault of its own. */
+function certificatesIn(file: string): readonly X509Certificate[] {
+  const read = file === "" ? "" : readRegular(file, PEM_SIZE_MAX);
+  const pems = typeof read === "string" ? [] : (new TextDecoder().decode(read).match(PEM) ?? []);
+  try {
+    return pems.map((pem) => new X509Certificate(pem));
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tells the first start of a server from later ones. At the first start a missing address is most
+ * likely a typo. Later it is more likely an address that comes and goes, and clients wait at the others.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
+import { LAST_GOOD_NAME } from "./last-good.ts";
+
+/** An empty file that a restore leaves in the state folder, since a backup has neither of the others. */
+export const RESTORED_NAME = "restored";
+
+export function isFirstStart(stateFolder: string): boolean {
+  const traces = [SAVED_TABLE_NAME, LAST_GOOD_NAME, RESTORED_NAME];
+  return !traces.some((name) => existsSync(join(stateFolder, name)));
+}

@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads secrets from separate files: those of TSIG keys, of cookies and of load requests. It does
+ * so whenever a configuration comes into force.
+ *
+ * Invariants
+ *   K1  A file that cannot be read, or has no secret, changes nothing: the key in force stays, with
+ *       its new rights. If there is none, the key is left out, and whatever requires it is refused.
+ *   K2  No error and no warning contains a secret.
+ *   K3  A follower may lack the file of a key that it does not use itself, so that a thief finds none.
+ */
+import { hash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { textOf } from "../../base/common/text.ts";
+import { COOKIE_SECRETS_MAX } from "../../base/layout/limits.ts";
+import { readRegular } from "../../base/system/file.ts";
+import type { WantedKey } from "../../runtime/dataplane/transfer-link.ts";
+import { readSecret } from "../../runtime/keys/seal.ts";
+import { readClientSecret, readToken } from "../../runtime/net/token-file.ts";
+import type { WebhookConfig } from "../../state/config/node/telemetry.ts";
+import type { EdnsConfig, NodeConfig } from "../../state/config/node.ts";
+import {
+  bareSecretOf,
+  cookieSecretsOf,
+  type SecretError,
+  tsigNameOf,
+  tsigSecretOf,
+  webhookSecretOf,
+} from "../../state/config/secret-text.ts";
+import { findFollowerKeys, type KeyUsers } from "../../steering/resource/key-uses.ts";
+import type { DesiredState, TsigKey } from "../../steering/resource/types.ts";
+
+/** Beyond it a file is none of secrets. Octets. */
+const FILE_SIZE_MAX = 4096;
+
+export interface Keyring {
+  /** The keys with their secrets. */
+  read(keys: readonly TsigKey[]): readonly WantedKey[];
+}
+
+/** `warn` is called once for each key whose secret could not be read. */
+export function createKeyring(warn: (text: string) => void): Keyring {
+  let inForce: ReadonlyMap<string, WantedKey> = new Map();
+  let warned: ReadonlySet<string> = new Set();
+  return {
+    read(keys) {
+      const warnings = new Set<string>();
+      const read = keys.flatMap((key) => {
+        // Anybody could sign with an empty secret, and a deleted key must not stay in force.
+        if (key.isFromApi && key.secret === "") {
+          warnings.add(
+            `key ${key.id} is not used: it has fromApi, but the API has no key ${key.name}`,
+          );
+          return [];
+        }
+        const secret = secretOf(key);
+        const rights = key.rights === undefined ? {} : { rights: key.rights };
+        if (typeof secret === "string") {
+          const { id, name, algorithm } = key;
+          const octets = new Uint8Array(Buffer.from(secret, "base64"));
+          return [{ id, name, algorithm, secret: octets, ...rights }];
+        }
+        const known = inForce.get(key.id);
+        const result = known === undefined ? "is not used" : "keeps its previous secret";
+        warnings.add(`key ${key.id} ${result}: ${placeText(key.secretFile, secret)}`);
+        if (known === undefined) return [];
+        const { rights: _, ...kept } = known;
+        return [{ ...kept, ...rights }];
+      });
+
+      // The keys are read with each change of a zone, and a follower may lack one for good.
+      for (const text of warnings) if (!warned.has(text)) warn(text);
+      warned = warnings;
+      inForce = new Map(read.map((key) => [key.id, key]));
+      return read;
+    },
+  };
+}
+
+/** For the comparison among servers; "" without a secret. It is too short to confirm a guess. */
+export function fingerprintOf(key: TsigKey): string {
+  const secret = secretOf(key);
+  return typeof secret === "string"
+    ? hash("sha256", Buffer.from(secret, "base64")).slice(0, 3)
+    : "";
+}
+
+/** K3. Ids of the keys that this server lacks and can do without. */
+export function findSparedKeys(
+  { cluster }: Pick<NodeConfig, "cluster">,
+  keys: readonly TsigKey[],
+  readUsers: () => KeyUsers,
+): ReadonlySet<string> {
+  if (!cluster || !("follow" in cluster)) return new Set();
+
+  const absent = keys.filter(({ secretFile }) => secretFile !== "" && !existsSync(secretFile));
+  if (absent.length === 0) return new Set();
+
+  const needed = findFollowerKeys(readUsers());
+  return new Set(absent.map(({ id }) => id).filter((id) => !needed.has(id)));
+}
+
+/** Files of secrets that give none: for `check`, and at each reload. `readUsers` may add the zones of the API. */
+export function secretFaults(
+  {
+    node,
+    state,
+  }: {
+    readonly node: Pick<
+      NodeConfig,
+      "edns" | "apiAccess" | "webhooks" | "otlp" | "databases" | "cluster" | "signing"
+    >;
+    readonly state: Pick<DesiredState, "keys" | "loads"> & KeyUsers;
+  },
+  readUsers = (): KeyUsers => state,
+): readonly Fault[] {
+  const tokens = [
+    ...(node.apiAccess?.tokens ?? []).map(({ id, file }) => ({ what: `token ${id}`, file })),
+    ...(node.databases ?? []).map(({ id, secretFile: file }) => ({ what: `database ${id}`, file })),
+  ];
+  if (node.otlp) tokens.push({ what: "otlp", file: node.otlp.tokenFile });
+
+  const spared = findSparedKeys(node, state.keys, readUsers);
+  const faults = [...sharedSecretFaults(state, spared), ...tokens.flatMap(tokenFaults)];
+  faults.push(...(node.webhooks ?? []).flatMap(webhookFaults), ...passwordFaults(node.cluster));
+  faults.push(...signingFaults(node.signing?.secretFile ?? ""));
+  faults.push(...clientSecretFaults(node.apiAccess?.oidc?.secretFile ?? ""));
+  const { secretFile } = node.edns.cookies;
+  const secrets = secretFile === "" ? [] : readCookieSecrets(secretFile);
+  return "error" in secrets ? [...faults, secretFault(secretFile, "cookies", secrets)] : faults;
+}
+
+/** The same for the sections that the servers of a cluster share. */
+export function sharedSecretFaults(
+  state: Pick<DesiredState, "keys" | "loads">,
+  spared?: ReadonlySet<string>,
+): Fault[] {
+  const tokens = (state.loads ?? []).map(({ id, tokenFile }) => ({
+    what: `load ${id}`,
+    file: tokenFile,
+  }));
+  const ofKeys = state.keys.flatMap((key) =>
+    spared?.has(key.id) ? reportSpared(key) : keyFaults(key),
+  );
+  return [...ofKeys, ...tokens.flatMap(tokenFaults)];
+}
+
+/** A file of a token that has none; "" for no file. Prober and API read them for themselves. */
+function tokenFaults({ what, file }: { readonly what: string; readonly file: string }): Fault[] {
+  const token = file === "" ? "" : readToken(file);
+  if (typeof token === "string") return [];
+  return [secretFault(file, what, { line: 0, error: token.message })];
+}
+
+function clientSecretFaults(file: string): Fault[] {
+  const secret = file === "" ? "" : readClientSecret(file);
+  if (typeof secret === "string") return [];
+  return [secretFault(file, "oidc", { line: 0, error: secret.message })];
+}
+
+function passwordFaults(cluster: NodeConfig["cluster"]): Fault[] {
+  const file = cluster && "etcd" in cluster ? cluster.etcd.passwordFile : "";
+  const text = file === "" ? "" : readText(file);
+  return typeof text === "string" ? [] : [secretFault(file, "etcd", text)];
+}
+
+function signingFaults(file: string): Fault[] {
+  const error = file === "" ? null : readSecret(file);
+  return typeof error === "string" ? [secretFault(file, "signing", { line: 0, error })] : [];
+}
+
+function webhookFaults({ id, secretFile }: WebhookConfig): Fault[] {
+  const secret = secretFile === "" ? null : readWebhookSecret(secretFile);
+  return secret !== null && "error" in secret
+    ? [secretFault(secretFile, `webhook ${id}`, secret)]
+    : [];
+}
+
+export function readWebhookSecret(file: string): Uint8Array | SecretError {
+  const text = readText(file);
+  return typeof text === "string" ? webhookSecretOf(text) : text;
+}
+
+/** Of one key. Both sides sign with its name, so a secret under another name verifies nothing. */
+function keyFaults({ id, name, algorithm, secretFile }: TsigKey): Fault[] {
+  if (secretFile === "") return [];
+  const text = readText(secretFile);
+  if (typeof text !== "string") return [secretFault(secretFile, `key ${id}`, text)];
+  const secret = tsigSecretOf(text, algorithm);
+  if (typeof secret !== "string") {
+    const found = secretFault(secretFile, `key ${id}`, secret);
+    return [bareSecretOf(text) === null ? found : { ...found, key: "SECRET_FILE_INCOMPLETE" }];
+  }
+  const found = tsigNameOf(text);
+  if (found === null || found === name) return [];
+  const detail = `key ${id}: the file names the key ${found}, but the configuration has ${name}`;
+  return [fault("SECRET_FILE_NAME", { file: secretFile, line: 0, column: 0 }, detail)];
+}
+
+function reportSpared({ id, secretFile: file }: TsigKey): Fault {
+  const detail = `key ${id}: no such file, so the voters check updates with this key`;
+  return fault("SECRET_FILE_ABSENT", { file, line: 0, column: 0 }, detail);
+}
+
+function secretFault(file: string, what: string, { line, error }: SecretError): Fault {
+  return fault("SECRET_FILE", { file, line, column: Math.min(line, 1) }, `${what}: ${error}`);
+}
+
+/** Hexadecimal secrets for cookies. Throws with the place and without a secret. */
+export function cookieSecrets({ secretFile }: EdnsConfig["cookies"]): readonly string[] {
+  const secrets = readCookieSecrets(secretFile);
+  if ("error" in secrets) throw new Error(placeText(secretFile, secrets));
+  return secrets;
+}
+
+function readCookieSecrets(file: string): readonly string[] | SecretError {
+  const text = readText(file);
+  const secrets = typeof text === "string" ? cookieSecretsOf(text) : text;
+  if ("error" in secrets || secrets.length <= COOKIE_SECRETS_MAX) return secrets;
+  return { line: 0, error: `the file has more than ${COOKIE_SECRETS_MAX} secrets` };
+}
+
+/** In base64. What stands in the configuration itself has been checked there. */
+function secretOf({ secret, secretFile, algorithm }: TsigKey): string | SecretError {
+  if (secretFile === "") return secret;
+  const text = readText(secretFile);
+  if (typeof text !== "string") return text;
+  const found = tsigSecretOf(text, algorithm);
+  return typeof found === "string" ? found : (bareSecretOf(text) ?? found);
+}
+
+function readText(file: string): string | SecretError {
+  const octets = readRegular(file, FILE_SIZE_MAX);
+  return typeof octets === "string" ? { line: 0, error: octets } : textOf(octets);
+}
+
+const placeText = (file: string, { line, error }: SecretError): string =>
+  `${file}${line === 0 ? "" : `:${line}`}: ${error}`;

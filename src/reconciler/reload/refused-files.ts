@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Certificates, secrets, databases and lists that cannot be used, for status and metrics.
+ *
+ * The previous content usually stays in force, so a problem would show only at a restart, or when
+ * the data is too old. Each file has a sample while it is valid, too. So an alert can distinguish a
+ * repaired file from one that is not used any more.
+ */
+
+import { severityOf } from "../../base/common/faults.ts";
+import { type Family, family } from "../../runtime/telemetry/metrics.ts";
+import { credentialFiles } from "../../state/config/credential-files.ts";
+import { mapFiles } from "../../state/config/load.ts";
+import type { CoreView } from "../core/state.ts";
+import type { ConfigurationState } from "./configuration.ts";
+
+/** By file, what is wrong with it; empty for a sound one. */
+export type RefusedFiles = ReadonlyMap<string, readonly string[]>;
+
+export function refusedFiles(
+  { loaded, credentialFaults }: Pick<ConfigurationState, "loaded" | "credentialFaults">,
+  { maps }: Pick<CoreView, "maps">,
+): RefusedFiles {
+  const all = [...credentialFiles(loaded), ...loaded.state.maps.flatMap(mapFiles)];
+  const files = new Map<string, readonly string[]>(all.map((file) => [file, []]));
+  const ofMaps = [...maps.values()].flatMap(({ faults }) => faults);
+  for (const fault of [...credentialFaults, ...ofMaps]) {
+    if (severityOf(fault) !== "error") continue;
+    const { file } = fault.place;
+    const known = files.get(file) ?? [];
+    // Several maps may have one database.
+    if (!known.includes(fault.detail)) files.set(file, [...known, fault.detail]);
+  }
+  return files;
+}
+
+export function refusedFileWarnings(files: RefusedFiles): readonly string[] {
+  return [...files].flatMap(([file, details]) =>
+    details.map((detail) => (detail.includes(file) ? detail : `${file}: ${detail}`)),
+  );
+}
+
+export function refusedFileFamily(files: RefusedFiles): Family {
+  return family(
+    "azimuth_file_refused",
+    [...files].map(([file, details]) => ({
+      labels: { file },
+      value: details.length === 0 ? 0 : 1,
+    })),
+  );
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The endpoints that a change adds or alters, and the forced states that it leads them into. */
+
+import { isHidden } from "../../base/common/alias-id.ts";
+import { firstLines } from "../../base/common/list-text.ts";
+import { indexById } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { ForcedState } from "../../steering/health/verdict.ts";
+import { subjectText } from "../../steering/planning/forced.ts";
+import { listAddresses } from "../../steering/planning/machines.ts";
+import type { DesiredState, Endpoint, Pool } from "../../steering/resource/types.ts";
+
+export type States = readonly [before: DesiredState, after: DesiredState];
+
+const WARNINGS_MAX = 10;
+
+/** The pools afterwards, each with only those of its endpoints that `isChanged`. */
+export function listChangedPools(
+  [before, after]: States,
+  isChanged: (old: Endpoint, next: Endpoint) => boolean,
+  isWhollyChanged: (old: Pool, next: Pool) => boolean = () => false,
+): Pool[] {
+  const oldPools = indexById(before.pools);
+  return after.pools.flatMap((pool) => {
+    if (isHidden(pool.id)) return [];
+
+    const oldPool = oldPools.get(pool.id);
+    if (oldPool === undefined || isWhollyChanged(oldPool, pool)) return pool;
+    if (oldPool.endpoints === pool.endpoints) return [];
+
+    const oldEndpoints = new Map(oldPool.endpoints.map((endpoint) => [endpoint.id, endpoint]));
+    const endpoints = pool.endpoints.filter((endpoint) => {
+      const old = oldEndpoints.get(endpoint.id);
+      return old === undefined || isChanged(old, endpoint);
+    });
+    return endpoints.length === 0 ? [] : { ...pool, endpoints };
+  });
+}
+
+/**
+ * A forced state belongs to an id, and outlives its endpoint. So a new machine under an old id would get no
+ * clients, and a drained machine would get some under a new id.
+ */
+export function warnOfForcedStates(states: States, forced: readonly ForcedState[]): string[] {
+  if (forced.length === 0) return [];
+
+  const byName = new Map(forced.map((state) => [subjectText(state), state]));
+  const outOfService = findAddressesOutOfService(states[0], byName);
+  const lines = listChangedPools(states, isOtherMachine).flatMap((pool) =>
+    pool.endpoints.flatMap((endpoint) => {
+      const id = `${pool.id}/${endpoint.id}`;
+      const subject = [id, `pool:${pool.id}`, `pop:${endpoint.pop}`].find((name) =>
+        byName.has(name),
+      );
+      if (subject !== undefined) {
+        const { state } = byName.get(subject)!;
+        const verb = state === "draining" ? "undrain" : "force auto";
+        const what = state === "draining" ? "drained" : `forced ${state}`;
+        return `the endpoint ${id} is ${what} by an earlier command; \`azimuth ${verb} ${subject}\` ends that`;
+      }
+
+      const address = listAddresses(endpoint).find((own) => outOfService.has(own));
+      if (address === undefined) return [];
+      return `${address} is out of service as ${outOfService.get(address)}, but gets clients as ${id}; to take it out of service in all pools, run \`azimuth drain ${address}\``;
+    }),
+  );
+  return firstLines(lines, WARNINGS_MAX);
+}
+
+function isOtherMachine(old: Endpoint, next: Endpoint): boolean {
+  const [was, is] = [old, next].map(({ v4, v6, host, target }) => [v4, v6, host, target]);
+  return !sameValue(was, is);
+}
+
+/** For each address, one of its endpoints that a command has drained or forced down. */
+function findAddressesOutOfService(
+  { pools }: DesiredState,
+  byName: ReadonlyMap<string, ForcedState>,
+): ReadonlyMap<string, string> {
+  const found = new Map<string, string>();
+  for (const pool of pools) {
+    for (const endpoint of pool.endpoints) {
+      const id = `${pool.id}/${endpoint.id}`;
+      if ((byName.get(id)?.state ?? "up") === "up") continue;
+      for (const address of listAddresses(endpoint)) found.set(address, id);
+    }
+  }
+  return found;
+}

@@ -1,0 +1,317 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the harms of a change of records: names, address families and chains of trust that end. `RecordReview` has the
+ * rules. `reviewRecords` applies them to a change by API or UPDATE, and versions.ts to an edited file.
+ */
+
+import type { AliasEffects } from "../../base/common/alias-id.ts";
+import type { ChainEnd, Repointed } from "../../base/common/chain-end.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import {
+  isSubdomain,
+  lowerName,
+  nameFromText,
+  nameToText,
+  parentName,
+} from "../../dns/protocol/names.ts";
+import type { ZoneDiff } from "../../dns/zone/diff.ts";
+import { isAliasTarget } from "../../dns/zone/exclusion.ts";
+import { rrsetKey } from "../../dns/zone/records.ts";
+import { noEffects } from "./aliases.ts";
+import type { Children } from "./children.ts";
+import { chainEnd, type NameRecords, wildcardBelow, type Zones } from "./pointers.ts";
+
+/** Names in one line. */
+const NAMED_MAX = 3;
+const UNDERSCORE = 0x5f;
+
+/** A CNAME or ALIAS. If its target cannot be followed (pointers.ts), it is taken to have addresses. */
+export const isPointer = (type: number): boolean => type === Type.CNAME || type === Type.ALIAS;
+
+/** The types of the records and policies of a name, which must be in lower case. */
+export type TypesAt = (owner: Uint8Array) => readonly number[];
+
+const HIDDEN = "hidden by a new delegation";
+export const DANGLING = "all clients get no address, because the new target does not exist";
+
+export interface RecordHarms {
+  /** They do not depend on the order in which the names were reviewed. */
+  readonly harms: readonly string[];
+  readonly aliases: AliasEffects;
+  /** Names with another target whose harm the records alone do not decide, for `reviewRepointed`. */
+  readonly repointed: readonly Repointed[];
+}
+
+/** The first names that share a harm, in the order of the alphabet, and how many there are in all. */
+interface NameTally {
+  readonly owners: readonly string[];
+  readonly count: number;
+}
+
+const addName = (tally: NameTally | undefined, owner: Uint8Array) => ({
+  owners: [...(tally?.owners ?? []), nameToText(owner)].sort().slice(0, NAMED_MAX),
+  count: (tally?.count ?? 0) + 1,
+});
+
+/** Names such as `_acme-challenge` come and go all the time, so their end is no harm. */
+const isServiceName = (owner: Uint8Array): boolean => owner[1] === UNDERSCORE;
+
+/** Is told how each name of one zone has changed, and collects the harms. A child zone answers for its own names. */
+export class RecordReview {
+  readonly #apex: Uint8Array;
+  readonly #typesAfter: TypesAt;
+  readonly #children: Children;
+  readonly #before: Zones;
+  readonly #after: Zones;
+
+  /** By the text of the harm. */
+  readonly #harms = new Map<string, NameTally>();
+  readonly #aliases = noEffects();
+  /** By the two ends of their chains. */
+  readonly #repointed = new Map<string, Repointed>();
+  readonly #reviewedParents = new Set<string>();
+
+  constructor({ apex, typesAfter, children, versions }: Omit<ChangedZone, "below">) {
+    this.#apex = apex;
+    this.#typesAfter = typesAfter;
+    this.#children = children;
+    [this.#before, this.#after] = versions;
+  }
+
+  /** A new delegation hides the records of the name. */
+  noteHidden(owner: Uint8Array): void {
+    if (!this.#children.has(owner)) this.#addHarm(owner, HIDDEN);
+  }
+
+  compareDs(owner: Uint8Array, before: readonly Uint8Array[], after: readonly Uint8Array[]): void {
+    if (this.#children.isBogus(owner, after) && !this.#children.isBogus(owner, before))
+      this.#addHarm(owner, "validators reject the zone, because no DS matches its keys");
+  }
+
+  /** The name has lost `types`. `left`: the types of its records and policies afterwards. */
+  noteRemovedTypes(owner: Uint8Array, types: readonly number[], left: readonly number[]): void {
+    const gone = this.#children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
+    if (gone.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
+    if (gone.some(givesAddress) && this.#hasNoAddress(owner, left))
+      this.#aliases.ended.add(nameToText(owner));
+    if (isServiceName(owner) && !gone.includes(Type.DS)) return;
+
+    for (const harm of new Set(gone.flatMap((type) => describeRemoval(type, left) ?? [])))
+      this.#addHarm(owner, harm);
+  }
+
+  /** The name had an address, and is now a CNAME or ALIAS with another target. */
+  noteNewTarget(owner: Uint8Array, type: number, target: Uint8Array): void {
+    if (this.#children.has(owner) || !isAliasTarget(target)) return;
+
+    const isDangling = this.#isDangling(target);
+    if (isDangling) this.#addHarm(owner, DANGLING);
+    if (type === Type.ALIAS) {
+      const toLookUp = isDangling ? null : nameToText(lowerName(target));
+      this.#aliases.targets.set(nameToText(owner), toLookUp);
+    }
+  }
+
+  /** A CNAME, ALIAS or policy of the name has come, gone or changed, or it is new and a wildcard may have answered it. */
+  follow(owner: Uint8Array): void {
+    const before = this.#before(this.#apex)!(owner);
+    const after = this.#after(this.#apex)!(owner);
+    if (this.#children.has(owner)) return;
+
+    // `noteRemovedTypes` reports records that end without a replacement, and `noteNewTarget` a missing target.
+    const hadAddress = listTypes(before).some(givesAddress);
+    if (hadAddress && [...before.steered, ...listTypes(after)].some(givesAddress)) {
+      const isSilent =
+        isServiceName(owner) || (after.target !== null && this.#isDangling(after.target));
+      this.#compareEnds(owner, isSilent);
+    }
+
+    const isNew = listTypes(before).length === 0;
+    if (!isNew) return;
+    for (const name of [owner, ...this.#listEmptyParents(owner)])
+      if (!isServiceName(name)) this.#compareEnds(name, false);
+  }
+
+  result(): RecordHarms {
+    const harms = Array.from(this.#harms, ([harm, { owners, count }]) => {
+      const more = count > NAMED_MAX ? ` and ${count - NAMED_MAX} more` : "";
+      return `${owners.join(", ")}${more}: ${harm}`;
+    });
+    const repointed = [...this.#repointed.values()];
+    return { harms: harms.sort(), aliases: this.#aliases, repointed };
+  }
+
+  #addHarm(owner: Uint8Array, harm: string): void {
+    this.#harms.set(harm, addName(this.#harms.get(harm), owner));
+  }
+
+  /** A wildcard may still answer for a name without records. */
+  #hasNoAddress(owner: Uint8Array, left: readonly number[]): boolean {
+    if (left.length === 0) return isMissing(owner, this.#apex, this.#typesAfter);
+    return !left.some(givesAddress);
+  }
+
+  #isDangling(target: Uint8Array): boolean {
+    return (
+      isAliasTarget(target) &&
+      !isInChild(lowerName(target), this.#apex, this.#after) &&
+      isMissing(target, this.#apex, this.#typesAfter)
+    );
+  }
+
+  /** Compares where the name gets its addresses before and after. `isSilent`: only note the effect on ALIAS records. */
+  #compareEnds(owner: Uint8Array, isSilent: boolean): void {
+    const before = chainEnd(owner, this.#before);
+    if ("unknown" in before || isDeadEnd(before)) return;
+
+    const after = chainEnd(owner, this.#after);
+    if (isDeadEnd(after)) this.#aliases.ended.add(nameToText(owner));
+    if (isSilent) return;
+
+    // The records do not show what a policy or an unknown zone answers, so the caller has to judge these.
+    if ("unknown" in after || before.steered || after.steered) {
+      const ends = [before, after] as const;
+      const key = JSON.stringify(ends);
+      this.#repointed.set(key, { ends, ...addName(this.#repointed.get(key), owner) });
+      return;
+    }
+
+    for (const family of before.types)
+      if (!after.types.includes(family)) this.#addHarm(owner, describeLostFamily(family));
+  }
+
+  /**
+   * The names without records above a new name, each only once. Example: adding `a.b` makes `b` exist, so the wildcard
+   * `*` no longer answers for `b` either (RFC 4592 §2.2.2).
+   */
+  *#listEmptyParents(owner: Uint8Array): Generator<Uint8Array> {
+    const apex = this.#apex;
+    const hasTypes = (zones: Zones, name: Uint8Array) => listTypes(zones(apex)!(name)).length > 0;
+    for (let name = parentName(owner); name && name.length > apex.length; name = parentName(name)) {
+      if (this.#reviewedParents.has(nameToText(name))) return;
+      if (hasTypes(this.#before, name) || hasTypes(this.#after, name)) return;
+
+      this.#reviewedParents.add(nameToText(name));
+      yield name;
+    }
+  }
+}
+
+const isDeadEnd = (end: ChainEnd): boolean =>
+  "types" in end && end.types.length === 0 && !end.steered;
+
+function isInChild(owner: Uint8Array, apex: Uint8Array, zones: Zones): boolean {
+  for (let name = owner; name.length > apex.length; name = parentName(name)!)
+    if (zones(name) !== undefined) return true;
+  return false;
+}
+
+export const listTypes = ({ records, steered }: NameRecords): readonly number[] => [
+  ...records,
+  ...steered,
+];
+
+export interface ChangedZone {
+  readonly apex: Uint8Array;
+  readonly typesAfter: TypesAt;
+  /** All zones, including this one. */
+  readonly versions: readonly [before: Zones, after: Zones];
+  readonly children: Children;
+  /** The names below one that becomes a delegation; null if they are in another zone already. */
+  below(cut: Uint8Array): Iterable<Uint8Array> | null;
+}
+
+/** The harms of a change of some RRsets. `resteered`: the names whose steering changes with the records. */
+export function reviewRecords(
+  { removed, added }: ZoneDiff,
+  resteered: readonly string[],
+  zone: ChangedZone,
+): RecordHarms {
+  const { apex, typesAfter, versions } = zone;
+  const readBefore = (owner: Uint8Array) => versions[0](apex)!(owner);
+  const formerRdatas = new Map(removed.map((rrset) => [rrsetKey(rrset), rrset.rdatas]));
+  const review = new RecordReview(zone);
+
+  // A changed RRset is in both lists of the difference.
+  const addedKeys = new Set(added.map(rrsetKey));
+  const deleted = removed.filter((rrset) => !addedKeys.has(rrsetKey(rrset)));
+  for (const rrsets of Map.groupBy(deleted, ({ owner }) => nameToText(owner)).values()) {
+    const { owner } = rrsets[0]!;
+    const types = rrsets.map(({ type }) => type);
+    review.noteRemovedTypes(owner, types, typesAfter(owner));
+  }
+
+  for (const { owner, type, rdatas } of added) {
+    if (isPointer(type) && listTypes(readBefore(owner)).some(givesAddress))
+      review.noteNewTarget(owner, type, rdatas[0]!);
+    if (type === Type.DS)
+      review.compareDs(owner, formerRdatas.get(rrsetKey({ owner, type })) ?? [], rdatas);
+
+    const isNewDelegation =
+      type === Type.NS &&
+      !formerRdatas.has(rrsetKey({ owner, type })) &&
+      owner.length > apex.length;
+    const below = isNewDelegation ? zone.below(owner) : null;
+    if (!below) continue;
+    for (const name of [owner, ...below])
+      if (typesAfter(name).some(isAnswer)) review.noteHidden(name);
+  }
+
+  const toFollow = [
+    ...[...removed, ...added].filter(({ type }) => isPointer(type)),
+    ...added.filter(({ owner }) => readBefore(owner).records.length === 0),
+  ];
+  for (const owner of new Set([...resteered, ...toFollow.map(({ owner }) => nameToText(owner))]))
+    review.follow(nameFromText(owner)!);
+  return review.result();
+}
+
+const WITH_ADDRESS: readonly number[] = [Type.A, Type.AAAA, Type.CNAME, Type.ALIAS];
+const OF_DELEGATION: readonly number[] = [Type.NS, Type.DS, Type.NSEC, Type.RRSIG];
+
+export const givesAddress = (type: number): boolean => WITH_ADDRESS.includes(type);
+
+/** False for the types that belong to a delegation, and that the parent zone still serves at a zone cut. */
+export const isAnswer = (type: number): boolean => !OF_DELEGATION.includes(type);
+
+/** At or below a zone cut. */
+export function isDelegated(owner: Uint8Array, apex: Uint8Array, typesAt: TypesAt): boolean {
+  for (let name = owner; name.length > apex.length; name = parentName(name)!)
+    if (typesAt(name).includes(Type.NS)) return true;
+  return false;
+}
+
+/** Whether the zone is sure to have no answer for a name. */
+function isMissing(target: Uint8Array, apex: Uint8Array, typesAt: TypesAt): boolean {
+  let name = lowerName(target);
+  if (!isSubdomain(name, apex) || typesAt(name).length > 0 || isDelegated(name, apex, typesAt))
+    return false;
+
+  // A wildcard or DNAME above it may answer.
+  while (name.length > apex.length) {
+    name = parentName(name)!;
+    if (typesAt(wildcardBelow(name)).length > 0 || typesAt(name).includes(Type.DNAME)) return false;
+  }
+  return true;
+}
+
+const describeLostFamily = (family: number): string =>
+  `all clients get no ${family === Type.A ? "IPv4" : "IPv6"} address`;
+
+/** The harm of removing a type from a name that keeps the types `left`; null if there is none. */
+function describeRemoval(gone: number, left: readonly number[]): string | null {
+  if (left.length === 0) return "no records are left";
+  if (left.includes(gone)) return null;
+  if (gone === Type.DS) return "the zone stops validating without its DS";
+  if (gone === Type.DNSKEY) return "validators reject the zone while its parent has a DS";
+
+  // `follow` reviews the target of a CNAME or ALIAS that replaces it.
+  if (left.some(isPointer)) return null;
+  if (gone === Type.A || gone === Type.AAAA) return describeLostFamily(gone);
+  const hasAddress = left.includes(Type.A) || left.includes(Type.AAAA);
+  return isPointer(gone) && !hasAddress ? "all clients get no address" : null;
+}
+
+/** For the refusal of a change with harms, under `node.requireForce`. */
+export const NEEDS_FORCE =
+  "The change would remove or break something that is served now. If this is intended, use --force (API: force=true)";

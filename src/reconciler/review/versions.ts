@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the harms of a new version of a whole zone, such as an edited file, with the rules of records.ts. Only types,
+ * DS records and the targets of aliases are compared. addresses.ts judges the answers of policies by their plans.
+ */
+import { aliasOf } from "../../base/common/alias-id.ts";
+import { compareOctets } from "../../base/common/octets.ts";
+import {
+  NODE_FLAG_CUT,
+  NODE_FLAG_OCCLUDED,
+  RRSET_FLAG_STEERED,
+} from "../../base/layout/gen/enums.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { equalName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { type BuiltZone, shardOctets } from "../../serving/table/build/build-zone.ts";
+import { DIGEST_SIZE } from "../../serving/table/digest.ts";
+import { type TableViews, viewsOf } from "../../serving/table/reader.ts";
+import { findNode, readNames, readRRset } from "../../serving/table/shard-nodes.ts";
+import type { ZoneHeader } from "../../serving/table/table-image.ts";
+import { ownerShard, type ZonePlace } from "../../serving/table/zone-records.ts";
+import type { Children } from "./children.ts";
+import { createHiddenNames, type IsZone } from "./hidden-names.ts";
+import { type NameRecords, type RecordsAt, withZone, type Zones } from "./pointers.ts";
+import { givesAddress, isAnswer, listTypes, type RecordHarms, RecordReview } from "./records.ts";
+
+export interface NameTypes extends NameRecords {
+  readonly ds: readonly Uint8Array[];
+}
+
+export interface Shard {
+  readonly views: TableViews;
+  readonly ref: number;
+}
+
+/** Some or all names of a zone. */
+export interface ZonePart {
+  readonly apex: Uint8Array;
+  readonly shards: Iterable<Shard>;
+  /** The ids of its policies; needed only if it has ALIAS records. */
+  readonly policies: readonly string[] | undefined;
+}
+
+/**
+ * Compares each name of `before` with its next version, and then looks at the new names. `owners`: at least the new
+ * names of `after`, in parts. Yields after each shard and each part, so that a large zone does not block the thread.
+ */
+export function* reviewVersion(
+  before: ZonePart & { readonly recordsAt: RecordsAt },
+  after: (owner: Uint8Array) => NameTypes,
+  owners: Iterable<Iterable<Uint8Array>>,
+  children: Children,
+  others: readonly [before: Zones, after: Zones],
+): Generator<void, RecordHarms> {
+  const { apex } = before;
+  const review = new RecordReview({
+    apex,
+    typesAfter: (owner) => listTypes(after(owner)),
+    children,
+    versions: [withZone(others[0], apex, before.recordsAt), withZone(others[1], apex, after)],
+  });
+
+  for (const shard of before.shards) {
+    for (const owner of listOwners(shard, apex))
+      compareName(review, owner, readTypes(shard, before, owner), after(owner));
+    yield;
+  }
+
+  // A new name no longer gets the answer of a wildcard.
+  for (const part of owners) {
+    for (const owner of part) {
+      if (listTypes(before.recordsAt(owner)).length > 0) continue;
+      const { records, steered } = after(owner);
+      if (records.length > 0 && !steered.some(givesAddress)) review.follow(owner);
+    }
+    yield;
+  }
+  return review.result();
+}
+
+/** addresses.ts reviews the addresses of steered names, so they are left out here. */
+function compareName(
+  review: RecordReview,
+  owner: Uint8Array,
+  before: NameTypes,
+  after: NameTypes,
+): void {
+  const isNewlySteered = before.steered.length === 0 && after.steered.length > 0;
+  const gone = before.records.filter((type) => !after.records.includes(type));
+  if (gone.length > 0 && !isNewlySteered) review.noteRemovedTypes(owner, gone, listTypes(after));
+  if (after.ds.length > 0) review.compareDs(owner, before.ds, after.ds);
+
+  const isNewlyDelegated = after.isDelegated && !before.isDelegated;
+  if (isNewlyDelegated && listTypes(before).some(isAnswer) && listTypes(after).some(isAnswer))
+    review.noteHidden(owner);
+  if (isSameTarget(before.target, after.target)) return;
+
+  const hasSteeredAddress = [...before.steered, ...after.steered].some(givesAddress);
+  if (listTypes(before).length > 0 && !hasSteeredAddress) review.follow(owner);
+  if (after.target === null) return;
+
+  const type = after.records.includes(Type.ALIAS) ? Type.ALIAS : Type.CNAME;
+  if (listTypes(before).some(givesAddress)) review.noteNewTarget(owner, type, after.target);
+}
+
+const isSameTarget = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+  a && b ? equalName(a, b) : a === b;
+
+function* listOwners({ views, ref }: Shard, apex: Uint8Array): Generator<Uint8Array> {
+  for (const labels of readNames(views, ref)) {
+    const owner = new Uint8Array(labels.length + apex.length);
+    owner.set(labels);
+    owner.set(apex, labels.length);
+    yield owner;
+  }
+}
+
+interface Neighbours {
+  readonly inTable: (owner: Uint8Array) => NameTypes;
+  readonly children: Children;
+  readonly isZone: IsZone;
+  /** All zones before the edit. */
+  readonly served: Zones;
+}
+
+/**
+ * Reviews a compiled zone against its served version, `header`. The served shards that differ are copied before this
+ * returns, so the table may change during the review. `built` may lack the other shards, whose names `inTable` reads.
+ */
+export function reviewBuilt(
+  views: TableViews,
+  header: ZoneHeader,
+  policies: readonly string[],
+  built: BuiltZone,
+  { inTable, children, isZone, served }: Neighbours,
+): Generator<void, RecordHarms> {
+  const oldDigests = header.shardDigests;
+  const newDigests = built.shards.digests;
+  const isSameDigest = (at: number): boolean =>
+    oldDigests.length === newDigests.length &&
+    compareOctets(oldDigests, at, DIGEST_SIZE, newDigests, at, DIGEST_SIZE) === 0;
+  // Null for a shard that stays.
+  const oldShards = Array.from(header.shardRefs, (ref, i): Shard | null => {
+    if (isSameDigest(i * DIGEST_SIZE)) return null;
+    const end = ref + views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!;
+    return { views: viewsOf(views.u8.slice(ref, end)), ref: 0 };
+  });
+  const oldPart = {
+    apex: built.apex,
+    shards: oldShards.filter((shard) => shard !== null),
+    policies,
+  };
+
+  const newShards: Shard[] = [];
+  const openNewShard = (i: number): Shard =>
+    (newShards[i] ??= { views: viewsOf(shardOctets(built.shards, i)), ref: 0 });
+  const readAfter = (owner: Uint8Array): NameTypes => {
+    const shard = openNewShard(ownerShard(built, owner));
+    return shard.views.u8.length === 0 ? inTable(owner) : readTypes(shard, built, owner);
+  };
+  const readBefore: RecordsAt = (owner) => {
+    const shard = oldShards[ownerShard(header, owner)];
+    return shard ? readTypes(shard, oldPart, owner) : readAfter(owner);
+  };
+
+  function* listOwnersOfChangedShards(): Generator<Iterable<Uint8Array>> {
+    for (let i = 0; i < newDigests.length / DIGEST_SIZE; i += 1)
+      if (oldShards[i] !== null) yield listOwners(openNewShard(i), built.apex);
+  }
+
+  function* review(): Generator<void, RecordHarms> {
+    // Other zones may be edited at the same time, so the caller follows targets there once all are served.
+    const unknownZones: Zones = (apex) => (isZone(nameToText(apex)) ? null : undefined);
+    const before = { ...oldPart, recordsAt: readBefore };
+    const owners = listOwnersOfChangedShards();
+    const found = yield* reviewVersion(before, readAfter, owners, children, [served, unknownZones]);
+
+    const hidden = createHiddenNames(nameToText(built.apex), isZone);
+    const recordsBefore = (owner: Uint8Array) => readBefore(owner).records;
+    const recordsAfter = (owner: Uint8Array) => readAfter(owner).records;
+    for (const part of listOwnersOfChangedShards()) {
+      for (const owner of part) hidden.addRecords(owner, recordsBefore, recordsAfter);
+      yield;
+    }
+    return { ...found, harms: [...found.harms, ...hidden.harms()] };
+  }
+  return review();
+}
+
+/** Finds the names of new zones that a child zone hides. The table may change after each shard, so `find` is called each time. */
+export function* reviewAdded(
+  views: TableViews,
+  apexes: readonly string[],
+  find: (apex: Uint8Array) => ZonePlace | null,
+  isZone: IsZone,
+): Generator<void, string[]> {
+  const harms: string[] = [];
+  for (const text of apexes) {
+    const apex = nameFromText(text)!;
+    const hidden = createHiddenNames(text, isZone);
+    for (let i = 0; ; i += 1) {
+      const zone = find(apex);
+      const ref = zone?.shardRefs[i];
+      if (ref === undefined) break;
+
+      const recordsAt = (name: Uint8Array) => typesInTable(views, zone, name).records;
+      for (const owner of listOwners({ views, ref }, apex))
+        hidden.addRecords(owner, () => [], recordsAt);
+      yield;
+    }
+    for (const line of hidden.harms()) harms.push(line);
+  }
+  return harms;
+}
+
+/** Reads a name from a shard. The table has an ALIAS as a policy, but here it counts as a record. */
+function readTypes(
+  { views, ref: shard }: Shard,
+  { apex, policies }: Omit<ZonePart, "shards">,
+  owner: Uint8Array,
+): NameTypes {
+  const at = findNode(views, shard, apex, owner);
+  if (at === 0) return NO_NAME;
+
+  const records: number[] = [];
+  const steered: number[] = [];
+  let { target, dname, ds } = NO_NAME;
+  for (let i = 0; i < views.u8[at + layout.NODE_RRSET_COUNT]!; i += 1) {
+    const ref = at + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
+    const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
+    const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
+    const isSteered = (views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0;
+
+    const alias = isSteered ? aliasOf(policies?.[data] ?? "") : null;
+    if (alias) target = nameFromText(alias.target);
+    else if (type === Type.CNAME && !isSteered)
+      target = readRRset(views, shard + data, owner, apex).rdatas[0]!;
+    else if (type === Type.DNAME && !isSteered)
+      dname = readRRset(views, shard + data, owner, apex).rdatas[0]!;
+    else if (type === Type.DS) ds = readRRset(views, shard + data, owner, apex).rdatas;
+
+    if (alias) records.push(Type.ALIAS);
+    else if (isSteered) steered.push(type);
+    else records.push(type);
+  }
+
+  const flags = views.u16[(at + layout.NODE_FLAGS) >> 1]!;
+  return {
+    records,
+    steered,
+    target,
+    dname,
+    ds,
+    // A node without types exists only for the names below it.
+    hasNamesBelow: () => records.length + steered.length === 0,
+    isDelegated: (flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0,
+  };
+}
+
+const NO_NAME: NameTypes = {
+  records: [],
+  steered: [],
+  target: null,
+  dname: null,
+  ds: [],
+  isDelegated: false,
+  hasNamesBelow: () => false,
+};
+
+/** Reads a name of a zone in the table. `zone` is null if the table lacks it. */
+export function typesInTable(
+  views: TableViews,
+  zone: ZonePlace | null,
+  owner: Uint8Array,
+): NameTypes {
+  if (zone === null) return NO_NAME;
+  const shard = { views, ref: zone.shardRefs[ownerShard(zone, owner)]! };
+  return readTypes(shard, { apex: zone.apex, policies: zone.aliases }, owner);
+}

@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the harms of a change to the list of zones, to their settings or to their steered names: zones that end, names
+ * that another zone hides, secondaries that are locked out, and signatures that stop validating.
+ */
+
+import { listText } from "../../base/common/list-text.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { ListChanges } from "../../base/common/sorted-list.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { listUncovered } from "../../steering/resource/access-rules.ts";
+import { apexOf, zoneAt } from "../../steering/resource/changes.ts";
+import { isPrimary, isSecondary } from "../../steering/resource/roles.ts";
+import { isToBeSigned, replacesSignatures } from "../../steering/resource/signing.ts";
+import { changedNames } from "../../steering/resource/steered-names.ts";
+import type { AccessRule, DesiredState, Zone } from "../../steering/resource/types.ts";
+import { createHiddenNames, type IsZone } from "./hidden-names.ts";
+import type { ServedNames } from "./served-names.ts";
+
+/** Zones or names in one line. */
+const NAMED_MAX = 5;
+/** The search for hidden names stops after so many lines, since each search reads all names of the parent zone. */
+const HIDING_MAX = 20;
+const SECONDARIES_REFUSED =
+  "secondaries are refused, because a zone with steered names is transferred only with `transferSteered: flatten`";
+const BECOMES_PRIVATE = "the zone becomes private, so clients outside allowQuery are refused";
+const BECOMES_PUBLIC = "the zone is no longer private, so everybody may query it";
+const STAYS_SIGNED = "the zone stays signed until it gets `dnssec: off`";
+const KEEPS_KEYS =
+  "signed transfers from the primary are refused until `azimuth dnssec forget` removes this server's keys";
+
+/** `put` may include unchanged zones. `all`: all zones before the change, if `before` has only some of them. */
+export function reviewZones(
+  before: Pick<DesiredState, "zones">,
+  { removed, put }: ListChanges<Zone>,
+  served: ServedNames,
+  all = before,
+): string[] {
+  const removedApexes = new Set(removed);
+  const putApexes = new Set(put.map(apexOf));
+  const isZoneAfter: IsZone = (name) =>
+    putApexes.has(name) || (!removedApexes.has(name) && zoneAt(all, name) !== undefined);
+
+  const hiding: string[] = [];
+  for (const zone of put) {
+    if (hiding.length >= HIDING_MAX) break;
+    const old = zoneAt(before, zone.apex);
+    if (!old) hiding.push(...findNamesHiddenBy(zone, served));
+    if (zone.steered.length > 0)
+      hiding.push(...findHiddenSteering(old, zone, isZoneAfter).slice(0, HIDING_MAX));
+  }
+
+  const ofSettings = groupFindings(before, put, (old, zone) => [
+    ...findQueryHarms(old, zone),
+    ...findTransferHarms(old, zone),
+    ...findSigningHarms(old, zone, served),
+  ]);
+  return [...endedZones(removed), ...hiding, ...ofSettings];
+}
+
+/** New settings that do not have the effect that their author expects. They take nothing away, so they are no harms. */
+export function idleSettings(
+  before: Pick<DesiredState, "zones">,
+  put: readonly Zone[],
+  served: ServedNames,
+): string[] {
+  return groupFindings(before, put, (old, zone) => {
+    // If transfers have worked so far, their refusal is a harm, which `reviewZones` reports.
+    const oldRules = old?.transfer.allowTransfer ?? [];
+    const rules = zone.transfer.allowTransfer;
+    const hadTransfers = oldRules.length > 0 && !refusesTransfers(old!);
+    const hasNewRules = rules.length > 0 && !sameValue(oldRules, rules);
+    const isRefused = refusesTransfers(zone) && !hadTransfers && hasNewRules;
+
+    const dropsSigning = old !== undefined && isToBeSigned(old) && zone.dnssec === undefined;
+    return [
+      ...(isRefused ? [SECONDARIES_REFUSED] : []),
+      ...findUnservedSecondaries(old, zone),
+      ...(dropsSigning && served.isSigned(zone.apex) ? [STAYS_SIGNED] : []),
+    ];
+  });
+}
+
+/** One line for each text that `find` returns, with the zones that it was found for. */
+function groupFindings(
+  before: Pick<DesiredState, "zones">,
+  zones: readonly Zone[],
+  find: (old: Zone | undefined, zone: Zone) => readonly string[],
+): string[] {
+  const apexesByText = new Map<string, string[]>();
+  for (const zone of zones) {
+    for (const text of find(zoneAt(before, zone.apex), zone)) {
+      if (!apexesByText.has(text)) apexesByText.set(text, []);
+      apexesByText.get(text)!.push(zone.apex);
+    }
+  }
+  return [...apexesByText].map(([text, apexes]) => `${listText(apexes, NAMED_MAX)}: ${text}`);
+}
+
+/** Warnings for a new zone whose parent is on this server. They are no harms: the parent may be changed next. */
+export function trustWarnings(
+  { apex, dnssec }: Zone,
+  hasKeys: boolean,
+  served: ServedNames,
+): string[] {
+  const types = served.inSignedParent(apex);
+  if (types === null) return [];
+  if (!types.includes(Type.NS))
+    return [`${apex}: validators reject it until its signed parent has a delegation`];
+
+  const policy = typeof dnssec === "object" ? dnssec : null;
+  if (!types.includes(Type.DS) || hasKeys || policy?.awaitsImport) return [];
+  const why = policy
+    ? "unless it gets the key of its parent's DS"
+    : "because it is not signed and its parent has a DS";
+  return [`${apex}: validators reject it, ${why}`];
+}
+
+/** For zones with other flattened records that keep their serial: an edit of steering in the files raises only that of a signed zone. */
+export function staleSecondaries(apexes: readonly string[]): string[] {
+  const harm = "secondaries keep the old records of steered names until the serial rises";
+  return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${harm}`];
+}
+
+export function endedZones(apexes: readonly string[]): string[] {
+  if (apexes.length === 0) return [];
+  const what = apexes.length === 1 ? "the zone is" : "these zones are";
+  return [`${listText(apexes, NAMED_MAX)}: ${what} no longer served`];
+}
+
+/** For catalogs that are removed, or become ordinary zones. `countMembers` returns undefined if the number is not known. */
+export function endedCatalogs(
+  before: Pick<DesiredState, "zones">,
+  { removed, put }: ListChanges<Zone>,
+  countMembers: (apex: string) => number | undefined,
+): string[] {
+  const ordinary = put.filter(({ transfer }) => !transfer.catalog).map(apexOf);
+  return [...removed, ...ordinary].flatMap((apex) => {
+    const members = zoneAt(before, apex)?.transfer.catalog ? countMembers(apex) : 0;
+    const harm = `${apex}: the zones of this catalog are no longer served`;
+    return members === 0 ? [] : `${harm}${members ? `: ${members}` : ""}`;
+  });
+}
+
+/** The names of its parent that a new zone hides. */
+function findNamesHiddenBy({ apex }: Zone, served: ServedNames): string[] {
+  const hidden = served.hiddenBy(apex);
+  return hidden === null ? [] : [hiddenText(apex, hidden)];
+}
+
+/** The newly steered names of a zone that one of its child zones hides. */
+function findHiddenSteering(
+  old: Zone | undefined,
+  { apex, steered }: Zone,
+  isZone: IsZone,
+): string[] {
+  const hidden = createHiddenNames(apex, isZone);
+  for (const [owner, was] of changedNames(old?.steered ?? [], steered))
+    if (was === undefined) hidden.addSteered(owner);
+  return hidden.harms();
+}
+
+export function hiddenText(
+  apex: string,
+  hidden: NonNullable<ReturnType<ServedNames["hiddenBy"]>>,
+): string {
+  const names = [...new Set(hidden.sets.map(({ owner }) => nameToText(owner)))].sort();
+  return `${listText(names, NAMED_MAX)}: hidden in ${hidden.parent} by the new zone ${apex}`;
+}
+
+/** A zone with steered names refuses all transfers by default, whatever `allowTransfer` says. */
+export const refusesTransfers = ({ steered, transfer }: Zone): boolean =>
+  steered.length > 0 && transfer.steered === "refuse";
+
+function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
+  if (old === undefined) return [];
+
+  const [before, after] = [old.transfer.allowQuery, zone.transfer.allowQuery];
+  if (after === undefined) return before === undefined ? [] : [BECOMES_PUBLIC];
+  if (before === undefined) return [BECOMES_PRIVATE];
+
+  const lost = listUncovered(before, after);
+  if (lost.length === 0) return [];
+  return [`queries are no longer allowed from ${listText(lost.map(ruleText), NAMED_MAX)}`];
+}
+
+/** A secondary asks for the SOA before each transfer. */
+function findUnservedSecondaries(old: Zone | undefined, { transfer }: Zone): string[] {
+  const { allowQuery, allowTransfer } = transfer;
+  const isUnchanged =
+    sameValue(old?.transfer.allowQuery, allowQuery) &&
+    sameValue(old?.transfer.allowTransfer, allowTransfer);
+  if (allowQuery === undefined || isUnchanged) return [];
+
+  const refused = listUncovered(allowTransfer, allowQuery).map(ruleText);
+  if (refused.length === 0) return [];
+  return [
+    `allowTransfer admits ${listText(refused, NAMED_MAX)}, but allowQuery refuses their queries for the SOA`,
+  ];
+}
+
+function findTransferHarms(old: Zone | undefined, zone: Zone): string[] {
+  if (old === undefined || old.transfer.allowTransfer.length === 0 || refusesTransfers(old))
+    return [];
+
+  const rules = zone.transfer.allowTransfer;
+  if (refusesTransfers(zone) && rules.length > 0) return [SECONDARIES_REFUSED];
+
+  const lost = listUncovered(old.transfer.allowTransfer, rules);
+  if (lost.length === 0) return [];
+  return [`transfers are no longer allowed to ${listText(lost.map(ruleText), NAMED_MAX)}`];
+}
+
+function ruleText({ prefix, key, certificate }: AccessRule): string {
+  const name = certificate === undefined ? "" : ` as ${certificate}`;
+  return `${prefix ?? "any address"}${key === null ? "" : ` with the key ${key}`}${name}`;
+}
+
+function findSigningHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
+  const policy = typeof zone.dnssec === "object" ? zone.dnssec : null;
+  const signsWithOwnKeys = replacesSignatures(zone) && !policy?.awaitsImport;
+  const hadNoPolicy = old !== undefined && typeof old.dnssec !== "object";
+  if (signsWithOwnKeys && hadNoPolicy)
+    return ["validators reject the new signatures until the parent has a DS for their key"];
+
+  const stopsReplacing =
+    old && replacesSignatures(old) && isSecondary(zone) && !replacesSignatures(zone);
+  const harms = stopsReplacing ? [KEEPS_KEYS] : [];
+  if (zone.dnssec === "off" && old?.dnssec !== "off")
+    harms.push("the parent is asked to remove the DS, and the zone then stops validating");
+  return harms.length > 0 && served.isSigned(zone.apex) ? harms : [];
+}
+
+/** The zones whose records after a change are neither in the table nor in a file. */
+export function unknownZones(
+  before: DesiredState,
+  { removed, put }: ListChanges<Zone>,
+): Set<string> {
+  const isKnown = (zone: Zone): boolean => {
+    const old = zoneAt(before, zone.apex);
+    return isPrimary(zone) || (old !== undefined && isSecondary(old) && isSecondary(zone));
+  };
+  return new Set([...removed, ...put.filter((zone) => !isKnown(zone)).map(({ apex }) => apex)]);
+}

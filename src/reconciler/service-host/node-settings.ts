@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes the options of section `node` that the kernels need into the shared settings.
+ *
+ * The main thread does this before the first reader starts, and the control thread whenever a
+ * configuration comes into force. Both use the same random secret, so cookies stay valid after a
+ * restart of the control thread.
+ *
+ * Invariants
+ *   N1  Secrets are read here and written only into the settings, never into a message.
+ *   N2  If a file with secrets cannot be read, the secrets in force stay.
+ */
+
+import { createHash, randomBytes } from "node:crypto";
+import { reasonOf } from "../../base/common/reason.ts";
+import { createFilter, type SortedList } from "../../base/common/sorted-list.ts";
+import { COOKIE_SECRET_SIZE, IDENTITY_SIZE_MAX } from "../../base/layout/limits.ts";
+import {
+  identityMarks,
+  limitModes,
+  requestActions,
+  settingsFlags,
+} from "../../base/layout/settings.ts";
+import { version } from "../../base/system/version.ts";
+import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
+import {
+  type LimitValues,
+  type SettingsValues,
+  settingsOff,
+  writeSettings,
+} from "../../runtime/dataplane/settings.ts";
+import type { OtlpSettings } from "../../runtime/telemetry/otlp.ts";
+import type { EdnsConfig, NodeConfig } from "../../state/config/node.ts";
+import { apexOf } from "../../steering/resource/changes.ts";
+import type { Zone } from "../../steering/resource/types.ts";
+import { cookieSecrets } from "../reload/keyring.ts";
+
+export interface NodeSettings {
+  /**
+   * Puts a configuration in force; gives what is to be said of it, or null. Zones of any kind may be
+   * among its `zones` as long as nobody has looked.
+   */
+  apply(node: Pick<NodeConfig, "edns" | "limits">, zones?: ZoneKinds): string | null;
+}
+
+/** Which zones there are whose queries the table alone cannot answer. */
+export interface ZoneKinds {
+  readonly secondary: boolean;
+  readonly forwarded: boolean;
+}
+
+/** For one configuration after the other. */
+export function createZoneKinds(): (zones: SortedList<Zone>) => ZoneKinds {
+  const secondary = createFilter<Zone>(apexOf, ({ transfer }) => transfer.primaries.length > 0);
+  const forwarded = createFilter<Zone>(apexOf, ({ forward }) => forward !== undefined);
+  return (zones) => ({
+    secondary: secondary(zones).size > 0,
+    forwarded: forwarded(zones).size > 0,
+  });
+}
+
+/** A secret for a process whose configuration names none. */
+export function chanceSecret(): Uint8Array {
+  return new Uint8Array(randomBytes(COOKIE_SECRET_SIZE));
+}
+
+/** The writer of `words`; `chance` is the secret while none is configured. */
+export function createNodeSettings(words: Int32Array, chance: Uint8Array): NodeSettings {
+  let inForce: readonly Uint8Array[] = [chance];
+  const keys = keysOf(chance);
+  return {
+    apply(node, zones = { secondary: true, forwarded: true }) {
+      let refusal: string | null = null;
+      try {
+        inForce = secretsOf(node.edns.cookies, chance);
+      } catch (error) {
+        refusal = `the cookie secrets are unchanged: ${reasonOf(error)}`;
+      }
+      const secrets = node.edns.cookies.enabled ? inForce : [];
+      writeSettings(words, settingsOf(node, zones, secrets, keys));
+      return refusal;
+    },
+  };
+}
+
+function secretsOf(cookies: EdnsConfig["cookies"], chance: Uint8Array): readonly Uint8Array[] {
+  const { secrets, secretFile } = cookies;
+  if (secrets.length > 0) return secrets.map(octetsOf);
+  return secretFile === "" ? [chance] : cookieSecrets(cookies).map(octetsOf);
+}
+
+const octetsOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "hex"));
+
+/** The settings of a configuration. */
+function settingsOf(
+  { edns, limits }: Pick<NodeConfig, "edns" | "limits">,
+  zones: ZoneKinds,
+  cookieSecrets: readonly Uint8Array[],
+  keys: readonly [number, number],
+): SettingsValues {
+  const { DEMAND_COOKIE, EXTENDED_ERRORS, SLOW_EXPIRE, FORWARD } = settingsFlags;
+  const agent = edns.reportAgent === "" ? null : nameFromText(edns.reportAgent);
+  return {
+    ...settingsOff,
+    flags:
+      (edns.cookies.demand ? DEMAND_COOKIE : 0) |
+      (edns.extendedErrors ? EXTENDED_ERRORS : 0) |
+      (zones.secondary ? SLOW_EXPIRE : 0) |
+      (zones.forwarded ? FORWARD : 0),
+    keepaliveUnits: limits.tcpIdleSecs * 10,
+    cookieSecrets,
+    nsid: identityOf(edns.nsid),
+    serverId: identityOf(edns.serverId),
+    version: identityOf(edns.version),
+    ...(agent === null ? {} : { agent: lowerName(agent) }),
+    limits: limitsOf(edns.rateLimit, keys),
+  };
+}
+
+const MODES = { off: limitModes.OFF, "dry-run": limitModes.DRY, on: limitModes.ON } as const;
+const ACTIONS = {
+  truncate: requestActions.TRUNCATE,
+  refuse: requestActions.REFUSE,
+  servfail: requestActions.SERVFAIL,
+} as const;
+
+function limitsOf(
+  { mode, requestMode, requestAction, streamMode, ...rest }: EdnsConfig["rateLimit"],
+  keys: readonly [number, number],
+): LimitValues {
+  return {
+    ...rest,
+    keys,
+    answerMode: MODES[mode],
+    requestMode: MODES[requestMode],
+    streamMode: MODES[streamMode],
+    requestAction: ACTIONS[requestAction],
+  };
+}
+
+/** Keys of the rate limiter's hash: from the chance of the process, so that a reload keeps them. */
+function keysOf(chance: Uint8Array): readonly [number, number] {
+  const digest = createHash("sha256").update("rate limits").update(chance).digest();
+  return [digest.readUInt32LE(0), digest.readUInt32LE(4)];
+}
+
+/** Places in an identity, which each kernel fills in for itself; text has no such octets of its own. */
+const MARKS = {
+  "{worker}": String.fromCharCode(identityMarks.WORKER),
+  "{revision}": String.fromCharCode(identityMarks.REVISION),
+} as const;
+
+/** A host name may be longer than what one is configured to be. */
+function identityOf(text: string): Uint8Array {
+  const marked = text.replace(
+    /\{(worker|revision)\}/g,
+    (place) => MARKS[place as keyof typeof MARKS],
+  );
+  return new TextEncoder().encode(marked).slice(0, IDENTITY_SIZE_MAX);
+}
+
+export function otlpOf({
+  otlp = null,
+  name,
+  logLevel,
+}: Pick<NodeConfig, "otlp" | "name" | "logLevel">): OtlpSettings | null {
+  return otlp && { ...otlp, logLevel, source: { instance: name, version } };
+}

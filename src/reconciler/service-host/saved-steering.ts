@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The steering rules of the saved table, so that its plans follow health before anything is read or
+ * compiled (saved-table-follows of src/steering/planning/core.ts).
+ *
+ * The table contains the numbers of policies and endpoints, but not their rules. These are saved in a
+ * file beside it. Without that file they are looked for in the present and the last good configuration.
+ */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { serialize } from "node:v8";
+import { reasonOf } from "../../base/common/reason.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { version } from "../../base/system/version.ts";
+import { adoptPlans, type Publisher } from "../../runtime/dataplane/publisher.ts";
+import { type BuiltSteering, buildSteering } from "../../serving/table/build/build-steering.ts";
+import { equalDigests } from "../../serving/table/digest.ts";
+import { regionsOf } from "../../serving/table/map-regions.ts";
+import type { TableImage } from "../../serving/table/table-image.ts";
+import {
+  decodeValueFile,
+  encodeValueFile,
+  type ReportUnreadable,
+} from "../../state/files/value-file.ts";
+import { writeSynced } from "../../state/files/write-file.ts";
+import type { Region } from "../../steering/geo/types.ts";
+import { VERDICT_UNPROBED } from "../../steering/health/verdict.ts";
+import { createSteeringCore } from "../../steering/planning/core.ts";
+import { planAll } from "../../steering/planning/plan.ts";
+import { plansOf } from "../../steering/planning/plan-contents.ts";
+import {
+  RULE_PARTS,
+  type SavedSteering,
+  type SteeringCore,
+  served,
+  steeringRules,
+} from "../../steering/planning/state.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import { indexEndpoints } from "../../steering/rules/endpoints.ts";
+import { readLastGood } from "../reload/last-good.ts";
+
+const RULES_NAME = "steering.last";
+
+interface SavedRules extends DesiredState {
+  /** Releases before 0.4.0 wrote the file only in some cases, so theirs may be outdated. */
+  readonly isOfLastTable?: true;
+  /** The version that wrote them; missing before 0.5.0. */
+  readonly release?: string;
+}
+
+/** The rules that were saved with the table, if there are any. */
+export function savedRules(stateFolder: string, report?: ReportUnreadable): readonly SavedRules[] {
+  return readRules(stateFolder, report).filter(({ isOfLastTable }) => isOfLastTable);
+}
+
+function readRules(stateFolder: string, report?: ReportUnreadable): readonly SavedRules[] {
+  const file = join(stateFolder, RULES_NAME);
+  // A table without policies has no such file.
+  if (!existsSync(file)) return [];
+
+  try {
+    return [decodeValueFile(readFileSync(file)) as SavedRules];
+  } catch (error) {
+    report?.(`the saved steering in ${file} cannot be read: ${reasonOf(error)}`);
+    return [];
+  }
+}
+
+/**
+ * Configurations that the table may have been made from. To be called before the one that is wanted is
+ * applied: it replaces the last good one.
+ */
+export function* statesOf(
+  wanted: DesiredState,
+  stateFolder: string,
+  configFile: string,
+): Iterable<DesiredState> {
+  yield wanted;
+  const lastGood = readLastGood(stateFolder, configFile);
+  if (lastGood !== null) yield lastGood.state;
+  yield* readRules(stateFolder);
+}
+
+export interface RulesKeeper {
+  /** The rules in force may be others than those of the file. */
+  isOutdated(): boolean;
+  /** To be called when a save of the table begins. Takes its rules, and gives the function that writes them. */
+  take(): () => Promise<void>;
+}
+
+export function createRulesKeeper(core: () => SteeringCore, stateFolder: string): RulesKeeper {
+  let kept: DesiredState | null = null;
+  const differs = (state: DesiredState): boolean =>
+    state.policies.length > 0 && RULE_PARTS.some((part) => state[part] !== kept?.[part]);
+  return {
+    isOutdated: () => kept !== null && differs(served(core()).desired),
+    take() {
+      const state = served(core()).desired;
+      return async () => {
+        if (!differs(state)) return;
+        const rules: SavedRules = {
+          ...steeringRules(state),
+          isOfLastTable: true,
+          release: version,
+        };
+        const octets = Buffer.concat(encodeValueFile(serialize(rules)));
+        await writeSynced(join(stateFolder, RULES_NAME), octets);
+        kept = state;
+      };
+    },
+  };
+}
+
+/** Lets the rows of the table be planned by the first of `states` that fits; null if none does. */
+export function adoptSteering(
+  publisher: Publisher,
+  states: Iterable<DesiredState>,
+): SavedSteering | null {
+  const found = findSteering(publisher.image, states);
+  if (found === null) return null;
+  const { built, state, regions } = found;
+  // Only the shape of the plans is needed, which does not depend on health.
+  const core = createSteeringCore();
+  const endpoints = indexEndpoints(state);
+  const verdicts = endpoints.endpoints.map(() => VERDICT_UNPROBED);
+  const shape = planAll(
+    core,
+    0,
+    { ...core, desired: state, endpoints, verdicts },
+    (map) => regions.get(map)!,
+  );
+  return adoptPlans(publisher, plansOf(shape), built) ? { state, regions } : null;
+}
+
+/** The first of `states` that gives the steering of the table; null if none does. */
+export function findSteering(
+  { maps, steering, views }: TableImage,
+  states: Iterable<DesiredState>,
+): (SavedSteering & { readonly built: BuiltSteering }) | null {
+  if (steering === null) return null;
+  for (const state of states) {
+    const built = buildSteering(state, maps, sha256).value;
+    if (built === null || !equalDigests(built.digest, 0, steering.digest, 0)) continue;
+    const regions = new Map<string, readonly Region[]>();
+    for (const { id, ref } of maps) {
+      const list = regionsOf(views, ref);
+      if (list === null) return null;
+      // The table does not say how distances are measured.
+      const isRouted = state.maps.find((map) => map.id === id)?.isRouted;
+      regions.set(id, isRouted ? list.map((region) => ({ ...region, isRouted })) : list);
+    }
+    return { state, regions, built };
+  }
+  return null;
+}

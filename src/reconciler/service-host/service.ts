@@ -1,0 +1,307 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The interface between the control thread and its services. The thread creates the services of the
+ * registry (src/features/index.ts) in order, and calls each hook on all of them in that order.
+ *
+ * A service implements the hooks that it needs (`Service`), and uses the thread through `Host`:
+ *
+ *   export const service = defineService("example", (host) => ({
+ *     warnings: () => (host.unsaved() === null ? [] : ["the state folder cannot be written"]),
+ *   }));
+ *
+ * A service is created before the first table, so its file imports no large library.
+ */
+
+import type { Memory } from "../../runtime/dataplane/memory.ts";
+import type { ServiceKey } from "../../runtime/http/view.ts";
+import type { Log } from "../../runtime/telemetry/log.ts";
+import type { Family } from "../../runtime/telemetry/metrics.ts";
+import type { Transition, TransitionRing } from "../../runtime/telemetry/transitions.ts";
+import type {
+  ControlCommand,
+  ControlData,
+  ControlReport,
+  LastGood,
+} from "../../runtime/threads/messages.ts";
+import type {
+  HistoryPoints,
+  ReloadResult,
+  Status,
+  ZoneStatus,
+} from "../../state/documents/documents.ts";
+import type { SurveyPart, SurveyQuestion } from "../../state/documents/survey.ts";
+import { type Symptoms, warned } from "../../state/documents/symptom.ts";
+import type { ServerReport } from "../../state/revision/served.ts";
+import type { Transaction } from "../../state/store/transaction.ts";
+import type { ProberReport } from "../../steering/health/types.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import type { Catalogs } from "../desired/catalogs.ts";
+import type { Composer } from "../desired/compose.ts";
+import type { Joining } from "../desired/joining.ts";
+import type { ControlStore, StoreUser } from "../desired/store.ts";
+import type { StoredZones } from "../desired/stored-zones.ts";
+import type { ControlTransfer, TransferNotice } from "../desired/transfer.ts";
+import type { Loop } from "../jobs/loop.ts";
+import type { EditReview } from "../live-review/edits.ts";
+import type { RolloutReview } from "../live-review/rollout.ts";
+import type { Configuration } from "../reload/configuration.ts";
+import type { Explainer } from "./explainer.ts";
+
+/** A revision of a cluster that is about to be applied, without the changes of the store. */
+export interface NextRevision {
+  readonly state: DesiredState;
+  /** Its sections as they are written. */
+  readonly raw: Readonly<Record<string, unknown>>;
+}
+
+/** What a revision would do to changes that were made at run time, as lines for people. */
+export interface RevisionEffects {
+  /** Changes that the files of the revision override. */
+  readonly overridden: readonly string[];
+  /** Changes that stay in the store, but cannot be served with the revision. */
+  readonly broken: readonly string[];
+  /** Warnings never need `force`. */
+  readonly warnings?: readonly string[];
+  /** Steering before and after, with those changes. Missing if there are no such changes. */
+  readonly steering?: readonly [before: DesiredState, after: DesiredState] | undefined;
+}
+
+export type OtherRows = Pick<Transaction, "reads" | "writes">;
+
+/** Hooks for the life cycle of the control thread. */
+export interface Lifecycle {
+  /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
+  configured?(loaded: LastGood, state: DesiredState): void;
+  /** An operator has reloaded, and thereby confirms removals that were held back. */
+  confirmed?(): void;
+  /** Called four times a second, from when the API listens. */
+  tick?(): void;
+  /** The thread begins to stop. The core still takes events, and the API still takes requests. */
+  stopping?(): void;
+  /** The API is closed: ends threads and timers, and saves. */
+  close?(): void | Promise<void>;
+}
+
+/** Hooks for the messages of other threads. */
+export interface Listener {
+  /** A message of the main thread. */
+  onCommand?(command: ControlCommand): void;
+  /** A report of the prober, or a load that was pushed. The core may have it already. */
+  onProbes?(report: ProberReport): void;
+  /** A report of the transfer thread; the core gets it afterwards. */
+  onTransfer?(report: TransferNotice): void;
+  onTransition?(transition: Transition): void;
+}
+
+/** Hooks that add to the status, metrics and reports of the server. They must not change anything. */
+export interface Reporter {
+  metrics?(): readonly Family[];
+  /** For `/readyz` and the status: problems that are no reason to take the server out of service. */
+  warnings?(): readonly string[];
+  /** For the list of troubles, every few seconds: the problems of `warnings`, and any others. */
+  symptoms?(): Symptoms | Promise<Symptoms>;
+  /** The service's fields of the status document. */
+  statusPart?(): Partial<Status>;
+  /** The service's fields of the status of a zone. */
+  zonePart?(apex: string): Partial<ZoneStatus>;
+  /** The service's problem with a zone. A search asks this for every zone, so it must be quick. */
+  zoneTrouble?(apex: string): ZoneTrouble | null;
+  /** For the review, by target: the apexes of the zones that have an ALIAS with it. */
+  aliasTargets?(): ReadonlyMap<string, ReadonlySet<string>>;
+  /** The service's fields of the report that this server sends to its cluster, for `azimuth fleet`. */
+  reportPart?(): Partial<ServerReport>;
+  /** The answer of this server to a survey; null if the topic is not that of this service. */
+  surveyPart?(question: SurveyQuestion): SurveyPart | Promise<SurveyPart> | null;
+}
+
+/** Hooks of a service that keeps rows in the store. */
+export interface RowOwner extends StoreUser {
+  /** For the preview of `apply` and `rollback`, if they change the configuration. Changes nothing. */
+  previewRevision?(next: NextRevision): RevisionEffects | Promise<RevisionEffects>;
+  /** The reads and writes to add to the transaction that deletes a zone. */
+  rowsOfDeletion?(apex: string): Promise<OtherRows>;
+}
+
+/** A service has the roles that it needs; all hooks are optional. Its routes call its other methods. */
+export interface Service extends Lifecycle, Listener, Reporter, RowOwner {}
+
+/** Threads that the control thread starts. */
+export interface ThreadEntries {
+  readonly compiler: URL;
+  readonly strategy: URL;
+  readonly database: URL;
+  readonly trial: URL;
+  readonly impact: URL;
+  readonly discovery: URL;
+}
+
+/** The thread that a service runs in. */
+export interface Thread {
+  /** The values at the start of the thread; `configuration` has later changes. */
+  readonly data: ControlData;
+  readonly entries: ThreadEntries;
+  readonly stateFolder: string;
+  readonly log: Log;
+  readonly services: Services;
+  /** Sends a message to the main thread. */
+  readonly post: (report: ControlReport) => void;
+  /** Milliseconds of the monotonic clock, which the loop uses. */
+  readonly now: () => number;
+  /** A time of that clock in ISO 8601. */
+  readonly timeText: (instant: number) => string;
+}
+
+/** The sources of the desired state: files, store, catalogs and transfers. */
+export interface Sources {
+  readonly configuration: Configuration;
+  readonly composer: Composer;
+  readonly catalogs: Catalogs;
+  readonly storedZones: StoredZones;
+  readonly store: ControlStore;
+  readonly joining: Joining;
+  readonly transfer: ControlTransfer;
+  readonly review: EditReview;
+  readonly rollout: RolloutReview;
+  /** Reads all files again; resolves when they are in force or refused. */
+  readonly reloadFiles: () => Promise<ReloadResult>;
+  /** The same for an operator, who thereby confirms that catalogs remove most zones. */
+  readonly reload: () => Promise<ReloadResult>;
+}
+
+/** The served state and its history. */
+export interface Results {
+  readonly memory: Memory;
+  readonly loop: Loop;
+  readonly transitions: TransitionRing;
+  /** Query rates and answer times of the last run; saved in one file with its transitions. */
+  readonly earlierPoints: HistoryPoints | null;
+  /** Created at its first use, since it has a kernel of its own. */
+  readonly explainer: () => Explainer;
+  /** Why the state folder cannot be written; null if it can. */
+  readonly unsaved: () => string | null;
+  /** Has the table saved without the usual pause. */
+  readonly hurrySave: () => void;
+  /** Passes a report to the services and to the core. */
+  readonly reportProbes: (report: ProberReport) => void;
+}
+
+/** The parts of the control thread that a service may use. */
+export interface Host extends Thread, Sources, Results {}
+
+export interface ServiceDefinition<S extends Service = Service> extends ServiceKey<S> {
+  readonly create: (host: Host) => S;
+}
+
+export interface ZoneTrouble {
+  /** `error`: clients get no answer, or will soon. */
+  readonly severity: "error" | "warning";
+  readonly text: string;
+}
+
+/** For `export const service` in the `service.ts` of a feature. `name` is that of its folder. */
+export function defineService<S extends Service>(
+  name: string,
+  create: (host: Host) => S,
+): ServiceDefinition<S> {
+  return { name, create };
+}
+
+/** All services as one: each hook calls that of every service. */
+export interface Services extends Required<Omit<Service, "symptoms">> {
+  /** One list for each service. A service without this hook contributes its warnings. */
+  symptoms(): Promise<readonly Symptoms[]>;
+  /** Creates the services. Hooks reach none of them until all exist. */
+  open(definitions: readonly ServiceDefinition[], host: Host): void;
+  /** During its creation a service can get only those before it in the list. */
+  get<S>(service: ServiceKey<S>): S;
+  close(): Promise<void>;
+}
+
+export function createServices(): Services {
+  const byName = new Map<string, Service>();
+  let all: readonly Service[] = [];
+  // Kept apart, because a search calls `zoneTrouble` for every zone.
+  let zoneJudges = all;
+  const each = (call: (service: Service) => void): void => all.forEach(call);
+
+  return {
+    open(definitions, host) {
+      for (const { name, create } of definitions) {
+        if (byName.has(name)) throw new Error(`two services have the name ${name}`);
+        byName.set(name, create(host));
+      }
+      all = [...byName.values()];
+      zoneJudges = all.filter(({ zoneTrouble }) => zoneTrouble !== undefined);
+    },
+    get<S>(key: ServiceKey<S>): S {
+      const found = byName.get(key.name);
+      if (found === undefined) throw new Error(`the service ${key.name} does not exist yet`);
+      return found as S;
+    },
+
+    configured: (loaded, state) => each((service) => service.configured?.(loaded, state)),
+    confirmed: () => each((service) => service.confirmed?.()),
+    tick: () => each((service) => service.tick?.()),
+    onCommand: (command) => each((service) => service.onCommand?.(command)),
+    onProbes: (report) => each((service) => service.onProbes?.(report)),
+    onTransfer: (report) => each((service) => service.onTransfer?.(report)),
+    onStore: (changes) => each((service) => service.onStore?.(changes)),
+    storeLags: () => all.flatMap((service) => service.storeLags?.() ?? []),
+    onTransition: (transition) => each((service) => service.onTransition?.(transition)),
+
+    metrics: () => all.flatMap((service) => service.metrics?.() ?? []),
+    warnings: () => all.flatMap((service) => service.warnings?.() ?? []),
+    symptoms: () =>
+      Promise.all(
+        all.map(
+          async (service) => service.symptoms?.() ?? warned("other", service.warnings?.() ?? []),
+        ),
+      ),
+    statusPart: () => Object.assign({}, ...all.map((service) => service.statusPart?.())),
+    zonePart: (apex) => Object.assign({}, ...all.map((service) => service.zonePart?.(apex))),
+    zoneTrouble(apex) {
+      let worst: ZoneTrouble | null = null;
+      for (const service of zoneJudges) {
+        worst = service.zoneTrouble!(apex) ?? worst;
+        if (worst?.severity === "error") break;
+      }
+      return worst;
+    },
+    aliasTargets: () => all.find((service) => service.aliasTargets)?.aliasTargets?.() ?? new Map(),
+    surveyPart(question) {
+      for (const service of all) {
+        const part = service.surveyPart?.(question) ?? null;
+        if (part !== null) return part;
+      }
+      return null;
+    },
+    reportPart() {
+      const parts = all.map((service) => service.reportPart?.());
+      return Object.assign({}, ...parts, {
+        warnings: parts.flatMap((part) => part?.warnings ?? []),
+      });
+    },
+
+    async previewRevision(next) {
+      const effects = await Promise.all(all.map((service) => service.previewRevision?.(next)));
+      return {
+        overridden: effects.flatMap((effect) => effect?.overridden ?? []),
+        broken: effects.flatMap((effect) => effect?.broken ?? []),
+        warnings: effects.flatMap((effect) => effect?.warnings ?? []),
+        steering: effects.find((effect) => effect?.steering)?.steering,
+      };
+    },
+    async rowsOfDeletion(apex) {
+      const parts = await Promise.all(all.map((service) => service.rowsOfDeletion?.(apex)));
+      return {
+        reads: parts.flatMap((part) => part?.reads ?? []),
+        writes: parts.flatMap((part) => part?.writes ?? []),
+      };
+    },
+
+    stopping: () => each((service) => service.stopping?.()),
+    async close() {
+      await Promise.all(all.map((service) => service.close?.()));
+    },
+  };
+}

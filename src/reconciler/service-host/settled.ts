@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Carries out `azimuth reload`: reads all files, waits until they are compiled and published, and reports the result.
+ *
+ * Errors of the configuration are those of this reload. Errors of zones, maps and the table are those that
+ * src/reconciler/core/serving.ts has when no work is left. They include edits that were made during the wait, because a
+ * job may have read a file after such an edit, and `ok` must mean that the files are served.
+ */
+
+import { setTimeout as pause } from "node:timers/promises";
+import { errorsOf, type Fault } from "../../base/common/faults.ts";
+import { listText } from "../../base/common/list-text.ts";
+import type { ReloadResult } from "../../state/documents/documents.ts";
+import { replacesSignatures } from "../../steering/resource/signing.ts";
+import { isCompiling } from "../core/publication.ts";
+import { errorsOfAll, isConfigurationInForce } from "../core/serving.ts";
+import { type CoreView, isAwaited, type ZoneRecord } from "../core/state.ts";
+import {
+  faultLine,
+  JOINING,
+  keylessLines,
+  ONLY_SAVED,
+  STILL_COMPILING,
+} from "../desired/unserved-text.ts";
+import type { Loop } from "../jobs/loop.ts";
+import { listUnraisedSerials } from "../jobs/unraised-serials.ts";
+import type { EditReview } from "../live-review/edits.ts";
+import type { ChangedFiles } from "../reload/changed-files.ts";
+import { type Configuration, NEEDS_RESTART, reloadAfterShortage } from "../reload/configuration.ts";
+import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
+
+/** How long an order may take before the reply says that it is still running. Milliseconds. */
+export const ORDER_WAIT_MS = 30_000;
+/** A store that cannot be written must not delay a reload for long. Milliseconds. */
+const MERGE_WAIT_MS = 2000;
+const POLL_MS = { min: 10, max: 500 };
+
+/** Polls `holds`; false if it is not true in time. With `ref: false` the wait keeps no stopped thread alive. */
+export async function waitUntil(
+  holds: () => boolean,
+  { ms = ORDER_WAIT_MS, ref = true } = {},
+): Promise<boolean> {
+  const begunAt = performance.now();
+  while (!holds()) {
+    const waitedMs = performance.now() - begunAt;
+    if (waitedMs >= ms) return false;
+    await pause(Math.min(POLL_MS.max, Math.max(POLL_MS.min, waitedMs / 50)), null, { ref });
+  }
+  return true;
+}
+
+interface Reloading {
+  readonly configuration: Pick<Configuration, "state" | "reload">;
+  readonly files: Pick<ChangedFiles, "check" | "isChecking">;
+  readonly loop: Pick<Loop, "core" | "serving" | "signing" | "overridden" | "rows">;
+  readonly review: Pick<EditReview, "beginReport">;
+}
+
+/** Reads all files again. The result is `ok` only if all of them are served. */
+export async function reloadAll({
+  configuration,
+  files,
+  loop,
+  review,
+}: Reloading): Promise<ReloadResult> {
+  const { state } = configuration;
+  const { core } = loop;
+  const finishReport = review.beginReport();
+
+  const members = hasLargeFolders(state.loaded) ? await changedMembers(state.loaded) : null;
+  const isGood =
+    configuration.reload(true, members) || (await reloadAfterShortage(configuration, true));
+  // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
+  const wasCompiling = isCompiling(core);
+  files.check();
+
+  if (!isGood) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
+  if (state.isHeld) return { ok: false, inForce: false, reasons: [JOINING] };
+  if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
+
+  // Another reload may replace these during the wait.
+  const { loaded, faults, credentialFaults, unapplied } = state;
+  const hasCluster = Boolean(loaded.node.cluster);
+  const isSettled = (): boolean => {
+    if (files.isChecking()) return false;
+    const awaited = loop.serving.awaited();
+    // In a cluster no signer makes keys before this reload has ended. The report of the revision waits for them.
+    return awaited === null || (awaited === "keys" && hasCluster);
+  };
+
+  let isDone = await waitUntil(isSettled);
+  if (isDone && wasCompiling) {
+    files.check();
+    isDone = await waitUntil(isSettled);
+  }
+
+  // Storing a merge reads the file again. After the reply, that could load half of a script's next edit.
+  const isMerged = (): boolean => loop.rows.unsettled.size + loop.rows.rebasing.size === 0;
+  if (isDone && loaded.node.watch === false && !hasCluster)
+    await waitUntil(() => isMerged() && isSettled(), { ms: MERGE_WAIT_MS });
+
+  const errors = errorsOf([...faults, ...credentialFaults, ...listErrorsOfFiles(core)]);
+  const keyless = hasCluster ? [] : keylessLines(loop.signing.keys);
+  const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...keyless, ...errors.map(faultLine)];
+
+  const warnings = [
+    ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
+    ...warnOfEmptySecondaries(core),
+    ...warnOfOldSignatures(core),
+    ...listUnraisedSerials(loop)
+      .slice(0, NAMED_MAX)
+      .map(({ apex, detail }) => `the secondaries of ${apex} miss an edit: ${detail}`),
+    ...(await finishReport(takeOverridden(loop))),
+    ...describeRevision(loaded.revision, faults),
+  ];
+  const inForce = isConfigurationInForce(core, loop.serving);
+  return {
+    ok: reasons.length === 0,
+    inForce,
+    reasons,
+    warnings,
+    ...(!isDone && { isPending: true }),
+  };
+}
+
+/** Leaves out what no edit of the files can repair: zones of the API, and secondaries that wait for a transfer. */
+function listErrorsOfFiles(core: CoreView): Fault[] {
+  return errorsOfAll(
+    core,
+    (record) =>
+      !record.zone.isFromApi && !awaitsFirstTransfer(core, record) && !hasOldSignatures(record),
+  );
+}
+
+function awaitsFirstTransfer(core: CoreView, { zone, faults, phase }: ZoneRecord): boolean {
+  return phase !== "expired" && faults.length > 0 && isAwaited(core, { apex: zone.apex, faults });
+}
+
+function warnOfEmptySecondaries(core: CoreView): string[] {
+  const { length } = [...core.zones.faulty.values()].filter(
+    (record) => !record.inForce && !record.zone.isFromApi && awaitsFirstTransfer(core, record),
+  );
+  return length === 0 ? [] : [`secondary zones that wait for their first transfer: ${length}`];
+}
+
+/** A warning names at most so many zones or changes. */
+const NAMED_MAX = 20;
+
+/** `replaceSignatures` takes effect with a transfer, and a reload waits for none. */
+function hasOldSignatures({ zone, faults }: Pick<ZoneRecord, "zone" | "faults">): boolean {
+  const errors = errorsOf(faults);
+  return (
+    replacesSignatures(zone) &&
+    errors.length > 0 &&
+    errors.every(({ key }) => key === "DNSSEC_SOURCE_SIGNED")
+  );
+}
+
+function warnOfOldSignatures({ zones, signingFaults }: CoreView): string[] {
+  // A version that was served before its signing began has no faults of its own.
+  const served = [...signingFaults].flatMap(([apex, fault]) => {
+    const zone = zones.get(apex)?.zone;
+    return zone ? { zone, faults: [fault] } : [];
+  });
+
+  const found = [...zones.unsettled.values(), ...served].filter(hasOldSignatures);
+  const apexes = [...new Set(found.map(({ zone }) => zone.apex))];
+  const note = "the signatures of the primary are replaced after the next transfer";
+  return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${note}`];
+}
+
+function takeOverridden({ overridden }: Reloading["loop"]): string[] {
+  const all = [...overridden.values()].flat();
+  overridden.clear();
+  return all.length === 0
+    ? []
+    : [`The files override changes made at run time: ${listText(all, NAMED_MAX)}`];
+}
+
+/** In a cluster a reload does not load edited zones or steering, which an operator may not expect. */
+function describeRevision(revision: number | undefined, faults: readonly Fault[]): string[] {
+  if (revision === undefined) return [];
+  const differing = faults.find(({ key }) => key === "CONFIG_SHARED")?.place.file;
+  return [
+    `Zones and steering are those of revision ${revision}. To serve edits of them, run \`azimuth apply\`.`,
+    ...(differing === undefined ? [] : [`${differing} differs from that revision.`]),
+  ];
+}

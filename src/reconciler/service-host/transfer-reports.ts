@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the control thread does with the reports and questions of the transfer thread. */
+
+import { sameOctets } from "../../base/common/octets.ts";
+import type { ReceivedEdit } from "../../runtime/dataplane/transfer-link.ts";
+import { isSecondary } from "../../steering/resource/roles.ts";
+import { stampOf } from "../compile/zone.ts";
+import type { TransferHandlers, TransferNotice } from "../desired/transfer.ts";
+import type { Loop } from "../jobs/loop.ts";
+import type { Host } from "./service.ts";
+import { waitUntil } from "./settled.ts";
+
+/** A zone that takes longer to be compiled and published is transferred as a whole. */
+const SERVED_MS_MAX = 10_000;
+
+/** `targets` is called for each report, as they are made after the channel. */
+export function createTransferHandlers(
+  targets: () => Pick<Host, "loop" | "services" | "store">,
+  now: () => number,
+  onNeeded: () => void,
+): TransferHandlers {
+  return {
+    onReport(report) {
+      const { loop, services, store } = targets();
+      if (report.kind === "store-changed") return store.poll();
+      services.onTransfer(report);
+      feedReport(loop, report, now());
+    },
+    check(apex, text, value) {
+      const { loop } = targets();
+      const zone = loop.core.zones.get(apex)?.zone;
+      return zone === undefined ? null : loop.check(zone, text, value);
+    },
+    basisOf: (apex) => targets().loop.rows.basisOf(apex),
+    async isServed(apex) {
+      const { core, serving } = targets().loop;
+      const kind = () => serving.ofZone(apex).kind;
+      await waitUntil(() => kind() !== "pending", { ms: SERVED_MS_MAX, ref: false });
+      return kind() === "served" && core.zones.has(apex);
+    },
+    onNeeded,
+  };
+}
+
+function feedReport(loop: Loop, report: TransferNotice, now: number): void {
+  switch (report.kind) {
+    case "secondaries":
+      for (const apex of report.removed) loop.setUnsaved(apex, null);
+      for (const { apex, expired, confirmedAt } of report.list) {
+        // The report of the change itself may have been lost in a restart of either thread.
+        const isKnown = expired || confirmedAt !== null;
+        if (isKnown) loop.feed({ kind: "zone-expired", now, apex, expired });
+      }
+      break;
+    case "zone-written":
+      loop.setUnsaved(report.apex, report.unsaved ?? null);
+      if (report.edit !== undefined && takeEdit(loop, report.apex, report.edit)) break;
+      if (report.unsaved === undefined && isLoaded(loop, report.apex)) break;
+      loop.feed({ kind: "files-changed", now, zones: [report.apex], maps: [] });
+      break;
+    case "receiving-large":
+      loop.expectLarge();
+      break;
+    case "zone-expired":
+      loop.feed({ kind: "zone-expired", now, apex: report.apex, expired: report.expired });
+  }
+}
+
+/** The watcher may have noticed the new file before its report came. */
+function isLoaded({ core, filesRead }: Loop, apex: string): boolean {
+  const [read] = filesRead.zones.get(apex) ?? [];
+  if (read === undefined || read.stamp === "") return false;
+  const record = core.zones.get(apex);
+  return record?.phase === "loaded" && !record.compiling && read.stamp === stampOf(read.file);
+}
+
+/** False if the zone is not the one that was edited, or something else is being done to it. */
+function takeEdit(loop: Loop, apex: string, { before, built }: ReceivedEdit): boolean {
+  const record = loop.core.zones.get(apex);
+  if (record === undefined || loop.serving.ofZone(apex).kind !== "served") return false;
+  const inForce = isSecondary(record.zone) && !record.zone.strict ? loop.inForce(apex) : null;
+  if (inForce === null) return false;
+  const { header, policies } = inForce;
+  if (!sameOctets(header.shardDigests, before.shardDigests)) return false;
+  if (!sameOctets(header.denialDigests, before.denialDigests)) return false;
+  loop.put(apex, { ...built, policies });
+  return true;
+}

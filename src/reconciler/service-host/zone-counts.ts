@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The states of zones as the status, the metrics and the list of zones show them. */
+
+import { phaseOf } from "../core/serving.ts";
+import type { Loop } from "../jobs/loop.ts";
+
+/**
+ * Zones with data in the table, and those that are configured and have none there. `saved`: those
+ * whose files have not been read since the start.
+ */
+export function zoneCounts(loop: Loop) {
+  const { size, unsettled } = loop.core.zones;
+  let served = size - unsettled.size;
+  let stale = 0;
+  let failed = 0;
+  let saved = 0;
+  const isHeld = !loop.core.hasStarted && loop.core.zones.compiling.size > 0;
+  for (const zone of unsettled.values()) {
+    const phase = phaseOf(loop.core, zone);
+    if (zone.inForce) served += 1;
+    if (phase === "failed" || phase === "expired") failed += 1;
+    if (phase === "stale") stale += 1;
+    if (zone.inForce && (phase === "loading" || (isHeld && zone.isWithSteering))) saved += 1;
+  }
+  return { served, failed, stale, saved };
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The part of `/readyz` that concerns zones. src/reconciler/core/serving.ts decides; this file gives it the facts of the
+ * table, the cluster and the clock, remembers how the start went, and puts the result into words.
+ */
+
+import type { Memory } from "../../runtime/dataplane/memory.ts";
+import { hasData } from "../../serving/table/find-zone.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { allHeaders, type TableImage } from "../../serving/table/table-image.ts";
+import { SOURCES_MS_MAX } from "../core/publication.ts";
+import type { FirstTransfers, Readiness, ServingView } from "../core/serving.ts";
+import { NO_REVISION } from "../desired/unserved-text.ts";
+import type { ReceivedZones } from "../jobs/received-zones.ts";
+import type { Signing } from "../jobs/signing.ts";
+
+interface ZoneReadinessInput {
+  readonly memory: Pick<Memory, "control">;
+  readonly loop: {
+    readonly serving: Pick<ServingView, "judgeReadiness">;
+    readonly publisher: { readonly image: TableImage };
+    readonly received?: Pick<ReceivedZones, "any" | "has" | "isSigned" | "isUnsigned">;
+    readonly signing?: Pick<Signing, "factsOf">;
+  };
+  readonly isConfigured: () => boolean;
+  readonly awaitsRevision: () => boolean;
+  /** The store is lost or damaged, and the cluster will send it. */
+  readonly awaitsStore: () => boolean;
+  /** It has a revision, but the zones and records of the API are still on their way. */
+  readonly awaitsFirstRows?: () => boolean;
+  /** Not given: it does not wait for secondary zones. */
+  readonly transfers?: FirstTransfers | undefined;
+  /** Milliseconds of a monotonic clock. */
+  readonly now: () => number;
+}
+
+/** Longer than the 30 seconds after which a transfer from a silent primary fails. Milliseconds. */
+export const TRANSFERS_MS_MAX = 45_000;
+
+const REASONS: Record<Readiness["kind"], (count: number) => string | null> = {
+  "no-revision": () => NO_REVISION,
+  "awaits-store": (count) => `zones that wait for the store of the cluster: ${count}`,
+  "awaits-signatures": (count) => `zones that wait for their signatures: ${count}`,
+  "awaits-keys": (count) => `zones that wait for their keys: ${count}`,
+  "awaits-publication": (count) => `zones that wait for their first publication: ${count}`,
+  "awaits-rows": () => "the zones and records of the cluster's store are not served yet",
+  "none-loaded": (count) => `none of the ${count} zones could be loaded`,
+  "all-expired": () => "the signatures of all zones have expired",
+  "awaits-lookups": (count) => `pools that wait for their first lookups: ${count}`,
+  "awaits-transfers": (count) => `zones that wait for their first transfer: ${count}`,
+  "no-zones": () => null,
+  serving: () => null,
+};
+
+/** The function returns why the server is not ready, or null. */
+export function createZoneReadiness(input: ZoneReadinessInput): () => string | null {
+  let isStarting = true;
+  let hasAwaitedStore = input.awaitsStore();
+  const isFirstTable = currentRoot(input.memory.control) === 0;
+  // A table that serves already gets no better by waiting for lookups.
+  let lookupsBy = isFirstTable ? null : Number.NEGATIVE_INFINITY;
+  // A server that has served zones before was in service without the missing ones, and so may the others be.
+  const hadZones = !isFirstTable && input.loop.publisher.image.zoneCount > 0;
+  let transfersBy = hadZones ? Number.NEGATIVE_INFINITY : null;
+
+  const hasExpired = (apex: string): boolean => {
+    const windows = input.loop.signing?.factsOf(apex)?.windows ?? [];
+    return windows.some(({ expiration }) => 1000 * expiration < Date.now());
+  };
+
+  return () => {
+    hasAwaitedStore ||= input.awaitsStore();
+    const { publisher, serving, received } = input.loop;
+    if (currentRoot(input.memory.control) === 0) return "no table is in force";
+
+    const mayAwaitTransfers = input.now() < (transfersBy ?? Number.POSITIVE_INFINITY);
+    const { kind, count = 0 } = serving.judgeReadiness({
+      isStarting,
+      isFirstTable,
+      savedTable: input.isConfigured() ? null : describeTable(publisher.image),
+      store: input.awaitsStore() ? "away" : hasAwaitedStore ? "back" : "kept",
+      received,
+      awaitsRevision: input.awaitsRevision(),
+      awaitsFirstRows: () => input.awaitsFirstRows?.() === true,
+      // A source that is down would keep all servers out of service.
+      mayAwaitLookups: input.now() < (lookupsBy ?? Number.POSITIVE_INFINITY),
+      transfers: mayAwaitTransfers ? (input.transfers ?? null) : null,
+      hasExpired,
+    });
+
+    if (kind === "awaits-lookups") lookupsBy ??= input.now() + SOURCES_MS_MAX;
+    if (kind === "awaits-transfers") transfersBy ??= input.now() + TRANSFERS_MS_MAX;
+    if (kind === "serving") isStarting = false;
+    return REASONS[kind](count);
+  };
+}
+
+function describeTable(image: TableImage) {
+  const hasZoneWithData = allHeaders(image).some((zone) => hasData(image.views, zone));
+  return { zoneCount: image.zoneCount, hasZoneWithData };
+}

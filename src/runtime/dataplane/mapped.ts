@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Memories shared with a BPF program in the operating system's kernel: the pages of BPF maps lie
+ * under the buffers of table, plans, control block, settings, rate limits and overload. Code that
+ * reads or writes these buffers does not notice.
+ *
+ * Why not a copy for the program: every word would have to be written twice, and the copy would
+ * need an order of its own. Instead the program is one more reader, and sees a publication at the
+ * same time as the others.
+ *
+ * Invariants
+ *   M1  A map allocates all its memory at once, used or not. So these memories are made only on
+ *       servers where the program is enabled.
+ *   M2  A map is put in place before anything is written to the buffer, because the previous
+ *       content of the pages is lost.
+ *
+ * The buffers are those of WebAssembly memories: they begin at a page boundary, never move, and can
+ * be passed to other threads.
+ */
+
+import { closeSync } from "node:fs";
+import { getSystemErrorName } from "node:util";
+import { SETTINGS_SIZE } from "../../base/layout/gen/settings.ts";
+import { LIMIT_MEMORY_WORDS } from "../../serving/answer/limit.ts";
+import { CONTROL_MEMORY_SIZE } from "../../serving/table/publish.ts";
+import type { SharedMemory } from "./memory.ts";
+import { type MemoryMaps } from "./memory.ts";
+import type { NativeAddon } from "./native.ts";
+import { OVERLOAD_MEMORY_SIZE } from "./overload.ts";
+
+/** The one part of WebAssembly that is wanted; its types are those of browsers. */
+const { Memory: PagedMemory } = (
+  globalThis as unknown as {
+    WebAssembly: {
+      Memory: new (size: {
+        initial: number;
+        maximum: number;
+        shared: true;
+      }) => { readonly buffer: SharedArrayBuffer };
+    };
+  }
+).WebAssembly;
+
+const MIB = 1024 * 1024;
+/** Octets of a page of WebAssembly. */
+const PAGE = 65_536;
+/** Of plan memory, as native/src/xdp_maps.hh has it: 419,430 rows. */
+const PLANS_MIB = 32;
+
+type Seen = Pick<SharedMemory, keyof MemoryMaps | "maps">;
+
+/** Makes the memories that a program sees, for createMemory; or says why it cannot. */
+export function createSeenMemory(addon: NativeAddon, tableMiB: number): Seen | string {
+  const sizes = {
+    table: tableMiB * MIB,
+    plans: PLANS_MIB * MIB,
+    control: CONTROL_MEMORY_SIZE,
+    settings: SETTINGS_SIZE,
+    limits: LIMIT_MEMORY_WORDS * 4,
+    overload: OVERLOAD_MEMORY_SIZE,
+  };
+  const buffers = new Map<string, SharedArrayBuffer>();
+  const maps = new Map<string, number>();
+  for (const [name, size] of Object.entries(sizes)) {
+    const pages = Math.ceil(size / PAGE);
+    const { buffer } = new PagedMemory({ initial: pages, maximum: pages, shared: true });
+    const map = addon.layMemory(new Uint8Array(buffer), `azimuth_${name}`, 0);
+    if (map < 0) {
+      for (const one of maps.values()) closeSync(one);
+      const code = getSystemErrorName(map);
+      const remedy =
+        code === "ENOMEM"
+          ? "lower node.limits.tableMiB"
+          : "allow the system call bpf, as docs/xdp.md shows";
+      return `cannot create a BPF map of ${pages * PAGE} bytes: ${code}; ${remedy}`;
+    }
+    buffers.set(name, buffer);
+    maps.set(name, map);
+  }
+  return {
+    ...(Object.fromEntries(buffers) as Record<keyof MemoryMaps, SharedArrayBuffer>),
+    maps: Object.fromEntries(maps) as unknown as MemoryMaps,
+  };
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Allocates the memories that threads share, and returns them as typed-array views. No other module
+ * depends on the kind of buffer behind them.
+ *
+ * Why SharedArrayBuffers of full size and not growable ones: the operating system commits pages only
+ * when they are written, so 1 GiB costs nothing until it is used, and the address never moves;
+ * views that track a growable buffer's length were measured to read 30 times slower
+ * (docs/internals/decisions/0001-fixed-table-memory.md).
+ */
+
+import { POLICY_TALLIES_AT } from "../../base/layout/gen/counters.ts";
+import { SETTINGS_SIZE } from "../../base/layout/gen/settings.ts";
+import { PLAN_ROWS_MAX, TABLE_SIZE_MAX, TALLIES_MAX } from "../../base/layout/limits.ts";
+import { LIMIT_MEMORY_WORDS } from "../../serving/answer/limit.ts";
+import { FORWARD_MEMORY_SIZE } from "../../serving/table/cache-entries.ts";
+import { PLAN_ROW_SIZE, PLAN_ROW_WORDS } from "../../serving/table/plans.ts";
+import { CONTROL_MEMORY_SIZE, initControl } from "../../serving/table/publish.ts";
+import { type TableViews, tableViews } from "../../serving/table/reader.ts";
+import { OVERLOAD_MEMORY_SIZE } from "./overload.ts";
+
+/** The shared buffers, as they travel to a thread in its workerData. */
+export interface SharedMemory {
+  readonly table: SharedArrayBuffer;
+  readonly plans: SharedArrayBuffer;
+  readonly control: SharedArrayBuffer;
+  readonly counters: SharedArrayBuffer;
+  readonly settings: SharedArrayBuffer;
+  /** Buckets of the rate limiter. */
+  readonly limits: SharedArrayBuffer;
+  /** The cache of forwarded zones. */
+  readonly forwarded: SharedArrayBuffer;
+  /** Regular resolvers, and samples of queries. */
+  readonly overload: SharedArrayBuffer;
+  /** Null unless some of them are seen by a program in the system's kernel (mapped.ts). */
+  readonly maps?: MemoryMaps | null;
+}
+
+/** The same as views. */
+export interface Memory {
+  readonly shared: SharedMemory;
+  readonly table: TableViews;
+  readonly plans: Int32Array;
+  readonly control: Int32Array;
+  readonly settings: Int32Array;
+  readonly limits: Int32Array;
+  readonly forwarded: TableViews;
+  readonly overload: Uint32Array;
+}
+
+/**
+ * Makes all memories; `tableMiB` is rounded to what Refs can reach. `seen` are those that were made
+ * for a program in the system's kernel.
+ */
+export function createMemory(tableMiB: number, seen: Partial<SharedMemory> = {}): Memory {
+  const size = Math.min(tableMiB * 1024 * 1024, TABLE_SIZE_MAX);
+  const memory = mapMemory({
+    table: seen.table ?? new SharedArrayBuffer(size - (size % 64)),
+    plans: seen.plans ?? new SharedArrayBuffer(PLAN_ROWS_MAX * PLAN_ROW_SIZE),
+    control: seen.control ?? new SharedArrayBuffer(CONTROL_MEMORY_SIZE),
+    counters: new SharedArrayBuffer(USUAL_READERS * READER_WORDS * 8),
+    settings: seen.settings ?? new SharedArrayBuffer(SETTINGS_SIZE),
+    limits: seen.limits ?? new SharedArrayBuffer(LIMIT_MEMORY_WORDS * 4),
+    forwarded: new SharedArrayBuffer(FORWARD_MEMORY_SIZE),
+    overload: seen.overload ?? new SharedArrayBuffer(OVERLOAD_MEMORY_SIZE),
+    maps: seen.maps ?? null,
+  });
+  initControl(memory.control);
+  return memory;
+}
+
+/** The counters of a reader take 8 MiB of address space, and Linux refuses to fork a process that has too much. */
+const USUAL_READERS = 16;
+
+/** With counters for so many readers. To be called before any of them counts. */
+export function withReaders(memory: Memory, readers: number): Memory {
+  if (readers <= countReaders(memory.shared)) return memory;
+  const counters = new SharedArrayBuffer(readers * READER_WORDS * 8);
+  return { ...memory, shared: { ...memory.shared, counters } };
+}
+
+/** Those that have counters. */
+export function countReaders({ counters }: SharedMemory): number {
+  return counters.byteLength / (READER_WORDS * 8);
+}
+
+/** Views of memories that another thread made. One that a program sees fills whole pages. */
+export function mapMemory(shared: SharedMemory): Memory {
+  const { plans } = shared;
+  return {
+    shared,
+    table: tableViews(shared.table),
+    plans: new Int32Array(plans, 0, planRowsOf(plans) * PLAN_ROW_WORDS),
+    control: new Int32Array(shared.control, 0, CONTROL_MEMORY_SIZE >> 2),
+    settings: new Int32Array(shared.settings, 0, SETTINGS_SIZE >> 2),
+    limits: new Int32Array(shared.limits, 0, LIMIT_MEMORY_WORDS),
+    forwarded: tableViews(shared.forwarded),
+    overload: new Uint32Array(shared.overload, 0, OVERLOAD_MEMORY_SIZE >> 2),
+  };
+}
+
+/** Rows that plan memory has room for. */
+export function planRowsOf(plans: ArrayBufferLike): number {
+  return Math.floor(plans.byteLength / PLAN_ROW_SIZE);
+}
+
+/** f64 words of one reader: its counters, its answers by zone, and those by policy and POP (tallies.ts). */
+export const READER_WORDS = POLICY_TALLIES_AT + TALLIES_MAX;
+
+/** The counter block of one reader. Only its owner writes. */
+export function counterBlock(shared: SharedMemory, reader: number): Float64Array {
+  return new Float64Array(shared.counters, reader * READER_WORDS * 8, READER_WORDS);
+}
+
+/** Descriptors of the maps, good in every thread of the process. */
+export interface MemoryMaps {
+  readonly table: number;
+  readonly plans: number;
+  readonly control: number;
+  readonly settings: number;
+  readonly limits: number;
+  readonly overload: number;
+}

@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Publishes a new version of the table to the answering threads (the readers), without locks. This is
+ * the only writer of table memory and of the root, the reference from which readers start. It also
+ * allocates plan memory (plan-layout.ts), which plan-writer.ts fills.
+ *
+ * New segments are written into free space, and then the root is switched, which begins a new epoch.
+ * For example, a zone is replaced in epoch 8. A reader that is still in epoch 7 may be reading the old
+ * zone, so its space is only retired. `reclaimAll` frees it once every active reader has reached epoch 8.
+ *
+ * Invariants
+ *   U1  A directory that names plan rows is published after the rows are written (plans.ts O2).
+ *   U2  A replaced segment is retired at the epoch of its replacement. Its space is reused only when
+ *       every active reader has reached that epoch.
+ *   U3  After a refusal nothing has changed: the last good root stays in use.
+ *   U4  A hold pins the table that was current when it was taken: none of its memory is reused or
+ *       written, except the words of plans. This lets the table be saved while changes continue.
+ *   U5  Every segment and row that is written is noted in `unsaved`.
+ */
+
+import type { Fault } from "../../base/common/faults.ts";
+import type { Epoch, Ref } from "../../base/common/units.ts";
+import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../base/layout/gen/control.ts";
+import { sha256 } from "../../base/system/digest.ts";
+import { type ArenaUse, arenaUse, createArena, reclaim } from "../../serving/table/arena.ts";
+import type { BuiltSteering } from "../../serving/table/build/build-steering.ts";
+import { sharesRows } from "../../serving/table/image.ts";
+import { applyChange, retireAll, type TableChange } from "../../serving/table/patch.ts";
+import {
+  createPlans,
+  hasBranches,
+  PLAN_ROW_WORDS,
+  type Plans,
+  type RowRun,
+  reclaimRows,
+  retireRows,
+} from "../../serving/table/plans.ts";
+import {
+  currentEpoch,
+  currentRoot,
+  minObserved,
+  publishRoot,
+} from "../../serving/table/publish.ts";
+import { isIndex, needsRenewal } from "../../serving/table/shared-rows.ts";
+import {
+  createImage,
+  liveRows,
+  restoreImage,
+  type TableImage,
+} from "../../serving/table/table-image.ts";
+import type { PlansChange, PolicyPlans } from "../../steering/planning/effect.ts";
+import type { Memory } from "./memory.ts";
+import {
+  allocatePlans,
+  firstRows,
+  NO_LAYOUT,
+  type PlanLayout,
+  placePolicies,
+  releasePlans,
+  runsOf,
+} from "./plan-layout.ts";
+import { type PlanWriter, putPlans } from "./plan-writer.ts";
+import { createUnsaved, noteSegments } from "./saved/unsaved.ts";
+import { writeStale } from "./settings.ts";
+import { createTallies, reclaimTallies, replaceTallies, type Tallies } from "./tallies.ts";
+import {
+  changeTallies,
+  createZoneTallies,
+  reclaimZoneTallies,
+  type ZoneTallies,
+} from "./zone-tallies.ts";
+
+export interface Publisher extends PlanWriter {
+  readonly memory: Memory;
+  image: TableImage;
+  /** The last one that was published by this thread, from which the next one is built. */
+  steering?: BuiltSteering | undefined;
+  readonly plans: Plans;
+  readonly tallies: Tallies;
+  readonly zoneTallies: ZoneTallies;
+  /** Plan rows of a restored table. They stay allocated until new plans are published. */
+  orphans: readonly RowRun[];
+  readonly holds: Set<Hold>;
+  /** Replaced plan rows that a hold still needs, each with the epoch of its replacement. */
+  heldRows: readonly { readonly run: RowRun; readonly epoch: Epoch }[];
+}
+
+/** Pins the table that was current when the hold was taken (U4). */
+export interface Hold {
+  readonly epoch: Epoch;
+  /** A weak hold is dropped when a publication runs out of memory. Its owner must check `isHeld`. */
+  readonly isWeak: boolean;
+  /** The only plan rows that it pins. Pinning those of later configurations too could fill plan memory. */
+  readonly rows: Pick<Publisher, "layout" | "orphans">;
+}
+
+/** Creates the publisher for `memory`. If a table is already published there, it continues from that table. */
+export function createPublisher(memory: Memory): Publisher {
+  const root = currentRoot(memory.control);
+  const image =
+    root === 0 ? createImage(createArena(memory.table.u8)) : restoreImage(memory.table.u8, root);
+  const orphans = root === 0 ? [] : liveRows(image, memory.plans);
+
+  return {
+    memory,
+    image,
+    plans: createPlans(memory.plans, orphans),
+    layout: NO_LAYOUT,
+    written: new Map(),
+    tallies: createTallies(memory.shared),
+    zoneTallies: createZoneTallies(memory.shared, image),
+    orphans,
+    holds: new Set(),
+    heldRows: [],
+    unsaved: createUnsaved(true),
+  };
+}
+
+/** Lists the plan rows and groups that the current table uses, or may use after the next change of plans. */
+export function planRuns({ layout, orphans }: Hold["rows"]): readonly RowRun[] {
+  return [...runsOf(layout), ...orphans];
+}
+
+/** Pins the current table, for a reader that needs several turns of the event loop (U4). */
+export function takeHold(p: Publisher, { isWeak = false } = {}): Hold {
+  const hold = {
+    epoch: currentEpoch(p.memory.control),
+    isWeak,
+    rows: { layout: p.layout, orphans: p.orphans },
+  };
+  p.holds.add(hold);
+  return hold;
+}
+
+/** Releases a hold. Releasing it again has no effect. */
+export function releaseHold(p: Publisher, hold: Hold): void {
+  p.holds.delete(hold);
+}
+
+/** False after the hold was released, by its owner or, if it is weak, by `publish`. */
+export function isHeld(p: Publisher, hold: Hold): boolean {
+  return p.holds.has(hold);
+}
+
+/** A change of the table. A change with `plans` must also have `steering`. */
+export interface Publication extends Omit<TableChange, "digest" | "planRows" | "tallies"> {
+  readonly plans?: PlansChange;
+  /** Must write the plans into the rows of `layout` before it returns (U1). By default this thread writes them. */
+  readonly fill?: (layout: PlanLayout) => void;
+}
+
+export interface Published {
+  readonly epoch: Epoch;
+  readonly root: Ref;
+  readonly digest: Uint8Array;
+  /** Bytes written to table memory; 0 if nothing changed. */
+  readonly placedOctets: number;
+}
+
+/** Publishes the change, or returns the faults and leaves the table as it was (U3). */
+export function publish(p: Publisher, change: Publication): Published | readonly Fault[] {
+  const result = tryPublish(p, change);
+  if ("epoch" in result || !result.some(({ key }) => key === "TABLE_FULL")) return result;
+
+  // Memory is full. Free the space that only weak holds keep, and try once more.
+  const weakHolds = [...p.holds].filter(({ isWeak }) => isWeak);
+  if (weakHolds.length === 0) return result;
+
+  for (const hold of weakHolds) releaseHold(p, hold);
+  reclaimAll(p);
+  return tryPublish(p, change);
+}
+
+function tryPublish(p: Publisher, change: Publication): Published | readonly Fault[] {
+  const { plans, steering } = change;
+
+  // Changes may arrive faster than the periodic cleanup frees their rows, and would fill plan memory.
+  if (plans !== undefined) reclaimAll(p);
+  return publishLayout(p, change, plans === undefined ? null : allocatePlans(p, plans, steering));
+}
+
+/** Whether the rows that policies share are running out, so that `renewSharedRows` is due. */
+export function lacksSpareRows({ plans, layout: { shared } }: Publisher): boolean {
+  return shared !== null && needsRenewal(plans.words, shared);
+}
+
+/** Moves the current plans to new shared rows. The table keeps its digest and its revision. */
+export function renewSharedRows(
+  p: Publisher,
+  change: { readonly plans: PlansChange } & Pick<Publication, "fill">,
+): Published | readonly Fault[] {
+  const newLayout = placePolicies(p, p.layout, change.plans.policies);
+  return publishLayout(p, { ...change, revision: p.image.revision }, newLayout);
+}
+
+/** `newLayout` is the rows for the new plans, a fault if they did not fit, or null if the plans stay. */
+function publishLayout(
+  p: Publisher,
+  change: Publication,
+  newLayout: PlanLayout | Fault | null,
+): Published | readonly Fault[] {
+  if (newLayout !== null && "key" in newLayout) return [newLayout];
+
+  const { control } = p.memory;
+  const { plans, fill = (layout) => putPlans(p, layout, plans!), ...table } = change;
+  const oldLayout = p.layout;
+  const planRows = newLayout === null ? {} : { planRows: firstRows(newLayout) };
+
+  // The header of the saved table records whether rows are shared. Only a full save can change that.
+  if (planRows.planRows && sharesRows(planRows) !== sharesRows(p.image)) p.unsaved.isAll = true;
+
+  // Write the new segments. Readers cannot reach them yet, so a refusal only has to free them (U3).
+  const oldRoot = p.image.directory?.ref ?? 0;
+  const tallies = changeTallies(p.zoneTallies);
+  const applied = applyChange(p.image, { ...table, ...planRows, tallies, digest: sha256 });
+  if (applied.value === null) {
+    tallies.undo();
+    if (newLayout !== null) releasePlans(p, newLayout);
+    return applied.faults;
+  }
+
+  // Fill the plan rows first, and then switch the readers to the new root (U1).
+  const { root, digest, placed, retired } = applied.value;
+  if (newLayout !== null) fill(newLayout);
+  const epoch = root === oldRoot ? currentEpoch(control) : publishRoot(control, root);
+  Atomics.store(control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2, 0);
+  writeStale(p.memory.settings, 0);
+
+  // Retire everything that was replaced. Readers may still be using it (U2).
+  retireAll(p.image, retired, epoch);
+  noteSegments(p.unsaved, placed, retired);
+  tallies.keep(epoch);
+  p.steering = change.steering ?? p.steering;
+  if (newLayout !== null) {
+    const kept = new Set(runsOf(newLayout));
+    const replaced = [...runsOf(oldLayout).filter((run) => !kept.has(run)), ...p.orphans];
+    p.heldRows = [...p.heldRows, ...replaced.map((run) => ({ run, epoch }))];
+    retireUnheldRows(p);
+    p.orphans = [];
+    replaceTallies(p.tallies, newLayout.tally, epoch);
+  }
+
+  return {
+    epoch,
+    root,
+    digest,
+    placedOctets: placed.reduce((sum, segment) => sum + segment.size, 0),
+  };
+}
+
+/** Retires the replaced plan rows that no hold needs any more. */
+function retireUnheldRows(p: Publisher): void {
+  if (p.heldRows.length === 0) return;
+
+  const held = new Set(p.holds.values().flatMap(({ rows }) => planRuns(rows)));
+  for (const { run, epoch } of p.heldRows)
+    if (!held.has(run)) retireRows(p.plans, run.row, run.count, epoch);
+  p.heldRows = p.heldRows.filter(({ run }) => held.has(run));
+}
+
+/** Frees all retired memory that no reader and no hold can still reach. */
+export function reclaimAll(p: Publisher): void {
+  let oldestEpoch = minObserved(p.memory.control);
+  retireUnheldRows(p);
+  reclaimRows(p.plans, oldestEpoch);
+  reclaimTallies(p.tallies, oldestEpoch);
+
+  // A hold pins plan rows one by one (`heldRows`), but pins segments by its epoch, like a slow reader.
+  for (const { epoch } of p.holds) if (epoch < oldestEpoch) oldestEpoch = epoch;
+  reclaim(p.image.arena, oldestEpoch);
+  reclaimZoneTallies(p.zoneTallies, oldestEpoch);
+}
+
+export function tableUse(p: Publisher): ArenaUse {
+  return arenaUse(p.image.arena);
+}
+
+/**
+ * Takes over the plan rows of a restored table, so that plans can be updated in place without a
+ * publication. Only the groups get new rows. Returns false, and changes no row, if `plans` have a
+ * different shape or plan memory is full.
+ */
+export function adoptPlans(p: Publisher, plans: PlansChange, steering: BuiltSteering): boolean {
+  const firstRowByPolicy = new Map(
+    [...steering.policyIndex].map(([id, i]) => [id, p.image.planRows[i]!]),
+  );
+
+  // A row must never switch between groups and branches: a reader could take one for the other
+  // (layout/plan.ts O4).
+  const isSameKind = ({ policy, rows: contents }: PolicyPlans): boolean =>
+    isIndex(firstRowByPolicy.get(policy)!) ||
+    contents.every(({ branches }, region) => {
+      const base = (firstRowByPolicy.get(policy)! + region) * PLAN_ROW_WORDS;
+      return hasBranches(p.plans.words, base) === (branches !== undefined);
+    });
+  if (!plans.policies.every(isSameKind)) return false;
+
+  const layout = allocatePlans(p, plans, steering, firstRowByPolicy);
+  if ("key" in layout) return false;
+
+  p.layout = layout;
+  replaceTallies(p.tallies, layout.tally, currentEpoch(p.memory.control));
+  return true;
+}

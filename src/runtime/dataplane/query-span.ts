@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Records a sampled query as spans: one from its receipt until its answer is sent, with the
+ * question and the result, and within it one for each stage.
+ */
+import { addressText } from "../../base/common/address.ts";
+import { HEADER_SIZE } from "../../base/layout/limits.ts";
+import { transports } from "../../base/layout/slab.ts";
+import { RCODES, typeText } from "../../dns/protocol/iana.ts";
+import { nameSize, nameToText } from "../../dns/protocol/names.ts";
+import { createLog } from "../telemetry/log.ts";
+import type { Labels } from "../telemetry/metrics.ts";
+import type { OtlpSettings, Span } from "../telemetry/otlp.ts";
+import { createOtlpSender } from "../telemetry/otlp-exporter.ts";
+import { contextIn } from "../telemetry/tracer.ts";
+import type { TimedSample } from "./timed-tap.ts";
+
+const TRANSPORTS: ReadonlyMap<number, string> = new Map(
+  Object.entries(transports).map(([name, number]) => [number, name.toLowerCase()]),
+);
+
+export function sendQuerySpans(settings: OtlpSettings): (sample: TimedSample) => void {
+  const log = createLog({ thread: "spans", level: settings.logLevel ?? "info" });
+  const { span } = createOtlpSender(settings, log);
+  return (sample) => {
+    for (const one of querySpans(sample)) span(one);
+  };
+}
+
+/** The whole, then its stages: each begins where the one before has ended. */
+export function querySpans(sample: TimedSample): readonly Span[] {
+  const whole = wholeSpan(sample);
+  const { beganAt, foundAt, pickedAt, sentAt, answer } = sample;
+  const ends: readonly (readonly [string, number | null])[] = [
+    ["receive", beganAt],
+    ["look-up", foundAt],
+    ["pick", pickedAt],
+    ["send", answer === null ? null : sentAt],
+  ];
+  let startMs = sample.receivedAt;
+  const stages = ends.flatMap(([name, endMs]): Span[] => {
+    if (endMs === null) return [];
+    const own = { ...contextIn(whole), parentSpanId: whole.spanId, isServer: false };
+    const span = { ...own, name, startMs, endMs, attributes: {}, error: "" };
+    startMs = endMs;
+    return [span];
+  });
+  return [whole, ...stages];
+}
+
+function wholeSpan(sample: TimedSample): Span {
+  const { answer, family, client, receivedAt, sentAt, transport } = sample;
+  const rcode = answer === null ? "" : rcodeText(answer[3]! & 0xf);
+  return {
+    ...contextIn(null),
+    parentSpanId: "",
+    name: "query",
+    isServer: true,
+    startMs: receivedAt,
+    endMs: sentAt,
+    attributes: {
+      ...questionOf(sample.query),
+      ...(answer === null
+        ? {}
+        : { "dns.response_code": rcode, "dns.response.size": answer.length }),
+      "network.transport": TRANSPORTS.get(transport) ?? "",
+      "client.address": addressText(client.subarray(0, family === 4 ? 4 : 16)),
+    },
+    error: rcode === "SERVFAIL" ? rcode : "",
+  };
+}
+
+/** Nothing for a message without a whole question. */
+function questionOf(query: Uint8Array): Labels {
+  const size = nameSize(query, HEADER_SIZE, query.length);
+  const end = HEADER_SIZE + size;
+  if (size <= 0 || end + 4 > query.length) return {};
+  const type = (query[end]! << 8) | query[end + 1]!;
+  return {
+    "dns.question.name": nameToText(query, HEADER_SIZE),
+    "dns.question.type": typeText(type),
+  };
+}
+
+function rcodeText(rcode: number): string {
+  return RCODES.find(({ number }) => number === rcode)?.mnemonic ?? String(rcode);
+}

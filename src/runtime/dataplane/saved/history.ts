@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps earlier tables for `azimuth explain --at`. Each table that is saved whole stays as a hard link
+ * to its file, until the folder exceeds its size limit. A link writes no data, and it also has the
+ * increments that are appended later, each with its time.
+ */
+import { linkSync, readdirSync, rmSync, statfsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { makeFolder } from "../../../base/system/folder.ts";
+
+const HISTORY_FOLDER = "history";
+const NAME = /^(\d{10,})\.azimuth$/;
+
+interface EarlierTable {
+  readonly file: string;
+  readonly savedAtSecs: number;
+  readonly octets: number;
+}
+
+/** Keeps the table that was just saved to `file` and is in force since `savedAtSecs`, and removes the oldest beyond `octetsMax`. */
+export function keepTable(
+  stateFolder: string,
+  file: string,
+  savedAtSecs: number,
+  octetsMax: number,
+): void {
+  if (octetsMax === 0) return;
+  const folder = join(stateFolder, HISTORY_FOLDER);
+  makeFolder(folder, 0o700);
+  const name = join(folder, `${savedAtSecs}.azimuth`);
+  // Of two in one second the later one is what clients got.
+  rmSync(name, { force: true });
+  linkSync(file, name);
+  const tables = earlierTables(stateFolder);
+  const { bavail, bsize } = statfsSync(folder);
+  // Changes need the disk more than the history does, so it leaves as much space free as it takes.
+  const share = tables.reduce((sum, one) => sum + one.octets, bavail * bsize) / 2;
+  let octets = 0;
+  for (const earlier of tables) {
+    octets += earlier.octets;
+    // The link to the table in force takes no space.
+    if (octets > octetsMax || (octets > share && earlier.file !== name))
+      rmSync(earlier.file, { force: true });
+  }
+}
+
+/** The file with the table that was in force at a time; null if it is not kept any more. */
+export function tableAt(stateFolder: string, atSecs: number): EarlierTable | null {
+  return earlierTables(stateFolder).find(({ savedAtSecs }) => savedAtSecs <= atSecs) ?? null;
+}
+
+/** The newest first. */
+export function earlierTables(stateFolder: string): readonly EarlierTable[] {
+  const folder = join(stateFolder, HISTORY_FOLDER);
+  let names: readonly string[];
+  try {
+    names = readdirSync(folder);
+  } catch {
+    return [];
+  }
+  return names
+    .flatMap((name) => {
+      const found = NAME.exec(name);
+      const file = join(folder, name);
+      const stat = found && statSync(file, { throwIfNoEntry: false });
+      return stat ? [{ file, savedAtSecs: Number(found[1]), octets: stat.size }] : [];
+    })
+    .sort((a, b) => b.savedAtSecs - a.savedAtSecs);
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The messages between data-plane threads and the transfer thread, defined once for both ends.
+ *
+ * A request is slow if the table alone cannot answer it: transfers, NOTIFY, UPDATE, requests signed
+ * with TSIG, and queries for forwarded zones. The kernel returns VERDICT_SLOW. The thread that
+ * received the request hands it over unchanged, and continues with its other work. The link is a
+ * MessagePort between the two threads. The main thread makes a new one whenever one of them is
+ * restarted.
+ *
+ * Invariants
+ *   L1  A request ends with exactly one reply whose `last` is true, or with `gone`.
+ *   L2  Only a few replies of a request are in transit at a time: the reader sends `written` when
+ *       the octets of a reply have been passed to the socket. So a slow client fills no memory.
+ */
+import type { Prefix } from "../../steering/geo/prefix.ts";
+
+export interface SlowRequest {
+  readonly kind: "request";
+  /** Unique among the requests of this reader. */
+  readonly id: number;
+  /** The message, without the length of a stream. Its buffer is handed over. */
+  readonly octets: Uint8Array;
+  /** Source address as in a PacketSlot: 16 octets, the first 4 if IPv4. */
+  readonly client: Uint8Array;
+  readonly family: number;
+  readonly port: number;
+  /** One of transports (src/base/layout/slab.ts). */
+  readonly transport: number;
+  /** TLS older than 1.3, over which no zone is sent (RFC 9103 §7.2). */
+  readonly oldTls?: boolean;
+  /** The client's certificate in DER, if `node.tls.clientCa` vouches for it. */
+  readonly certificate?: Uint8Array | undefined;
+}
+
+/** Reader → transfer thread. */
+export type SlowAsk =
+  | SlowRequest
+  /** A reply was written to the socket (L2). */
+  | { readonly kind: "written"; readonly id: number }
+  /** The client is gone: nothing more of this request. */
+  | { readonly kind: "gone"; readonly id: number };
+
+/** Transfer thread → reader. */
+export interface SlowReply {
+  readonly kind: "reply";
+  readonly id: number;
+  /** One whole message, without the length of a stream; empty sends nothing. Handed over. */
+  readonly octets: Uint8Array;
+  readonly last: boolean;
+}
+
+/** Transfer thread → reader, unasked: the networks that may transfer a zone. */
+export interface SlowSecondaries {
+  readonly kind: "secondaries";
+  readonly networks: readonly Prefix[];
+}

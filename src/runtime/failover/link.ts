@@ -1,0 +1,280 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The control thread's link to the failover thread. The control thread computes health and plans
+ * itself until that thread has started, and again if it dies.
+ *
+ * Invariants
+ *   one-writer  Plans are written by the failover thread from the handover until it is released or has ended.
+ *   exact-copy  Meanwhile this thread replays the same events in the same order, so the API shows the same state.
+ *   never-waits  The failover thread never waits for this one. Its messages queue up while this thread is busy.
+ */
+
+import type { MessagePort } from "node:worker_threads";
+import type { ProberReport } from "../../steering/health/types.ts";
+import { createSteeringCore, stepSteering } from "../../steering/planning/core.ts";
+import type { NoteEffect } from "../../steering/planning/effect.ts";
+import type { SteeringEvent } from "../../steering/planning/event.ts";
+import { probedHere } from "../../steering/planning/following.ts";
+import { plansOf } from "../../steering/planning/plan-contents.ts";
+import { type SteeringCore, steeringRules } from "../../steering/planning/state.ts";
+import { omitTally, type PlanLayout } from "../dataplane/plan-layout.ts";
+import { putPlans } from "../dataplane/plan-writer.ts";
+import { noteRows } from "../dataplane/saved/unsaved.ts";
+import type { ClusterHealth, ControlReport, FailoverChannel } from "../threads/messages.ts";
+import { awaitNews, type News, type Request } from "./channel.ts";
+import { eventOf, healthRole } from "./cluster-health.ts";
+import {
+  createRunner,
+  eventOfReport,
+  notBefore,
+  type Runner,
+  type RunnerOptions,
+} from "./runner.ts";
+import { packRules } from "./sent-rules.ts";
+
+export interface Failover {
+  /** Applies the event, and blocks until the plans are written. Returns its notes and those of earlier events. */
+  steer(event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[];
+  /** The failover thread writes the plans, with its own timer. */
+  isHandedOver(): boolean;
+  /** The failover thread was requested, and has not started yet. */
+  isAwaited(): boolean;
+  /** How long that thread has had no event; 0 without one. Milliseconds. */
+  silentMs(): number;
+  handOver(channel: FailoverChannel): void;
+  setProber(port: MessagePort): void;
+  take(news: ClusterHealth): void;
+  /** Releases the failover thread, and ends the prober. */
+  close(): void;
+}
+
+export interface FailoverOptions extends Omit<RunnerOptions, "post"> {
+  /** To the main thread. */
+  readonly post: (report: ControlReport) => void;
+  readonly now: () => number;
+  readonly onNotes: (notes: readonly NoteEffect[]) => void;
+}
+
+interface Link {
+  readonly options: FailoverOptions;
+  runner: Runner;
+  channel: FailoverChannel | null;
+  /** The time of the last event since the handover. */
+  latest: number;
+  handedAt: number;
+  isClosed: boolean;
+  /** Notes of replayed events that are not yet passed on. */
+  readonly notes: NoteEffect[];
+  /** The latest health message of each kind from the cluster. It is replayed if the failover thread dies. */
+  readonly clusterNews: Map<ClusterHealth["kind"], ClusterHealth>;
+  /** The main thread was asked for the failover thread. */
+  isAsked: boolean;
+}
+
+export function createFailover(options: FailoverOptions): Failover {
+  const { node, now } = options;
+  const link: Link = {
+    options,
+    runner: openRunner(options, () => link),
+    channel: null,
+    latest: 0,
+    handedAt: 0,
+    isClosed: false,
+    notes: [],
+    clusterNews: new Map(),
+    isAsked: false,
+  };
+  // A follower must know its role before the first configuration, or it would start to probe everything.
+  if (healthRole(node) === "follows") steer(link, { kind: "followed", now: now(), followed: null });
+  return {
+    steer: (event, layout) => steer(link, event, layout),
+    isHandedOver: () => link.channel !== null,
+    isAwaited: () => link.channel === null && link.isAsked,
+    silentMs: () => (link.channel === null ? 0 : now() - Math.max(link.latest, link.handedAt)),
+    handOver: (channel) => (link.isClosed ? channel.port.close() : handOver(link, channel)),
+    setProber(port) {
+      if (link.isClosed) port.close();
+      else if (link.channel === null) link.runner.setProber(port);
+      else passProber(link.channel, port);
+    },
+    take: (news) => take(link, news),
+    close() {
+      link.isClosed = true;
+      if (link.channel !== null) {
+        link.channel.port.postMessage({ kind: "release" } satisfies Request);
+        replayUntil(link, "done");
+        link.channel.port.close();
+        link.channel = null;
+        link.options.writer.written.clear();
+        options.onNotes(link.notes.splice(0));
+      }
+      link.runner.releaseProber()?.close();
+    },
+  };
+}
+
+function openRunner(options: FailoverOptions, link: () => Link): Runner {
+  const onProbes = (report: ProberReport): void => {
+    options.onProbes(report);
+    const event = eventOfReport(report, options.now());
+    if (event !== null) options.onNotes(steer(link(), event));
+  };
+  return createRunner({ ...options, onProbes });
+}
+
+function take(link: Link, news: ClusterHealth): void {
+  const { node, now, onNotes } = link.options;
+  if (link.channel !== null) {
+    link.clusterNews.set(news.kind, news);
+    return;
+  }
+  const event = eventOf(node, news, now());
+  if (event !== null) onNotes(steer(link, event));
+}
+
+function steer(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[] {
+  const { channel } = link;
+  const notes =
+    channel === null ? link.runner.step(event, layout) : stepInThread(link, event, layout);
+  const { core, post } = link.options;
+
+  const hasTargets = core.probed.size + core.loadTable.plan.targets.size > 0;
+  if (!link.isAsked && hasTargets) {
+    link.isAsked = true;
+    post({ kind: "needs-failover" });
+  }
+  return notes;
+}
+
+/** Sends the event to the failover thread. If that has died, this thread takes over. */
+function stepInThread(
+  link: Link,
+  event: SteeringEvent,
+  layout?: PlanLayout,
+): readonly NoteEffect[] {
+  const { channel, options } = link;
+  const sent =
+    event.kind === "wanted"
+      ? { ...event, state: packRules(event.state, options.core.desired) }
+      : event;
+  channel!.port.postMessage({
+    kind: "step",
+    event: sent,
+    layout: layout && omitTally(layout),
+  } satisfies Request);
+  if (!replayUntil(link, "begun")) {
+    takeBack(link);
+    return [...link.notes.splice(0), ...link.runner.step(notBefore(event, link.latest), layout)];
+  }
+
+  // Both threads compute the step at the same time, so the copy adds no delay.
+  replay(link, notBefore(event, link.latest));
+  if (layout !== undefined) options.writer.layout = layout;
+  if (!replayUntil(link, "done")) takeBack(link);
+  return link.notes.splice(0);
+}
+
+/** Handles messages until one of this kind arrives. Returns false if the failover thread ends first. */
+function replayUntil(link: Link, kind: News["kind"]): boolean {
+  for (let news = awaitNews(link.channel!); news !== null; news = awaitNews(link.channel!)) {
+    if (news.kind === kind) return true;
+    onNews(link, news);
+  }
+  return false;
+}
+
+function onNews(link: Link, news: News): void {
+  const { writer, onProbes, onWritten } = link.options;
+  if (news.kind === "stepped") replay(link, news.event);
+  else if (news.kind === "probed") {
+    link.latest = news.now;
+    const event = eventOfReport(news.report, news.now);
+    if (event !== null) replay(link, event);
+    // Deferred, because this may run in the middle of a step, and the callback may start another one.
+    queueMicrotask(() => onProbes(news.report));
+  } else if (news.kind === "written") {
+    writer.unsaved.isAll ||= news.unsaved.isAll;
+    for (const row of news.unsaved.rows) noteRows(writer.unsaved, row, 1);
+    if (news.words > 0) onWritten(news.words);
+  }
+}
+
+function replay(link: Link, event: SteeringEvent): void {
+  link.latest = event.now;
+  for (const effect of stepSteering(link.options.core, event)) {
+    if (effect.kind === "note") link.notes.push({ ...effect, at: event.now });
+  }
+}
+
+function handOver(link: Link, channel: FailoverChannel): void {
+  const { node, core, writer, onNotes } = link.options;
+  // The main thread sends a new channel only after the previous failover thread has ended.
+  if (link.channel !== null && !replayUntil(link, "done")) takeBack(link);
+
+  const { name, cluster } = node;
+  const state = {
+    core: withoutZones(core),
+    layout: omitTally(writer.layout),
+    words: writer.plans.words,
+  };
+  channel.port.postMessage({
+    kind: "handover",
+    node: { name, cluster },
+    ...state,
+  } satisfies Request);
+  link.channel = channel;
+  link.latest = Number.NEGATIVE_INFINITY;
+  link.handedAt = link.options.now();
+
+  const prober = link.runner.releaseProber();
+  if (prober !== null) passProber(channel, prober);
+  channel.port.on("message", (news: News) => {
+    onNews(link, news);
+    onNotes(link.notes.splice(0));
+  });
+  channel.port.on("close", () => {
+    if (link.channel !== channel) return;
+    takeBack(link);
+    onNotes(link.notes.splice(0));
+  });
+}
+
+function passProber({ port: to }: FailoverChannel, port: MessagePort): void {
+  try {
+    to.postMessage({ kind: "prober", port } satisfies Request, [port]);
+  } catch {
+    // The prober has ended, and its port is closed. Its successor gets a new port.
+  }
+}
+
+/** Takes over from a dead failover thread. All plans are rewritten, since it may have died in the middle of one. */
+function takeBack(link: Link): void {
+  const { core, writer, node, now, onWritten, post } = link.options;
+  link.channel = null;
+  link.runner = openRunner(link.options, () => link);
+  writer.written.clear();
+  writer.unsaved.isAll = true;
+
+  const news = [...link.clusterNews.values()].flatMap((sent) => eventOf(node, sent, now()) ?? []);
+  link.clusterNews.clear();
+  for (const event of [...news, { kind: "tick", now: now() } as const]) replay(link, event);
+  if (probedHere(core).length > 0) post({ kind: "probes" });
+  if (core.policies.size === 0) return;
+  putPlans(writer, writer.layout, plansOf(core));
+  onWritten(0);
+}
+
+/** Copies only the fields of health and plans, since a million zones must not be sent to the thread. */
+function withoutZones(core: SteeringCore): SteeringCore {
+  const { desired, serving, saved } = core;
+  const names = Object.keys(createSteeringCore()) as (keyof SteeringCore)[];
+  return Object.assign(
+    createSteeringCore(),
+    Object.fromEntries(names.map((name) => [name, core[name]])),
+    {
+      desired: steeringRules(desired),
+      serving: serving && { ...serving, desired: steeringRules(serving.desired) },
+      saved: saved && { ...saved, state: steeringRules(saved.state) },
+    },
+  );
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The work of the failover thread, from a handover to its release. */
+
+import type { MessagePort } from "node:worker_threads";
+import { nowMs } from "../../base/system/clock.ts";
+import { targetsToRemember } from "../../steering/planning/earlier.ts";
+import type { SteeringEvent } from "../../steering/planning/event.ts";
+import { learnedBy } from "../../steering/planning/learned.ts";
+import { served } from "../../steering/planning/state.ts";
+import type { PlanWriter } from "../dataplane/plan-writer.ts";
+import { createUnsaved } from "../dataplane/saved/unsaved.ts";
+import type {
+  ClusterHealth,
+  FailoverChannel,
+  HealthReport,
+  KnownHealth,
+} from "../threads/messages.ts";
+import { type Handover, type Request, sendNews } from "./channel.ts";
+import { eventOf } from "./cluster-health.ts";
+import { createRunner, eventOfReport, notBefore, TICK_MS } from "./runner.ts";
+import { unpackRules } from "./sent-rules.ts";
+
+export interface Session {
+  take(news: ClusterHealth): void;
+  /** For a prober that has started during the session: it must not wait for the control thread. */
+  setProber(port: MessagePort): void;
+  /** Stops writing plans, and returns the health for a successor; null before a handover or after a release. */
+  end(): KnownHealth | null;
+}
+
+/** A session continues after the control thread has died, until the next control thread ends it. */
+export function openSession(
+  channel: FailoverChannel,
+  post: (report: HealthReport) => void,
+): Session {
+  let running: Running | null = null;
+  /** Messages of the cluster that arrived before the handover. */
+  const early: ClusterHealth[] = [];
+  /** This port comes from the main thread, so it is newer than any that the control thread may still pass on. */
+  let prober: MessagePort | null = null;
+  const end = (): KnownHealth | null => {
+    const known = running?.stop() ?? null;
+    prober?.close();
+    running = null;
+    channel.port.off("message", onRequest);
+    return known;
+  };
+
+  function onRequest(request: Request): void {
+    if (request.kind === "handover") {
+      running = run(channel, request, post);
+      for (const news of early.splice(0)) running.take(news);
+      if (prober !== null) running.setProber(prober);
+    } else if (request.kind === "release") {
+      end();
+      sendNews(channel, { kind: "done" });
+    } else if (request.kind === "step") running!.step(request);
+    else if (prober === null) running!.setProber(request.port);
+    else request.port.close();
+  }
+
+  channel.port.on("message", onRequest);
+  let isOpen = true;
+  channel.port.once("close", () => {
+    isOpen = false;
+  });
+  return {
+    take(news) {
+      if (running !== null) running.take(news);
+      else if (isOpen) early.push(news);
+    },
+    setProber(port) {
+      prober = port;
+      running?.setProber(port);
+    },
+    end,
+  };
+}
+
+interface Running {
+  step(request: Extract<Request, { readonly kind: "step" }>): void;
+  setProber(port: MessagePort): void;
+  take(news: ClusterHealth): void;
+  stop(): KnownHealth;
+}
+
+function run(
+  channel: FailoverChannel,
+  { node, core, layout, words: memory }: Handover,
+  post: (report: HealthReport) => void,
+): Running {
+  const unsaved = createUnsaved(false);
+  const writer: PlanWriter = { plans: { words: memory }, layout, written: new Map(), unsaved };
+  let latest = Number.NEGATIVE_INFINITY;
+  const sendWritten = (words: number): void => {
+    sendNews(channel, { kind: "written", words, unsaved: writer.unsaved });
+    writer.unsaved = createUnsaved(false);
+  };
+  const runner = createRunner({
+    node,
+    core,
+    writer,
+    post,
+    onWritten: sendWritten,
+    onProbes(report) {
+      latest = nowMs();
+      const event = eventOfReport(report, latest);
+      if (event !== null) runner.step(event);
+      sendNews(channel, { kind: "probed", report, now: latest });
+    },
+  });
+
+  // The control thread is informed after the step, so that the API is never ahead of the answers.
+  const stepOwn = (event: SteeringEvent | null): void => {
+    if (event === null) return;
+    latest = event.now;
+    runner.step(event);
+    sendNews(channel, { kind: "stepped", event });
+  };
+  const timer = setInterval(() => stepOwn({ kind: "tick", now: nowMs() }), TICK_MS);
+  return {
+    setProber: runner.setProber,
+    step(request) {
+      sendNews(channel, { kind: "begun" });
+      const sent = request.event;
+      const event = notBefore(
+        sent.kind === "wanted" ? { ...sent, state: unpackRules(sent.state, core.desired) } : sent,
+        latest,
+      );
+      latest = event.now;
+      runner.step(event, request.layout);
+      if (request.layout !== undefined) sendWritten(0);
+      sendNews(channel, { kind: "done" });
+    },
+    take: (news) => stepOwn(eventOf(node, news, nowMs())),
+    stop() {
+      clearInterval(timer);
+      runner.releaseProber()?.close();
+      const now = nowMs();
+      const recalled = { learned: learnedBy(core, now), ageMs: 0 };
+      return { earlier: targetsToRemember(core, now), recalled, delays: served(core).delays };
+    },
+  };
+}

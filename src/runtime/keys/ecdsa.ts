@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Batches of ECDSA signatures. With the addon they depend on key and message alone (RFC 6979), so
+ * all signers of a cluster make the same octets. Without it they are random, and just as valid.
+ *
+ * Other side: native/src/addon/ecdsa.hh.
+ */
+import { sign } from "node:crypto";
+import type { Messages } from "../../serving/sign/types.ts";
+import type { NativeAddon } from "../dataplane/native.ts";
+import { currentAddon } from "../dataplane/native-sources.ts";
+import { privateKeyObject } from "./key-pair.ts";
+
+/** `size`: octets of each half of a signature, and of the hash. */
+export type SignEcdsa = (pkcs8: Uint8Array, size: number, messages: Messages) => Uint8Array;
+
+export interface Ecdsa {
+  readonly sign: SignEcdsa;
+  /** Why equal messages get different signatures; "" if they do not. */
+  readonly whyRandom: string;
+}
+
+/** A thread can be terminated only between two calls of the addon. */
+const CALL_SIGNATURES = 512;
+/** What DER adds to both halves at most. Octets. */
+const DER_OVERHEAD = 8;
+
+/** The public test vector of RFC 6979, A.2.5, with the head of PKCS #8. */
+const VECTOR = {
+  pkcs8:
+    "3041020100301306072a8648ce3d020106082a8648ce3d030107042730250201010420" +
+    "c9afa9d845ba75166b5c215767b1d6934e50c3db36e89b127b8a622b120f6721",
+  message: "sample",
+  signature:
+    "efd48b2aacb6a8fd1140dd9cd45e81d69d2c877b56aaf991c34d0ea84eaf3716" +
+    "f7cb1c942d657c41d436c7a1b6e29f65f3e900dbb9aff4064dc4ab2f843acda8",
+};
+
+let chosen: Ecdsa | undefined;
+
+/** It is chosen once in a thread. */
+export function currentEcdsa(): Ecdsa {
+  chosen ??= chooseEcdsa(currentAddon());
+  return chosen;
+}
+
+/** For the status: why signers of a cluster make different signatures; "" if they do not. */
+export function whyNotDeterministic(): string {
+  return currentEcdsa().whyRandom;
+}
+
+export function chooseEcdsa(addon: Pick<NativeAddon, "signEcdsa"> | null): Ecdsa {
+  if (addon === null) return { sign: signByNode, whyRandom: "the addon is not loaded" };
+  const byAddon: SignEcdsa = (...batch) => signByAddon(addon, ...batch);
+  if (signsVector(byAddon)) return { sign: byAddon, whyRandom: "" };
+  const whyRandom = `the addon cannot sign by RFC 6979 with OpenSSL ${process.versions.openssl}`;
+  return { sign: signByNode, whyRandom };
+}
+
+function signsVector(signEcdsa: SignEcdsa): boolean {
+  const octets = Buffer.from(VECTOR.message);
+  const messages = { octets, ends: Uint32Array.of(octets.length) };
+  try {
+    const signature = signEcdsa(Buffer.from(VECTOR.pkcs8, "hex"), 32, messages);
+    return Buffer.from(signature).toString("hex") === VECTOR.signature;
+  } catch {
+    return false;
+  }
+}
+
+function signByAddon(
+  addon: Pick<NativeAddon, "signEcdsa">,
+  pkcs8: Uint8Array,
+  size: number,
+  { octets, ends }: Messages,
+): Uint8Array {
+  const signatures = new Uint8Array(2 * size * ends.length);
+  const room = 2 * size + DER_OVERHEAD;
+  const der = new Uint8Array(room * Math.min(ends.length, CALL_SIGNATURES));
+  const bounds = new Uint32Array(ends.length + 1);
+  bounds.set(ends, 1);
+  for (let first = 0; first < ends.length; first += CALL_SIGNATURES) {
+    const part = bounds.subarray(first, first + CALL_SIGNATURES + 1);
+    const count = part.length - 1;
+    if (!addon.signEcdsa(pkcs8, 8 * size, octets, part, der.subarray(0, count * room))) {
+      throw new Error("OpenSSL cannot sign with this key");
+    }
+    for (let i = 0; i < count; i += 1) copyDer(der, i * room, signatures, first + i, size);
+  }
+  return signatures;
+}
+
+function signByNode(pkcs8: Uint8Array, size: number, { octets, ends }: Messages): Uint8Array {
+  const signatures = new Uint8Array(2 * size * ends.length);
+  const key = privateKeyObject(pkcs8);
+  ends.forEach((end, i) => {
+    const der = sign(`sha${8 * size}`, octets.subarray(ends[i - 1] ?? 0, end), key);
+    copyDer(der, 0, signatures, i, size);
+  });
+  return signatures;
+}
+
+/**
+ * Writes signature `index` as DNSSEC has it: both integers with `size` octets. Node's own conversion
+ * takes longer than the signature. With these curves all lengths of DER have the short form.
+ */
+function copyDer(der: Uint8Array, from: number, to: Uint8Array, index: number, size: number): void {
+  for (let half = 1, at = from + 2; half <= 2; half += 1) {
+    const length = Math.min(der[at + 1]!, size);
+    const end = (2 * index + half) * size;
+    at += 2 + der[at + 1]!;
+    for (let i = 1; i <= length; i += 1) to[end - i] = der[at - i]!;
+  }
+}

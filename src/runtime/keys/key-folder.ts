@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The keys in the state folder: `dnssec/<zone>/<id>.pem`, those that are no longer used in `retired/`
+ * there, and `state.json`, a copy of the zone's row of the store.
+ *
+ * Invariants
+ *   F1  A key file is never overwritten. Only `deleteRetiredKeys` deletes any.
+ *   F2  When `writeKey` resolves, the key survives a power failure.
+ *   F3  No fault has a part of a key.
+ *
+ * Writes do not block the thread. Only one may run at a time for a zone.
+ */
+import { hash } from "node:crypto";
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { rename } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { type Fault, type FaultKey, fault } from "../../base/common/faults.ts";
+import { reasonOf } from "../../base/common/reason.ts";
+import { textOf } from "../../base/common/text.ts";
+import { readRegular, tryReadRegular } from "../../base/system/file.ts";
+import { makeFolder } from "../../base/system/folder.ts";
+import { syncFolderAsync, writeSynced } from "../../state/files/write-file.ts";
+import { keyFileText, keyPairIn, privateKeyIn } from "./key-file.ts";
+import type { KeyPair } from "./key-pair.ts";
+
+/** Below the state folder. */
+export const KEYS_FOLDER = "dnssec";
+const RETIRED = "retired";
+const STATE_COPY = "state.json";
+const KEY_FILE = /^([0-9a-f]{16})\.pem$/;
+/** An RSA key of 4,096 bits has 4 kB. Octets. */
+const FILE_SIZE_MAX = 1024 * 1024;
+/** File systems take names of 255 octets. */
+const NAME_SIZE_MAX = 200;
+
+/** What the folder of a zone has, without retired keys. */
+export interface FoundKeys {
+  readonly keys: readonly KeyPair[];
+  /** Of the files that cannot be used. With one, the zone must not get new keys. */
+  readonly faults: readonly Fault[];
+  /** The row as this server has seen it last; null if there is no copy. */
+  readonly state: Uint8Array | null;
+}
+
+/** A key could not be saved. */
+export class KeyError extends Error {
+  readonly fault: Fault;
+  constructor(found: Fault) {
+    super(found.detail);
+    this.fault = found;
+  }
+}
+
+export function keyFault(key: FaultKey, file: string, detail: string): Fault {
+  return fault(key, { file, line: 0, column: 0 }, detail);
+}
+
+/** The name of a zone as that of a file. Octets that file systems mind are written as %xx. */
+export function zoneFileName(apex: string): string {
+  const escaped = (c: string): string => `%${c.charCodeAt(0).toString(16)}`;
+  const name = (apex.slice(0, -1) || ".").replaceAll(/[^a-z0-9._-]|^\./g, escaped);
+  if (name.length <= NAME_SIZE_MAX) return name;
+  return `${name.slice(0, NAME_SIZE_MAX)}+${hash("sha256", apex).slice(0, 32)}`;
+}
+
+export function zoneFolder(stateFolder: string, apex: string): string {
+  return join(stateFolder, KEYS_FOLDER, zoneFileName(apex));
+}
+
+/** Also a retired key: a store from a backup may name it. */
+export function readKey(stateFolder: string, apex: string, id: string): Uint8Array | Fault {
+  return readKeyFile(zoneFolder(stateFolder, apex), apex, id, privateKeyIn);
+}
+
+/** The same with its public half, which takes longer. */
+export function readKeyPair(stateFolder: string, apex: string, id: string): KeyPair | Fault {
+  return readKeyFile(zoneFolder(stateFolder, apex), apex, id, keyPairIn);
+}
+
+function readKeyFile<T>(
+  folder: string,
+  apex: string,
+  id: string,
+  parse: (text: string, id: string) => T | string,
+): T | Fault {
+  const files = [join(folder, `${id}.pem`), join(folder, RETIRED, `${id}.pem`)];
+  for (const file of files) {
+    const octets = tryReadRegular(file, FILE_SIZE_MAX);
+    if ("reason" in octets) {
+      if (octets.code === "ENOENT") continue;
+      const detail = `a key of ${apex} cannot be read: ${octets.reason}. Let the server's user read ${file}`;
+      return keyFault("DNSSEC_KEY_UNREADABLE", file, detail);
+    }
+    const found = parse(textOf(octets), id);
+    if (typeof found !== "string") return found;
+    const detail = `a key of ${apex} is damaged: ${found}. Restore ${file} from a backup or another signer`;
+    return keyFault("DNSSEC_KEY_DAMAGED", file, detail);
+  }
+  const detail = `a key of ${apex} is missing. Restore ${files[0]} from a backup or another signer`;
+  return keyFault("DNSSEC_KEY_MISSING", files[0]!, detail);
+}
+
+/** Does nothing if the key is there. Rejects with a `KeyError`. */
+export async function writeKey(stateFolder: string, apex: string, pair: KeyPair): Promise<void> {
+  await placeKey(stateFolder, apex, pair);
+  await syncKeysFolder(stateFolder).catch((error) => {
+    throw unsaved(apex, join(zoneFolder(stateFolder, apex), `${pair.key.id}.pem`), error);
+  });
+}
+
+/** The same for one of many: F2 holds after `syncKeysFolder`. */
+export async function placeKey(stateFolder: string, apex: string, pair: KeyPair): Promise<void> {
+  const folder = zoneFolder(stateFolder, apex);
+  const file = join(folder, `${pair.key.id}.pem`);
+  const found = readKey(stateFolder, apex, pair.key.id);
+  if ("key" in found && found.key !== "DNSSEC_KEY_MISSING") throw new KeyError(found);
+  try {
+    const existing = tryReadRegular(file, FILE_SIZE_MAX);
+    if ("reason" in existing && existing.code === "ENOENT") {
+      for (const one of [dirname(folder), folder]) makeFolder(one, 0o700);
+      await writeSynced(file, keyFileText(apex, pair));
+    }
+    // Also for a file that is there: an earlier attempt may have failed at this step.
+    await syncFolderAsync(folder);
+  } catch (error) {
+    throw unsaved(apex, file, error);
+  }
+}
+
+/** Rejects with errors of the file system. */
+export async function syncKeysFolder(stateFolder: string): Promise<void> {
+  for (const one of [join(stateFolder, KEYS_FOLDER), stateFolder]) await syncFolderAsync(one);
+}
+
+export function unsaved(apex: string, file: string, error: unknown): KeyError {
+  const detail = `a key of ${apex} cannot be saved: ${reasonOf(error)}. Make ${dirname(file)} writable, with free space`;
+  return new KeyError(keyFault("DNSSEC_KEY_UNSAVED", file, detail));
+}
+
+/** Does nothing if the key is not there. Rejects with errors of the file system. */
+export async function retireKey(stateFolder: string, apex: string, id: string): Promise<void> {
+  const folder = zoneFolder(stateFolder, apex);
+  const file = join(folder, `${id}.pem`);
+  // A damaged file stays where its fault names it, and never takes the place of a sound one.
+  const octets = readRegular(file, FILE_SIZE_MAX);
+  if (typeof octets === "string" || typeof privateKeyIn(textOf(octets), id) === "string") return;
+  makeFolder(join(folder, RETIRED), 0o700);
+  await rename(file, join(folder, RETIRED, `${id}.pem`));
+}
+
+/** Deletes the folder of a zone. False, and nothing is deleted, if it has more than retired keys and the state. */
+export function deleteRetiredKeys(stateFolder: string, apex: string): boolean {
+  const folder = zoneFolder(stateFolder, apex);
+  if (!existsSync(folder)) return true;
+  if (readdirSync(folder).some((name) => name !== RETIRED && name !== STATE_COPY)) return false;
+
+  rmSync(folder, { recursive: true });
+  return true;
+}
+
+export function readStateCopy(stateFolder: string, apex: string): Uint8Array | null {
+  const octets = readRegular(join(zoneFolder(stateFolder, apex), STATE_COPY), FILE_SIZE_MAX);
+  return typeof octets === "string" ? null : octets;
+}
+
+/** Rejects with errors of the file system. */
+export async function writeStateCopy(
+  stateFolder: string,
+  apex: string,
+  state: Uint8Array,
+): Promise<void> {
+  const folder = zoneFolder(stateFolder, apex);
+  for (const one of [dirname(folder), folder]) makeFolder(one, 0o700);
+  await writeSynced(join(folder, STATE_COPY), state);
+}
+
+export function findKeys(stateFolder: string, apex: string): FoundKeys {
+  const folder = zoneFolder(stateFolder, apex);
+  let names: readonly string[];
+  try {
+    names = readdirSync(folder).sort();
+  } catch (error) {
+    const detail = `the keys of ${apex} cannot be listed: ${reasonOf(error)}. Let the server's user read ${folder}`;
+    const isEmpty = (error as NodeJS.ErrnoException).code === "ENOENT";
+    const faults = isEmpty ? [] : [keyFault("DNSSEC_KEY_UNREADABLE", folder, detail)];
+    return { keys: [], faults, state: null };
+  }
+  const ids = names.flatMap((name) => KEY_FILE.exec(name)?.[1] ?? []);
+  const found = ids.map((id) => readKeyPair(stateFolder, apex, id));
+  return {
+    keys: found.filter((one) => "pkcs8" in one),
+    faults: found.filter((one) => "place" in one),
+    state: readStateCopy(stateFolder, apex),
+  };
+}

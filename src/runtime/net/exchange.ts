@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * One query and its answer over TCP or TLS, on a kept connection if there is one (connections.ts). The
+ * addresses of a server are tried in order until one can be reached.
+ *
+ * Invariants
+ *   always ends   A promise always ends: there is a deadline between two messages, and one for all of
+ *                 them. It rejects only with what a callback has thrown.
+ *   signed        If a key is configured, answers without its signature are rejected (RFC 8945).
+ *   reuse is free A server may close a connection at any time (RFC 7766 §6.2.4). If a kept one ends, stays
+ *                 silent or has a message of an earlier query, the query is repeated on a new one.
+ *   clean start   A connection is kept only after the last message of an answer, or after an error code.
+ */
+
+import { get16 } from "../../dns/protocol/sink.ts";
+import { createVerifier, signRequest, type TsigKey } from "../../dns/protocol/tsig.ts";
+import { createFramer, pushChunk } from "../../serving/answer/stream.ts";
+import type { Remote } from "../../steering/resource/types.ts";
+import { type Connection, keep, open, reset, routeTo, takeKept, useOnce } from "./connections.ts";
+import { tsigCrypto } from "./tsig.ts";
+
+/** A server, with the key that it is asked with. */
+export interface ZoneServer {
+  readonly remote: Remote;
+  /** Null for none. */
+  readonly key: TsigKey | null;
+  /** Ends the query, and closes its connection. */
+  readonly signal?: AbortSignal;
+  /** No kept connection is used. */
+  readonly needsNewConnection?: boolean;
+}
+
+export interface Deadlines {
+  /** Also for the first message on a kept connection. */
+  readonly connectMs: number;
+  /** Between two messages. */
+  readonly idleMs: number;
+  /** From the query to the last message. */
+  readonly wholeMs: number;
+}
+
+/** True after the last message, false if more are to come; "unwanted" if more may come in vain. */
+export type OnMessage = (octets: Uint8Array) => boolean | "unwanted";
+
+export interface ExchangeFailure {
+  /**
+   * `cut-short`: a kept connection has ended in the middle of an answer. A new one may last longer, but only
+   * the caller can drop the messages that it has got.
+   */
+  readonly kind: "cut-short" | "closed" | "silent" | "other";
+  readonly reason: string;
+}
+
+const failed = (reason: string): ExchangeFailure => ({ kind: "other", reason });
+
+const CUT_SHORT: ExchangeFailure = {
+  kind: "cut-short",
+  reason: "the server closed a reused connection",
+};
+const CLOSED: ExchangeFailure = { kind: "closed", reason: "the server closed the connection" };
+const SILENT: ExchangeFailure = { kind: "silent", reason: "the answer timed out" };
+const STRAY = failed("the answer is for another query");
+const CANCELLED = failed("the request was cancelled");
+
+interface Request {
+  readonly server: ZoneServer;
+  readonly query: Uint8Array;
+  readonly deadlines: Deadlines;
+  readonly onMessage: OnMessage;
+}
+
+interface Outcome {
+  /** Null after the last message. */
+  readonly failure: ExchangeFailure | null;
+  /** From the query to the first message of its answer; null without one. */
+  readonly waitedMs: number | null;
+}
+
+/**
+ * Sends a query and hands the messages of the answer to `onMessage` until that ends it. Null if it has;
+ * else why not.
+ */
+export async function exchange(
+  server: ZoneServer,
+  query: Uint8Array,
+  deadlines: Deadlines,
+  onMessage: OnMessage,
+): Promise<ExchangeFailure | null> {
+  const { remote, signal } = server;
+  const request = { server, query, deadlines, onMessage };
+  const reasons: string[] = [];
+  for (const address of remote.addresses) {
+    if (signal?.aborted) return CANCELLED;
+    const route = routeTo(remote, address);
+    if (typeof route === "string") return failed(`${address.host}: ${route}`);
+    const kept = server.needsNewConnection ? null : takeKept(route, get16(query, 0));
+    const first = kept && (await talk(kept, request, true));
+    if (first !== null && first.waitedMs !== null) {
+      return first.failure?.kind === "closed" ? CUT_SHORT : first.failure;
+    }
+    if (signal?.aborted) return CANCELLED;
+    const opened = await open(route, deadlines.connectMs, signal);
+    if (typeof opened === "string") {
+      reasons.push(`${address.host}: ${opened}`);
+      continue;
+    }
+    const { failure, waitedMs } = await talk(opened, request, false);
+    const isPrompt = waitedMs !== null && waitedMs < deadlines.connectMs;
+    if (first?.failure?.kind === "silent" && isPrompt) useOnce(route);
+    return failure;
+  }
+  return failed(reasons.join("; "));
+}
+
+/** Afterwards the connection is kept or reset. */
+function talk(connection: Connection, request: Request, isKept: boolean): Promise<Outcome> {
+  const { server, query, deadlines, onMessage } = request;
+  const { key, signal } = server;
+  const { connectMs, idleMs, wholeMs } = deadlines;
+  const { stream } = connection;
+  const id = get16(query, 0);
+  const signed = key === null ? null : signRequest(query, key, nowSecs(), tsigCrypto);
+  const verifier = key === null ? null : createVerifier(key, signed!.mac, tsigCrypto);
+  const framer = createFramer();
+  const sentAt = performance.now();
+  return new Promise((resolve, reject) => {
+    let waitedMs: number | null = null;
+    const end = (failure: ExchangeFailure | null, isClean = false): void => {
+      clearTimeout(timer);
+      clearTimeout(last);
+      stream.off("data", onData).off("close", onClose);
+      signal?.removeEventListener("abort", onAbort);
+      if (isClean) keep(connection, id);
+      else reset(connection);
+      resolve({ failure, waitedMs });
+    };
+    /** Null while more messages are to come. */
+    const take = (
+      message: Uint8Array,
+    ): { failure: ExchangeFailure | null; isClean: boolean } | null => {
+      const isOurs = get16(message, 0) === id;
+      if (waitedMs === null) {
+        if (isKept && !isOurs) return { failure: STRAY, isClean: false };
+        waitedMs = performance.now() - sentAt;
+        clearTimeout(timer);
+        timer = setTimeout(end, idleMs, SILENT);
+      } else timer.refresh();
+      // An error code ends every answer (RFC 5936 §2.2), and may well lack a signature.
+      const isError = isOurs && (message[3]! & 0x0f) !== 0;
+      const check = verifier?.check(message, nowSecs());
+      if (check?.good === false) return { failure: failed(check.reason), isClean: isError };
+      const verdict = onMessage(message);
+      if (verdict === false) return null;
+      const failure =
+        verifier?.mayEnd() === false ? failed("the last message is not signed") : null;
+      return { failure, isClean: isError || (isOurs && verdict === true) };
+    };
+    const onData = (chunk: Uint8Array): void => {
+      let result = null as ReturnType<typeof take>;
+      try {
+        const taken = pushChunk(framer, chunk, (all, at, size) => {
+          // A copy: what is kept of a message must not be overwritten by the next chunk.
+          result = take(all.slice(at, at + size));
+          return result === null;
+        });
+        if (taken < 0) end(failed("the message is shorter than a header"));
+        else if (result !== null) end(result.failure, result.isClean && taken === chunk.length);
+      } catch (error) {
+        // Thrown in a listener, it would end the thread.
+        reject(error);
+        end(null);
+      }
+    };
+    const onClose = (): void => end(CLOSED);
+    const onAbort = (): void => end(CANCELLED);
+    let timer = setTimeout(end, isKept ? Math.min(connectMs, idleMs) : idleMs, SILENT);
+    const last = setTimeout(end, wholeMs, failed(`the transfer did not end within ${wholeMs} ms`));
+    signal?.addEventListener("abort", onAbort);
+    stream.on("data", onData).on("close", onClose);
+    const octets = signed?.octets ?? query;
+    stream.write(Buffer.concat([Uint8Array.of(octets.length >> 8, octets.length & 0xff), octets]));
+  });
+}
+
+const nowSecs = (): number => Math.floor(Date.now() / 1000);

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Sends HTTP requests: for downloads, webhooks, OTLP, etcd, the command line and anycast sites.
+ * Probes and the agent have their own clients.
+ *
+ * It uses node:http, because `fetch` supports neither Unix sockets nor a TLS context. Errors are
+ * passed on unchanged: each caller has its own words for them.
+ *
+ * Invariants
+ *   H1  Redirects are not followed, because they could send a secret to another server.
+ *   H2  Each request has its own connection, unless it is given a pool.
+ *   H3  node:http and node:https are loaded with the first request: most servers send none.
+ *   H4  A request goes through a proxy only if its caller and the operator both ask for that. Many machines
+ *       set HTTPS_PROXY for all programs, and that proxy may not reach internal servers.
+ */
+
+import type { Agent, IncomingMessage } from "node:http";
+import type { RequestOptions } from "node:https";
+import type { SecureContext } from "node:tls";
+import { requireRoom } from "../../base/system/budget/room.ts";
+
+export interface HttpRequest extends Omit<RequestOptions, "agent" | "timeout"> {
+  /** In place of `protocol`, `host`, `port` and `path`. */
+  readonly url?: URL;
+  readonly body?: string | Uint8Array | undefined;
+  /** For https: the trusted authorities, and the client certificate. */
+  readonly secureContext?: SecureContext | undefined;
+  readonly pool?: ConnectionPool;
+  /** For https without a pool: follows HTTPS_PROXY and NO_PROXY, if NODE_USE_ENV_PROXY is 1. */
+  readonly mayUseProxy?: boolean;
+  /** Ends the request with this message if no data arrives for so long, also within the body. */
+  readonly idle?: { readonly ms: number; readonly message: string };
+}
+
+/** Resolves when the headers have arrived. The caller reads the body, or destroys the response. */
+export function sendRequest(request: HttpRequest): Promise<IncomingMessage> {
+  const { url, body, pool, idle, mayUseProxy, ...rest } = request;
+  const isSecure = (url ?? rest).protocol === "https:";
+  return new Promise((resolve, reject) => {
+    const agent = pool?.agent(isSecure) ?? (isSecure && mayUseProxy ? createProxyAgent() : false);
+    const options = { ...rest, agent, timeout: idle?.ms };
+    const { request: begin } = libraryFor(isSecure);
+    const outgoing = url === undefined ? begin(options) : begin(url, options);
+    let incoming: IncomingMessage | null = null;
+    outgoing.on("response", (response) => {
+      incoming = response;
+      resolve(response);
+    });
+    if (idle) outgoing.on("timeout", () => (incoming ?? outgoing).destroy(new Error(idle.message)));
+    outgoing.on("error", reject);
+    outgoing.end(body);
+  });
+}
+
+/** H4. The switch is Node's own. */
+export function readProxyState(): "none" | "ignored" | "used" {
+  const { env } = process;
+  if (!env["https_proxy"] && !env["HTTPS_PROXY"]) return "none";
+  return env["NODE_USE_ENV_PROXY"] === "1" ? "used" : "ignored";
+}
+
+function createProxyAgent(): Agent | false {
+  if (readProxyState() !== "used") return false;
+
+  // Node.js knows this option since 22.21 and 24.5. Earlier versions connect directly.
+  const options = { keepAlive: false, proxyEnv: process.env };
+  return new (libraryFor(true).Agent)(options);
+}
+
+/** The whole body. Rejects with the message `tooLarge` if it has more than `sizeMax` octets. */
+export async function readBody(
+  response: IncomingMessage,
+  sizeMax = Number.POSITIVE_INFINITY,
+  tooLarge = "the reply is too large",
+): Promise<Buffer> {
+  if (Number(response.headers["content-length"] ?? 0) > sizeMax) {
+    response.destroy();
+    throw new Error(tooLarge);
+  }
+  const pieces: Buffer[] = [];
+  let size = 0;
+  for await (const piece of response as AsyncIterable<Buffer>) {
+    size += piece.length;
+    if (size > sizeMax) throw new Error(tooLarge);
+    // Joining the pieces will take as much again.
+    requireRoom(size);
+    pieces.push(piece);
+  }
+  return Buffer.concat(pieces);
+}
+
+/** Keeps connections open between requests. */
+export interface ConnectionPool {
+  agent(isSecure: boolean): Agent;
+  /** Also ends running requests. */
+  close(): void;
+}
+
+export function createConnectionPool(): ConnectionPool {
+  const agents = new Map<boolean, Agent>();
+  return {
+    agent(isSecure) {
+      const agent = agents.get(isSecure) ?? new (libraryFor(isSecure).Agent)({ keepAlive: true });
+      agents.set(isSecure, agent);
+      return agent;
+    },
+    close() {
+      for (const agent of agents.values()) agent.destroy();
+    },
+  };
+}
+
+/** H3. */
+function libraryFor(isSecure: boolean): Pick<typeof import("node:http"), "request" | "Agent"> {
+  return isSecure ? process.getBuiltinModule("node:https") : process.getBuiltinModule("node:http");
+}

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads certificate and key from their files for use with TLS, or returns the reason why that
+ * failed. The reason never contains a part of the key.
+ */
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
+import { readRegular } from "../../base/system/file.ts";
+
+/** Node's own TLS. It is loaded on first use, which no start needs. */
+export const tls = () => process.getBuiltinModule("node:tls");
+
+export interface TlsFiles {
+  /** PEM: the certificate, then those between it and the root. Absolute path. */
+  readonly certificate: string;
+  /** PEM, without a passphrase. Absolute path. */
+  readonly key: string;
+  /** PEM: the authorities of client certificates. Absolute path. */
+  readonly clientCa?: string;
+}
+
+export interface LoadedTls {
+  readonly context: SecureContext;
+  /** The options of `context`, for servers that add to it. */
+  readonly options: SecureContextOptions;
+  readonly expiresAt: Date;
+  /** Of the certificate, hexadecimal: tells one from another. */
+  readonly fingerprint: string;
+}
+
+/** A chain of certificates is some KiB; more is another file. */
+export const PEM_SIZE_MAX = 1024 * 1024;
+
+/** TLS 1.2 for those that have nothing newer (RFC 9325 §3.1.1); forward secrecy always. */
+const CIPHERS = [
+  "TLS_AES_128_GCM_SHA256",
+  "TLS_AES_256_GCM_SHA384",
+  "TLS_CHACHA20_POLY1305_SHA256",
+  "ECDHE-ECDSA-AES128-GCM-SHA256",
+  "ECDHE-RSA-AES128-GCM-SHA256",
+  "ECDHE-ECDSA-AES256-GCM-SHA384",
+  "ECDHE-RSA-AES256-GCM-SHA384",
+  "ECDHE-ECDSA-CHACHA20-POLY1305",
+  "ECDHE-RSA-CHACHA20-POLY1305",
+].join(":");
+
+/** Reads the files; returns a short reason if they cannot be used. */
+export function loadTls({ certificate, key, clientCa }: TlsFiles): LoadedTls | string {
+  const chain = readRegular(certificate, PEM_SIZE_MAX);
+  if (typeof chain === "string") return `${certificate}: ${chain}`;
+  const secret = readRegular(key, PEM_SIZE_MAX);
+  if (typeof secret === "string") return `${key}: ${secret}`;
+
+  const loaded = loadPem(chain, secret, { certificate, key });
+  return typeof loaded === "string" || clientCa === undefined
+    ? loaded
+    : trustClients(loaded, clientCa);
+}
+
+function trustClients(loaded: LoadedTls, clientCa: string): LoadedTls | string {
+  const pem = readRegular(clientCa, PEM_SIZE_MAX);
+  if (typeof pem === "string") return `${clientCa}: ${pem}`;
+
+  try {
+    // A text without certificates would give a context too, which trusts nobody.
+    new X509Certificate(pem);
+    // Without a scope, OpenSSL fails each resumed handshake of a server that asks for certificates.
+    const options = { ...loaded.options, ca: Buffer.from(pem), sessionIdContext: "azimuth" };
+    return { ...loaded, options, context: tls().createSecureContext(options) };
+  } catch {
+    return `${clientCa} has no PEM certificate`;
+  }
+}
+
+/** The same for octets; the paths are for the reason only. */
+export function loadPem(
+  chain: Uint8Array,
+  secret: Uint8Array,
+  { certificate, key }: TlsFiles = { certificate: "the certificate", key: "the key" },
+): LoadedTls | string {
+  let first: X509Certificate;
+  try {
+    first = new X509Certificate(chain);
+  } catch {
+    return `${certificate} has no PEM certificate`;
+  }
+  let own: KeyObject;
+  try {
+    own = createPrivateKey(Buffer.from(secret));
+  } catch {
+    return `${key} has no PEM private key, or the key has a passphrase`;
+  }
+  if (!first.checkPrivateKey(own)) return `${key} does not belong to ${certificate}`;
+  try {
+    const options = {
+      cert: Buffer.from(chain),
+      key: Buffer.from(secret),
+      minVersion: "TLSv1.2",
+      ciphers: CIPHERS,
+      honorCipherOrder: true,
+    } as const;
+    const context = tls().createSecureContext(options);
+    const expiresAt = new Date(first.validTo);
+    return { context, options, expiresAt, fingerprint: first.fingerprint256 };
+  } catch (error) {
+    return `${certificate} cannot be used: ${(error as NodeJS.ErrnoException).code ?? "unknown"}`;
+  }
+}
+
+/**
+ * Node's `checkServerIdentity` for the name of a cluster member. Node reads a name that ends in a number, such as
+ * `fra.1`, as an IPv4 address and then finds no match. Docker gives such a name to one container in 280.
+ */
+export function checkMemberIdentity(name: string, certificate: PeerCertificate): Error | undefined {
+  // Node escapes commas inside a name, so one name cannot pose as two.
+  const altNames = certificate.subjectaltname?.toLowerCase().split(", ") ?? [];
+  const dnsNames = altNames.filter((altName) => altName.startsWith("dns:"));
+  const commonName = `dns:${certificate.subject?.CN ?? ""}`.toLowerCase();
+  const names = dnsNames.length > 0 ? dnsNames : [commonName];
+
+  const isListed = /^[\w.-]+$/.test(name) && names.includes(`dns:${name.toLowerCase()}`);
+  return isListed ? undefined : tls().checkServerIdentity(name, certificate);
+}
+
+/**
+ * Whether the connections of a cluster accept the certificate for `name`.
+ * `checkHost` of the certificate differs: it refuses fra_1.example.org for *.example.org, and accepts names with spaces.
+ */
+export function isCertificateFor(certificate: X509Certificate, name: string): boolean {
+  const shown = certificate.toLegacyObject() as PeerCertificate;
+  return checkMemberIdentity(name, shown) === undefined;
+}
+
+export function isValidNow({ validFrom, validTo }: X509Certificate): boolean {
+  const now = Date.now();
+  return Date.parse(validFrom) <= now && now <= Date.parse(validTo);
+}

@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The audit log: one line of JSON for each change, in files of the state folder.
+ *
+ * Why not the server log: its destination and level are the operator's choice, and it holds much
+ * else. The audit log is complete, and can be shown without knowing where logs go.
+ *
+ * The log has four series of files, which are rotated separately and read as one. In a single
+ * series, any caller could push the operators' changes out by sending enough requests.
+ *
+ * Invariants
+ *   D1  A file is only appended to. Full files are rotated: they get a number, and the file with
+ *       the highest number is deleted.
+ *   D2  A line that was cut off by a crash is skipped. Other lines stay readable.
+ *   D3  The id of an entry is `0-` and a stamp, which is written with it. Stamps grow across all
+ *       series, also if the clock is set back. Entries of releases up to 0.5.0 have none: their id
+ *       is the inode of their file and their offset. A rotation changes neither.
+ */
+import {
+  appendFileSync,
+  closeSync,
+  fstatSync,
+  openSync,
+  readFileSync,
+  readSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
+import { join } from "node:path";
+import type { AuditDocument } from "../../state/documents/documents.ts";
+import { boundEntry } from "./audit-entry.ts";
+
+/** Which entries of the audit log are wanted; src/app/api/routes.ts describes the keys. */
+export interface AuditQuery {
+  readonly before?: string | undefined;
+  readonly after?: string | undefined;
+  readonly who?: string | undefined;
+  readonly result?: "done" | "failed" | undefined;
+  readonly find?: string | undefined;
+}
+
+export interface AuditFile {
+  /** Throws what the file system says. */
+  append(entry: AuditDocument): void;
+  /** At most `limit`, the newest, oldest first. It reads from the end, and yields after each line. */
+  last(limit: number, query?: AuditQuery): Generator<void, readonly AuditDocument[]>;
+}
+
+export interface AuditBounds {
+  /** Octets of one file. */
+  readonly sizeMax: number;
+  /** Full files that are kept beside the one in use, in each series. */
+  readonly oldMax: number;
+}
+
+/** Releases up to 0.5.0 read this series alone. */
+export const AUDIT_NAME = "audit.jsonl";
+const SERIES_NAMES = {
+  changes: AUDIT_NAME,
+  limited: "audit-limited.jsonl",
+  forwarded: "audit-forwarded.jsonl",
+  refused: "audit-refused.jsonl",
+} as const;
+export type AuditSeries = keyof typeof SERIES_NAMES;
+
+/** Some hundred thousand entries in each series. */
+const BOUNDS: AuditBounds = { sizeMax: 4 * 1024 * 1024, oldMax: 9 };
+/** A stamp then has the 15 digits that an id may have. */
+const STAMPS_PER_MS = 100;
+const STAMPED = "0-";
+
+const LINE_END = 10;
+
+/** An operator's change with a status of 500 or more may be stored, and only not served yet. */
+export function chooseSeries({ status, limited, follower }: AuditDocument): AuditSeries {
+  if (status >= 400 && (status < 500 || limited)) return "refused";
+  if (limited) return "limited";
+  return follower === undefined ? "changes" : "forwarded";
+}
+
+export function openAuditFile(folder: string, bounds: AuditBounds = BOUNDS): AuditFile {
+  const open = (series: AuditSeries) => openSeries(folder, SERIES_NAMES[series], bounds);
+  const series = {
+    changes: open("changes"),
+    limited: open("limited"),
+    forwarded: open("forwarded"),
+    refused: open("refused"),
+  };
+  const readAll = () => mergeSeries(Object.values(series).map(({ files }) => readSeries(files)));
+  let stamp: number | undefined;
+
+  return {
+    append(entry) {
+      if (stamp === undefined) {
+        const [newest] = readAll();
+        stamp = newest?.stamp ?? 0;
+      }
+      stamp = Math.max(stamp + 1, Date.now() * STAMPS_PER_MS);
+
+      const line = JSON.stringify({ ...boundEntry(entry), id: STAMPED + stamp });
+      series[chooseSeries(entry)].append(line);
+    },
+    *last(limit, query = {}) {
+      const { before, after } = query;
+      const found: AuditDocument[] = [];
+      let hasBegun = before === undefined;
+
+      for (const stored of readAll()) {
+        if (after !== undefined && isReached(stored, after)) break;
+
+        hasBegun ||= isReached(stored, before!);
+        const { entry } = stored;
+        if (hasBegun && entry.id !== before && matches(entry, query)) found.push(entry);
+        if (found.length === limit) break;
+        yield;
+      }
+      return found.reverse();
+    },
+  };
+}
+
+/** `files` are the paths of the series, the newest first. */
+function openSeries(folder: string, name: string, { sizeMax, oldMax }: AuditBounds) {
+  const files = Array.from({ length: oldMax + 1 }, (_, age) =>
+    join(folder, age === 0 ? name : name.replace(".", `.${age}.`)),
+  );
+  const current = files[0]!;
+
+  const rotate = (): void => {
+    rmSync(files[oldMax]!, { force: true });
+    for (let age = oldMax - 1; age >= 0; age -= 1) {
+      const isThere = statSync(files[age]!, { throwIfNoEntry: false }) !== undefined;
+      if (isThere) renameSync(files[age]!, files[age + 1]!);
+    }
+  };
+
+  let isWhole = false;
+  const append = (line: string): void => {
+    const { size } = statSync(current, { throwIfNoEntry: false }) ?? { size: 0 };
+    if (size >= sizeMax) rotate();
+    // What a process before this one has left may end within a line (D2).
+    else if (!isWhole && size > 0 && readFileSync(current).at(-1) !== LINE_END) {
+      appendFileSync(current, "\n");
+    }
+
+    isWhole = false;
+    appendFileSync(current, `${line}\n`, { mode: 0o600 });
+    isWhole = true;
+  };
+  return { files, append };
+}
+
+interface StoredEntry {
+  /** With its id. */
+  readonly entry: AuditDocument;
+  /** For an entry that has none, it is made from its time. */
+  readonly stamp: number;
+}
+
+const readStamp = (id: string | undefined): number | null =>
+  id?.startsWith(STAMPED) ? Number(id.slice(STAMPED.length)) : null;
+
+/** Whether a reader that goes backwards has come to this id. Its entry may be deleted by now. */
+function isReached({ entry, stamp }: StoredEntry, id: string): boolean {
+  return entry.id === id || stamp < (readStamp(id) ?? Number.NEGATIVE_INFINITY);
+}
+
+function matches(entry: AuditDocument, { who, result, find = "" }: AuditQuery): boolean {
+  // A caller must not escape the search for its token by naming an author.
+  if (who !== undefined && entry.who !== who && !entry.who.endsWith(` (${who})`)) return false;
+  if (result !== undefined && entry.status >= 400 !== (result === "failed")) return false;
+  if (find === "") return true;
+  const { from, follower = "", operation, parameters = {}, detail } = entry;
+  const text = [entry.who, from, follower, operation, ...Object.values(parameters), detail]
+    .join(" ")
+    .toLowerCase();
+  return find
+    .toLowerCase()
+    .split(" ")
+    .every((word) => text.includes(word));
+}
+
+/** The entries of all series, the newest first. */
+function* mergeSeries(readers: readonly Generator<StoredEntry, void>[]): Generator<StoredEntry> {
+  try {
+    const heads = readers.map((reader) => reader.next().value);
+    for (;;) {
+      const stamps = heads.map((head) => head?.stamp ?? Number.NEGATIVE_INFINITY);
+      const newest = stamps.indexOf(Math.max(...stamps));
+      const head = heads[newest];
+      if (!head) return;
+
+      yield head;
+      heads[newest] = readers[newest]!.next().value;
+    }
+  } finally {
+    for (const reader of readers) reader.return();
+  }
+}
+
+/** The newest first. */
+function* readSeries(files: readonly string[]): Generator<StoredEntry, void> {
+  /** A rotation meanwhile brings a file again. */
+  const seen = new Set<bigint>();
+  for (const file of files) {
+    const fd = opened(file);
+    if (fd === null) continue;
+    try {
+      const { ino, size } = fstatSync(fd, { bigint: true });
+      if (seen.has(ino)) continue;
+      seen.add(ino);
+
+      for (const [offset, line] of linesBackwards(fd, Number(size))) {
+        const stored = parseLine(line, `${ino}-${offset}`);
+        if (stored !== null) yield stored;
+      }
+    } finally {
+      closeSync(fd);
+    }
+  }
+}
+
+/** `position` becomes the id of an entry that has none (D3). */
+function parseLine(line: string, position: string): StoredEntry | null {
+  try {
+    const entry: AuditDocument = JSON.parse(line);
+    const stamp = readStamp(entry.id) ?? Date.parse(entry.at) * STAMPS_PER_MS;
+    return { entry: { ...entry, id: entry.id ?? position }, stamp: stamp || 0 };
+  } catch {
+    return null;
+  }
+}
+
+function opened(file: string): number | null {
+  try {
+    return statSync(file).isFile() ? openSync(file, "r") : null;
+  } catch {
+    return null;
+  }
+}
+
+const PIECE_SIZE = 16 * 1024;
+
+function* linesBackwards(
+  fd: number,
+  end: number,
+): Generator<readonly [offset: number, line: string]> {
+  /** The part of a line whose beginning is not read yet. */
+  let rest = Buffer.alloc(0);
+  for (let at = end; at > 0; ) {
+    const piece = Buffer.alloc(Math.min(at, Math.max(PIECE_SIZE, rest.length)));
+    at -= piece.length;
+    readSync(fd, piece, 0, piece.length, at);
+    rest = Buffer.concat([piece, rest]);
+    for (let i = rest.lastIndexOf(LINE_END); i >= 0; i = rest.lastIndexOf(LINE_END)) {
+      if (i + 1 < rest.length) yield [at + i + 1, rest.toString("utf8", i + 1)];
+      rest = rest.subarray(0, i);
+    }
+  }
+  if (rest.length > 0) yield [0, rest.toString()];
+}

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Metrics in the text form of Prometheus, from counter rows and from lists of samples.
+ *
+ * Why not a metrics library: the counters of the data plane already lie in shared memory, one block
+ * per worker, and need only be read and summed. A library would keep a second copy of each number,
+ * and a registry that all threads must share. The remaining work is the text format, which is one
+ * page of code.
+ *
+ * Invariants
+ *   M1  HELP and TYPE occur once per metric, directly before all of its samples.
+ *   M2  No two samples carry the same name and labels: a scraper refuses the whole page for that.
+ *   M3  A counter of the data plane is exposed exactly if it has a row in src/base/layout/counters.ts.
+ *   M4  A metric in octets or microseconds also has a version in bytes or seconds, which comes
+ *       first.
+ *   M5  Any other metric takes its type and help from its row in metric-rows/, as the reference does.
+ *
+ * Source: Prometheus exposition formats, text format 0.0.4.
+ */
+import { assert } from "../../base/common/assert.ts";
+import { counters, DURATION_BOUNDS_MICROS } from "../../base/layout/counters.ts";
+import { COUNTER_BLOCK_WORDS, HISTOGRAM_WORDS } from "../../base/layout/gen/counters.ts";
+import { baseUnitOf, legacyHelp } from "../../base/layout/metric-units.ts";
+import { type LabelsOf, type MetricName, metricRows } from "./metric-rows/index.ts";
+import type { MetricRow } from "./metric-rows/row.ts";
+
+export type Labels = Readonly<Record<string, string | number>>;
+
+/** One number. `suffix` is only for histograms: `_bucket`, `_sum`, `_count`. */
+export interface Sample {
+  readonly labels: Labels;
+  readonly value: number;
+  readonly suffix?: "_bucket" | "_sum" | "_count";
+}
+
+/** One metric with its samples. `family` and `single` make it from its row (M5). */
+export interface Family {
+  readonly name: string;
+  readonly help: string;
+  readonly type: MetricRow["type"];
+  readonly samples: readonly Sample[];
+}
+
+export type SampleOf<Name extends MetricName> = Sample & { readonly labels: LabelsOf<Name> };
+
+export function family<Name extends MetricName>(
+  name: Name,
+  samples: readonly SampleOf<Name>[],
+): Family {
+  const { type, help } = metricRows[name];
+  return { name, help, type, samples };
+}
+
+/** A metric of one sample. */
+export function single<Name extends MetricName>(
+  name: Name,
+  value: number,
+  ...[labels]: keyof LabelsOf<Name> extends never ? [] : [LabelsOf<Name>]
+): Family {
+  const { type, help } = metricRows[name];
+  return { name, help, type, samples: [{ labels: labels ?? {}, value }] };
+}
+
+/** One worker's counters: a view of COUNTER_BLOCK_WORDS f64 words. */
+export interface WorkerBlock {
+  readonly worker: string;
+  readonly words: Float64Array;
+}
+
+/**
+ * The text of a page of metrics. Families of one name are joined, in the order of their first
+ * appearance; a sample that repeats the name and labels of an earlier one is left out (M2).
+ */
+export function exposition(families: readonly Family[]): string {
+  let text = "";
+  for (const family of joined(families).flatMap(withBaseUnit)) {
+    assert(METRIC_NAME.test(family.name), `metric name ${family.name}`);
+    text += `# HELP ${family.name} ${escapeHelp(family.help)}\n`;
+    text += `# TYPE ${family.name} ${family.type}\n`;
+    const seen = new Set<string>();
+    for (const sample of family.samples) {
+      const key = family.name + (sample.suffix ?? "") + labelText(sample.labels);
+      if (seen.has(key)) continue;
+      seen.add(key);
+      text += `${key} ${valueText(sample.value)}\n`;
+    }
+  }
+  return text;
+}
+
+/**
+ * The data plane's counters as families: summed over the workers, or one sample per worker with
+ * the label `worker`. The sum is the default because it does not change its shape with the number
+ * of threads. A value may be one packet old, and is never torn.
+ */
+export function counterFamilies(
+  blocks: readonly WorkerBlock[],
+  options: { readonly perWorker?: boolean } = {},
+): readonly Family[] {
+  for (const block of blocks) {
+    assert(block.words.length >= COUNTER_BLOCK_WORDS, `counter block of ${block.worker}`);
+  }
+  return COUNTER_ROWS.map(({ name, help, labels }, index) => {
+    if (options.perWorker === true) {
+      const samples = blocks.map(({ worker, words }) => ({
+        labels: { ...labels, worker },
+        value: words[index]!,
+      }));
+      return { name, help, type: "counter", samples };
+    }
+    let value = 0;
+    for (const { words } of blocks) value += words[index]!;
+    return { name, help, type: "counter", samples: [{ labels, value }] };
+  });
+}
+
+/** One histogram of durations: `words` begins with its buckets (src/base/layout/counters.ts). */
+export interface Durations {
+  readonly labels: Labels;
+  readonly words: Float64Array;
+}
+
+/** Samples of histograms, in seconds. Prometheus wants each bucket to hold the lower ones as well. */
+export function durationSamples(all: readonly Durations[]): readonly Sample[] {
+  return all.flatMap(({ labels, words }) => {
+    let count = 0;
+    const buckets = BOUNDS_SECS.map((le, i): Sample => {
+      count += words[i]!;
+      return { labels: { ...labels, le }, value: count, suffix: "_bucket" };
+    });
+    const sum = words[HISTOGRAM_WORDS - 1]! / 1e6;
+    return [
+      ...buckets,
+      { labels, value: sum, suffix: "_sum" as const },
+      { labels, value: count, suffix: "_count" as const },
+    ];
+  });
+}
+
+/** As labels; the last bucket has no bound. */
+const BOUNDS_SECS = [...DURATION_BOUNDS_MICROS.map((micros) => String(micros / 1e6)), "+Inf"];
+
+const METRIC_NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/;
+const LABEL_NAME = /^[a-zA-Z_][a-zA-Z0-9_]*$/;
+
+/** Counter rows in the order of their words, with the labels as a record. */
+const COUNTER_ROWS = Object.values(counters).map((row) => ({
+  name: row.metric as string,
+  help: row.help as string,
+  labels: Object.fromEntries(
+    [...row.labels.matchAll(/(\w+)="([^"]*)"/g)].map((match) => [match[1]!, match[2]!]),
+  ),
+}));
+
+/** Families of one name as one family (M1). Two types under one name are a breach. */
+function joined(families: readonly Family[]): readonly Family[] {
+  const byName = new Map<string, Family>();
+  for (const family of families) {
+    const before = byName.get(family.name);
+    assert(before === undefined || before.type === family.type, `two types of ${family.name}`);
+    const samples = before === undefined ? family.samples : [...before.samples, ...family.samples];
+    byName.set(family.name, { ...(before ?? family), samples });
+  }
+  return [...byName.values()];
+}
+
+/** The same families as on the page, each under its name in base units alone. */
+export function withBaseUnits(families: readonly Family[]): readonly Family[] {
+  return joined(families).map((family) => withBaseUnit(family)[0]!);
+}
+
+/** M4 */
+function withBaseUnit(family: Family): readonly Family[] {
+  const unit = baseUnitOf(family.name);
+  if (unit === null) return [family];
+  const samples = family.samples.map((one) => ({ ...one, value: one.value / unit.divisor }));
+  const legacy = { ...family, help: legacyHelp(family.help, unit) };
+  return [{ ...family, name: unit.name, samples }, legacy];
+}
+
+function labelText(labels: Labels): string {
+  const parts = Object.entries(labels).map(([name, value]) => {
+    assert(LABEL_NAME.test(name), `label name ${name}`);
+    return `${name}="${escapeLabel(String(value))}"`;
+  });
+  return parts.length === 0 ? "" : `{${parts.join(",")}}`;
+}
+
+/** The format spells infinity `+Inf`; everything else is as JavaScript writes it. */
+function valueText(value: number): string {
+  if (value === Number.POSITIVE_INFINITY) return "+Inf";
+  if (value === Number.NEGATIVE_INFINITY) return "-Inf";
+  return String(value);
+}
+
+function escapeHelp(text: string): string {
+  return text.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
+}
+
+/** A label value is quoted, so the quote is escaped too; a help text is not. */
+function escapeLabel(text: string): string {
+  return escapeHelp(text).replaceAll('"', '\\"');
+}

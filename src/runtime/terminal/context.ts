@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The context of every command, and the output that all commands share. */
+
+import type { Fault } from "../../base/common/faults.ts";
+import type { Actions, Refusal } from "./actions.ts";
+import { reportFaults } from "./report.ts";
+import { printable } from "./table.ts";
+import { type ColourOption, isColoured, type Terminal } from "./terminal.ts";
+import { exitCodes } from "./verb-rows.ts";
+
+/** `Own`: the functions that the feature has added with `withActions`. */
+export interface VerbContext<Own = unknown> {
+  readonly actions: Actions & Own;
+  readonly terminal: Terminal;
+  readonly json: boolean;
+  readonly color: ColourOption;
+}
+
+/** JSON as all verbs print it. */
+export function jsonText(document: unknown): string {
+  return `${JSON.stringify(document, null, 2)}\n`;
+}
+
+/** Prints faults on stderr, where they are not the result of the verb. */
+export function printFaults({ terminal, color }: VerbContext, faults: readonly Fault[]): void {
+  const colour = isColoured(terminal, "err", color);
+  terminal.err(reportFaults(faults, { colour, folder: terminal.folder }));
+}
+
+/** Prints why there is no result, and returns the exit code. */
+export function refuse(context: VerbContext, { error, faults = [] }: Refusal): number {
+  printFaults(context, faults);
+  context.terminal.err(`azimuth: ${printable(error)}\n`);
+  return exitCodes.NEGATIVE;
+}
+
+/** Prints a result on stdout: as JSON with `--json`, else as text. */
+export function printDocument<T>(
+  { terminal, json, color }: VerbContext,
+  document: T,
+  text: (document: T, colour: boolean) => string,
+): void {
+  terminal.out(json ? jsonText(document) : text(document, isColoured(terminal, "out", color)));
+}

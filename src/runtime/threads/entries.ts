@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The paths of the thread entries, and threads that are started in advance.
+ *
+ * This file imports next to nothing: a thread takes 40 ms to start, and the first one is started before
+ * anything else is imported.
+ */
+import { Worker } from "node:worker_threads";
+import { sizeHeap } from "../../base/system/heap.ts";
+
+/** URLs of sources or of compiled output, which stand beside each other. */
+export interface Entries {
+  readonly udp: URL;
+  readonly stream: URL;
+  readonly control: URL;
+  readonly prober: URL;
+  readonly failover: URL;
+  readonly transfer: URL;
+  readonly strategy: URL;
+  readonly verifier: URL;
+  readonly xdp: URL;
+  readonly raft: URL;
+  readonly store: URL;
+}
+
+/** Entries beside this file's folder: `.ts` in sources, `.js` in compiled output. */
+export function threadEntries(): Entries {
+  const ending = import.meta.url.endsWith(".ts") ? "ts" : "js";
+  const entry = (name: string): URL =>
+    new URL(`../../../workers/${name}.${ending}`, import.meta.url);
+  return {
+    udp: entry("udp/index"),
+    stream: entry("stream/index"),
+    control: entry("control/index"),
+    prober: entry("prober/index"),
+    failover: entry("failover"),
+    transfer: entry("transfer/index"),
+    strategy: entry("strategy/index"),
+    verifier: entry("verifier"),
+    xdp: entry("xdp/index"),
+    raft: entry("cluster/index"),
+    store: entry("store"),
+  };
+}
+
+/** A thread that waits for a message with its work. It keeps no process alive. */
+export function spareThread(entry: URL, name: string): Worker {
+  const worker = new Worker(entry, {
+    workerData: null,
+    name,
+    resourceLimits: sizeHeap(name === "control" ? "control" : "light"),
+  });
+  // A later user of the thread sees that it has ended.
+  worker.on("error", () => {});
+  worker.unref();
+  return worker;
+}
+
+/** Threads that are started in advance, by name, each of which can be taken once. */
+export interface Spares {
+  /** Starts it, unless that is done. */
+  start(name: SpareName): Worker;
+  take(name: string): Worker | null;
+  /** Ends those that were not taken. */
+  end(): void;
+}
+
+type SpareName = "control" | "udp-0" | "stream-0";
+
+export function createSpares({ control, udp, stream }: Entries): Spares {
+  const entries = { control, "udp-0": udp, "stream-0": stream };
+  const spares = new Map<string, Worker>();
+  return {
+    start(name) {
+      const worker = spares.get(name) ?? spareThread(entries[name], name);
+      spares.set(name, worker);
+      return worker;
+    },
+    take(name) {
+      const worker = spares.get(name) ?? null;
+      spares.delete(name);
+      return worker;
+    },
+    end() {
+      for (const worker of spares.values()) void worker.terminate();
+      spares.clear();
+    },
+  };
+}
+
+/** False when the thread has ended. A spare thread may have died of what it imported. */
+export function isAlive(worker: Worker): boolean {
+  return worker.threadId >= 0;
+}

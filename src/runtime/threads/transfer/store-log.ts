@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The one way into the store. A single server writes the file here. In a cluster the transactions go
+ * to the cluster thread, which has them agreed on and writes the file.
+ *
+ * Transactions that arrive while others are written go together, so they share one write to disk.
+ */
+import { setImmediate as turn } from "node:timers/promises";
+import {
+  compileMsOf,
+  type Made,
+  NO_PROGRESS,
+  type Progress,
+  servingOf,
+  type Unserved,
+} from "../../../state/store/progress.ts";
+import type { Result, Transaction } from "../../../state/store/transaction.ts";
+import { openStoreWriter } from "../../../state/store/writer.ts";
+
+/** Where transactions get their order. Each method rejects with a reason for people. */
+export interface StoreBackend {
+  /** Resolves when the results are durable, and in the file of this server. */
+  apply(transactions: readonly Transaction[]): Promise<readonly Result[]>;
+  /** Resolves when the file has every change that was acknowledged before, by any server. */
+  confirm(): Promise<void>;
+  /** Waits for the other servers and the followers. */
+  served(change: Made): Promise<readonly Unserved[]>;
+  close(): void;
+}
+
+export interface StoreLog extends Omit<StoreBackend, "apply"> {
+  /** Of this server. */
+  readonly name: string;
+  submit(transaction: Transaction): Promise<Result>;
+  /** Waits for this server too. */
+  served(change: Made): Promise<readonly Unserved[]>;
+  /** What this server serves, as the control thread has reported it last. */
+  progress(): Progress;
+  progressed(progress: Progress): void;
+}
+
+/** Writes of one batch, unless a single transaction has more. */
+const BATCH_WRITES_MAX = 5000;
+/** The same for its bytes, about. */
+const BATCH_SIZE_MAX = 1024 * 1024;
+
+/** The backend refuses this transaction, and takes others. */
+export class TooLarge extends Error {}
+
+export function createLocalBackend(stateFolder: string, onChange: () => void): StoreBackend {
+  const writer = openStoreWriter(stateFolder, true);
+  return {
+    async apply(transactions) {
+      // Without a position a cluster that this server joins knows that it lacks these changes.
+      const results = writer.apply(transactions, 0);
+      onChange();
+      return results;
+    },
+    confirm: async () => {},
+    served: async () => [],
+    close: writer.close,
+  };
+}
+
+export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
+  let progress = NO_PROGRESS;
+  const waiters = new Set<() => void>();
+  const servedHere = (change: Made): Promise<readonly Unserved[]> =>
+    new Promise((resolve) => {
+      const end = (reason: string | null): void => {
+        clearTimeout(timer);
+        waiters.delete(check);
+        resolve(reason === null ? [] : [{ name, reason, isAbsent: false }]);
+      };
+      const check = (): void => {
+        const serving = servingOf(progress, change);
+        if (serving !== false) end(serving === true ? null : serving);
+      };
+      const timer = setTimeout(end, compileMsOf(change), "it is still being compiled");
+      waiters.add(check);
+      check();
+    });
+  return {
+    name,
+    submit: createBatcher(backend),
+    confirm: backend.confirm,
+    served: async (change) =>
+      (await Promise.all([servedHere(change), backend.served(change)])).flat(),
+    progress: () => progress,
+    progressed(next) {
+      progress = next;
+      for (const check of waiters) check();
+    },
+    close: backend.close,
+  };
+}
+
+function sizeOf({ reads, writes }: Transaction): number {
+  const keySize = 100;
+  const values = writes.reduce((sum, one) => sum + (("value" in one && one.value?.length) || 0), 0);
+  return values + keySize * (reads.length + writes.length);
+}
+
+function createBatcher({ apply }: StoreBackend): StoreLog["submit"] {
+  const queue: (PromiseWithResolvers<Result> & { readonly transaction: Transaction })[] = [];
+  let isRunning = false;
+  const run = async (): Promise<void> => {
+    isRunning = true;
+    await turn();
+    while (queue.length > 0) {
+      let [writes, size] = [0, 0];
+      const over = queue.findIndex(({ transaction }) => {
+        writes += transaction.writes.length;
+        size += sizeOf(transaction);
+        return writes > BATCH_WRITES_MAX || size > BATCH_SIZE_MAX;
+      });
+      const batch = queue.splice(0, over < 0 ? queue.length : Math.max(1, over));
+      try {
+        const results = await apply(batch.map(({ transaction }) => transaction));
+        for (const [i, { resolve }] of batch.entries()) resolve(results[i]!);
+      } catch (error) {
+        // Those that wait would meet the same trouble, each after its own delay.
+        const others = error instanceof TooLarge ? [] : queue.splice(0);
+        for (const { reject } of [...batch, ...others]) reject(error);
+      }
+      await turn();
+    }
+    isRunning = false;
+  };
+  return (transaction) => {
+    const waiting = { ...Promise.withResolvers<Result>(), transaction };
+    queue.push(waiting);
+    if (!isRunning) void run();
+    return waiting.promise;
+  };
+}

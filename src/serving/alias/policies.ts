@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Adds the hidden policies of ALIAS records to a desired state, with their pools, one POP and one map.
+ *
+ * Invariants
+ *   H1  Every id gets a policy, since a zone that names a missing one cannot be published.
+ *   H2  Hidden things never exceed a limit of the table, which would refuse all steering. An ALIAS for
+ *       which there is no room fails alone.
+ */
+
+import { HIDDEN_ID } from "../../base/common/alias-id.ts";
+import { ANSWERS_MAX, ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../../base/layout/limits.ts";
+import { resourceOf } from "../../steering/resource/changes.ts";
+import { countPlanRows } from "../../steering/resource/equal-policies.ts";
+import { policyOfBranch, withBranches } from "../../steering/resource/shares.ts";
+import type { DesiredState, GeoMap, Policy, Pool, Pop } from "../../steering/resource/types.ts";
+import { textDigest } from "../sign/offers.ts";
+import { STAGE_POLICIES_MAX } from "../table/plans.ts";
+import type { Resolved } from "./resolve.ts";
+
+const POP: Pop = { id: HIDDEN_ID, latitude: 0, longitude: 0, country: "", capacity: 0 };
+
+/** All clients are in one region. */
+const MAP: GeoMap = {
+  id: HIDDEN_ID,
+  cityFile: "",
+  countryFile: "",
+  asnFile: "",
+  granularity: "continent",
+  networks: [],
+  asns: [],
+  defaultLocation: "EU",
+};
+
+/** A family that has no address may get one at any time. */
+const NEGATIVE_TTL_SECS_MAX = 300;
+
+interface Hidden {
+  readonly policy: Policy;
+  readonly pools: readonly Pool[];
+}
+
+export interface WithAliases {
+  readonly state: DesiredState;
+  /** As they were given, unless the state made them fail. */
+  readonly resolved: ReadonlyMap<string, Resolved>;
+}
+
+/** `regionCount`: of a map, as far as it is known. */
+export function addAliases(
+  state: DesiredState,
+  given: ReadonlyMap<string, Resolved>,
+  regionCount: (map: string) => number,
+): WithAliases {
+  if (given.size === 0) return { state, resolved: given };
+  let endpointsLeft = state.pools.reduce<number>(
+    (left, one) => left - one.endpoints.length,
+    ENDPOINTS_MAX,
+  );
+  const planned = withBranches(state.policies);
+  const branches = Map.groupBy(planned, ({ id }) => policyOfBranch(id));
+  let rowsLeft =
+    POLICY_REGIONS_MAX - given.size - countPlanRows(planned, ({ map }) => regionCount(map) + 1);
+  let branchesLeft = STAGE_POLICIES_MAX - planned.length - given.size;
+  const resolved = new Map(given);
+  const pools = new Map<string, Pool>();
+  const policies = [...given.keys()].sort().map((id) => {
+    const fail = (note: string): Policy => {
+      resolved.set(id, { ...given.get(id)!, state: "failed", answers: [], notes: [note] });
+      return fixedPolicy(id, resolved.get(id)!).policy;
+    };
+    const hidden = hiddenOf(id, given.get(id)!, state);
+    if (hidden === null) return fail("its policy or its map is not configured");
+    const added = hidden.pools.filter((pool) => !pools.has(pool.id));
+    const endpoints = added.reduce((sum, pool) => sum + pool.endpoints.length, 0);
+    const { map, copyOf = "" } = hidden.policy;
+    const copied = (branches.get(copyOf)?.length ?? 1) - 1;
+    if (copied > Math.max(0, branchesLeft)) return fail("the table has no room for its shares");
+    const rows = map === HIDDEN_ID ? 0 : (regionCount(map) + 1) * (copied + 1);
+    if (endpoints > Math.max(0, endpointsLeft) || rows > Math.max(0, rowsLeft)) {
+      return fail("the table has no room for its addresses or regions");
+    }
+    endpointsLeft -= endpoints;
+    rowsLeft -= rows;
+    branchesLeft -= copied;
+    for (const pool of added) pools.set(pool.id, pool);
+    return hidden.policy;
+  });
+  const next = {
+    ...state,
+    pops: withLast(state.pops, POP),
+    maps: withLast(state.maps, MAP),
+    pools: [...state.pools, ...[...pools.keys()].sort().map((id) => pools.get(id)!)],
+    policies: [...state.policies, ...policies],
+  };
+  return { state: next, resolved };
+}
+
+const extended = new WeakMap<readonly unknown[], readonly unknown[]>();
+
+function withLast<T>(list: readonly T[], last: T): readonly T[] {
+  if (!extended.has(list)) extended.set(list, [...list, last]);
+  return extended.get(list) as readonly T[];
+}
+
+const made = new WeakMap<Resolved, Hidden & { readonly original: Policy | undefined }>();
+
+function hiddenOf(id: string, resolved: Resolved, state: DesiredState): Hidden | null {
+  const { policy, map } = resolved;
+  const original = policy === undefined ? undefined : resourceOf(state.policies, policy);
+  if (policy !== undefined && !original) return null;
+  if (map !== undefined && !resourceOf(state.maps, map)) return null;
+  const known = made.get(resolved);
+  if (known !== undefined && known.original === original) return known;
+  const hidden = original ? copiedPolicy(id, original, resolved) : fixedPolicy(id, resolved);
+  made.set(resolved, { ...hidden, original });
+  return hidden;
+}
+
+/** It has the pools of the original, and so its health and its share of the load. */
+function copiedPolicy(id: string, original: Policy, { name, ttlSecs: most }: Resolved): Hidden {
+  const { ttlSecs, ttlDegradedSecs, ttlMinSecs, ttlMaxSecs } = original;
+  const policy = {
+    ...original,
+    id,
+    copyOf: original.id,
+    target: name,
+    ttlSecs: Math.min(ttlSecs, most),
+    ttlDegradedSecs: Math.min(ttlDegradedSecs, most),
+    ...(ttlMinSecs !== undefined && { ttlMinSecs: Math.min(ttlMinSecs, most) }),
+    ...(ttlMaxSecs !== undefined && { ttlMaxSecs: Math.min(ttlMaxSecs, most) }),
+  };
+  return { policy, pools: [] };
+}
+
+/** A row without a pool follows `allDown`: NODATA, or SERVFAIL if nothing is known. */
+function fixedPolicy(id: string, { answers, ttlSecs, map = HIDDEN_ID }: Resolved): Hidden {
+  const isKnown = answers.length > 0;
+  const rows = (isKnown ? answers : [{ location: "default", addresses: [] }]).map(
+    ({ location, addresses }) => ({ location, pools: addresses.length ? [poolOf(addresses)] : [] }),
+  );
+  const policy: Policy = {
+    id,
+    map: isKnown ? map : HIDDEN_ID,
+    match: rows.map(({ location, pools }) => ({ location, pools: pools.map((one) => one.id) })),
+    order: "weight",
+    spread: 1,
+    toleranceRatio: 0,
+    picker: "all",
+    answers: ANSWERS_MAX,
+    allDown: isKnown ? "none" : "servfail",
+    families: "apart",
+    fence: true,
+    ttlSecs,
+    ttlDegradedSecs: ttlSecs,
+    ttlHoldSecs: 0,
+    slowStartSecs: 0,
+    stickyV4Bits: 24,
+    stickyV6Bits: 48,
+    client: isKnown && map !== HIDDEN_ID ? "ecs" : "resolver",
+    negativeTtlSecs: Math.min(ttlSecs, NEGATIVE_TTL_SECS_MAX),
+  };
+  return {
+    policy,
+    pools: [...new Map(rows.flatMap((row) => row.pools).map((one) => [one.id, one])).values()],
+  };
+}
+
+/** Equal addresses give one pool, whichever records and regions have them. */
+function poolOf(addresses: readonly string[]): Pool {
+  const endpoints = addresses.map((address) => ({
+    id: address,
+    pop: HIDDEN_ID,
+    v4: address.includes(":") ? null : address,
+    v6: address.includes(":") ? address : null,
+    target: null,
+    weight: 1,
+    capacity: 0,
+    probeAddress: null,
+    probePort: 0,
+  }));
+  return { id: `${HIDDEN_ID}:${textDigest(addresses)}`, endpoints, probes: [] };
+}

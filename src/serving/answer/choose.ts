@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The pickers: they select n working endpoints from the groups of a plan, in the order of the
+ * answer.
+ *
+ * The set of pickers is fixed, because each needs a twin in C++ that gives the same octets. So they
+ * use integers only, get the random number and the cursor as arguments, and share a table of
+ * logarithms.
+ *
+ * Here the endpoints are compared one by one. In larger groups they are drawn at random instead
+ * (draw.ts), so that the cost of a pick does not grow with the number of endpoints.
+ *
+ * Invariants
+ *   R1  Rendezvous: the endpoint with the least −log2(U) / weight wins, U drawn by a hash of
+ *       (client key, endpoint). A weight change of δ moves about δ of the clients, and only between
+ *       the endpoints concerned.
+ *   R2  Wrr: a Weyl sequence with the golden ratio. After N picks each endpoint had its exact share
+ *       of N within a small constant, in every window; no state but one counter.
+ *   R3  Products stay below 2^53, so doubles and u64 agree: costs are below 2^29, weights below
+ *       2^21, weights of groups below 2^24, sums of weights below 2^30.
+ *   R4  Hashes pass between functions as signed words: an unsigned one beyond 2^31 would be boxed,
+ *       and the hot path allocates nothing.
+ *   R5  A bundled answer has members of one bundle only, since no other sets are signed
+ *       (src/steering/rules/bundles.ts). Its first endpoint is the one that `answers: 1` would give.
+ *
+ * Thaler and Ravishankar 1998 (rendezvous); Mosko et al. and Schindelhauer 2005 (weighted form).
+ * Twin: native/src/kernel/choose.cc.
+ */
+import { mixHash } from "../../base/common/hash.ts";
+import {
+  PICKER_ALL,
+  PICKER_INDEPENDENT,
+  PICKER_RANDOM,
+  PICKER_RENDEZVOUS,
+  PICKER_WRR,
+} from "../../base/layout/gen/enums.ts";
+import { ANSWERS_MAX, CHOICES_MANY } from "../../base/layout/limits.ts";
+import { draw, isDrawn, pickGroup } from "./draw.ts";
+import { costAt, GOLDEN, gather, gatherBundle, nextStep, take } from "./members.ts";
+import type { Client, Kernel } from "./scratch.ts";
+
+/** The sticky key: the client cut to `bits`, spread by the policy's seed. Signed (R4). */
+export function clientKey(client: Client, bits: number, seed: number): number {
+  const high = bits >= 32 ? client.high : bits === 0 ? 0 : client.high & (-1 << (32 - bits));
+  const low = bits >= 64 ? client.low : bits <= 32 ? 0 : client.low & (-1 << (64 - bits));
+  // One call for both words: a rare call is not inlined, and its unsigned result is boxed.
+  let key = seed;
+  for (let word = 0; word < (client.family === 4 ? 1 : 2); word += 1) {
+    key = mixHash(key ^ (word === 0 ? high : low ^ 0x76360000)) | 0;
+  }
+  return key;
+}
+
+/**
+ * Picks `answers` endpoints of the groups in `k.groups` by `picker` into `k.picked`, and says in
+ * `choices` how many there were to choose from. `key` is the client's key for rendezvous, else this
+ * packet's chance.
+ */
+export function choose(
+  k: Kernel,
+  picker: number,
+  answers: number,
+  endpoints: number,
+  key: number,
+): void {
+  const { picked } = k;
+  const all = picker === PICKER_ALL || picker === PICKER_INDEPENDENT;
+  const wanted = all ? ANSWERS_MAX : Math.min(answers, ANSWERS_MAX);
+  picked.count = 0;
+  const isLarge = isDrawn(k, picker);
+  if (isLarge) {
+    // As good as certain: the scope must not depend on who of thousands lives.
+    picked.choices = CHOICES_MANY;
+    if (picked.groups > 1) pickGroup(k, key);
+    if (isDrawn(k, picker)) {
+      draw(k, picker, wanted, endpoints, key, 0);
+      if (picked.count === 0) draw(k, picker, wanted, endpoints, key, 1);
+      return;
+    }
+  }
+  // Between a change of the group and that of the plan, the last one may have been forced down: then
+  // it answers as it did a moment before.
+  let count = gather(k, 0);
+  if (count === 0) count = gather(k, 1);
+  if (!isLarge) picked.choices = count;
+  if (count === 1) take(k, endpoints, k.members[0]!);
+  else if (picker === PICKER_RENDEZVOUS) rendezvous(k, wanted, count, endpoints, key);
+  else if (picker === PICKER_WRR) {
+    byShare(k, wanted, count, endpoints, Math.imul(nextStep(k), GOLDEN));
+  } else if (count <= ANSWERS_MAX && picker === PICKER_ALL) takeAll(k, count, endpoints);
+  else if (picker === PICKER_INDEPENDENT) independent(k, count, endpoints, key);
+  else byShare(k, wanted, count, endpoints, key);
+}
+
+/** As `choose`, for R5. */
+export function chooseBundled(
+  k: Kernel,
+  picker: number,
+  answers: number,
+  endpoints: number,
+  key: number,
+): void {
+  const { picked } = k;
+  const all = picker === PICKER_ALL || picker === PICKER_INDEPENDENT;
+  choose(k, all ? PICKER_RANDOM : picker, 1, endpoints, key);
+  if (picked.count === 0) return;
+  const count = gatherBundle(k, all ? 1 : 0);
+  if (count === 0) return;
+  if (all) {
+    // These two have no first endpoint: it has only chosen the bundle.
+    picked.count = 0;
+    if (picker === PICKER_ALL) takeAll(k, count, endpoints);
+    else independent(k, count, endpoints, key);
+  } else if (answers > 1) {
+    if (picker === PICKER_RENDEZVOUS) rendezvous(k, answers - 1, count, endpoints, key);
+    // No further step of wrr: the first endpoints keep their exact shares.
+    else byShare(k, answers - 1, count, endpoints, mixHash(key ^ GOLDEN) | 0);
+  }
+}
+
+function takeAll(k: Kernel, count: number, endpoints: number): void {
+  for (let i = 0; i < count; i += 1) take(k, endpoints, k.members[i]!);
+}
+
+function rendezvous(
+  k: Kernel,
+  answers: number,
+  count: number,
+  endpoints: number,
+  key: number,
+): void {
+  const { members, weight, cost } = k;
+  let best = 0;
+  for (let i = 0; i < count; i += 1) {
+    cost[i] = costAt(k, members[i]!, key);
+    // cost[i] / weight[i] < cost[best] / weight[best], without a division.
+    if (cost[i]! * weight[best]! < cost[best]! * weight[i]!) best = i;
+  }
+  take(k, endpoints, members[best]!);
+  for (let n = 1; n < answers && n < count; n += 1) {
+    weight[best] = 0;
+    best = -1;
+    for (let i = 0; i < count; i += 1) {
+      if (weight[i] === 0) continue;
+      if (best < 0 || cost[i]! * weight[best]! < cost[best]! * weight[i]!) best = i;
+    }
+    take(k, endpoints, members[best]!);
+  }
+}
+
+/**
+ * Each for itself with P = weight / greatest weight, so that the heaviest is always in. Of more than
+ * an answer holds it begins anywhere, so that none is left out for its place.
+ */
+function independent(k: Kernel, count: number, endpoints: number, key: number): void {
+  const { weight, picked } = k;
+  let heaviest = 1;
+  for (let i = 0; i < count; i += 1) if (weight[i]! > heaviest) heaviest = weight[i]!;
+  const first = count <= ANSWERS_MAX ? 0 : (mixHash(key) >>> 8) % count;
+  for (let n = 0; n < count && picked.count < ANSWERS_MAX; n += 1) {
+    const i = first + n < count ? first + n : first + n - count;
+    const chance = mixHash(key ^ Math.imul(i + 1, GOLDEN | 0)) >>> 16;
+    if (chance * heaviest < weight[i]! * 0x10000) take(k, endpoints, k.members[i]!);
+  }
+}
+
+/** In proportion to the weights, without replacement; `point` is a position on a line of 2^32. */
+function byShare(
+  k: Kernel,
+  answers: number,
+  count: number,
+  endpoints: number,
+  point: number,
+): void {
+  const { weight } = k;
+  let next = point;
+  for (let n = 0; n < answers && n < count; n += 1) {
+    let sum = 0;
+    for (let i = 0; i < count; i += 1) sum += weight[i]!;
+    // 23 bits of chance and 30 of weight are exact in a double (R3).
+    let at = Math.floor(((next >>> 9) * sum) / 0x800000);
+    let chosen = 0;
+    while (at >= weight[chosen]!) {
+      at -= weight[chosen]!;
+      chosen += 1;
+    }
+    take(k, endpoints, k.members[chosen]!);
+    weight[chosen] = 0;
+    next = mixHash(next ^ GOLDEN) | 0;
+  }
+}

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Picks from a group that is too large to compare its members one by one.
+ *
+ * Each member has slots in proportion to its weight, at positions given by a hash of its id. A draw
+ * selects a slot by a hash of the client. The next draw follows if the slot is empty, if its member
+ * is down, or if its member is recovering and refuses this draw. While most members work, a few
+ * draws are enough, however many members there are.
+ *
+ * Invariants
+ *   V1  When an endpoint fails, only its own clients move: the draws of all other clients end where
+ *       they did before. When it recovers, its clients return.
+ *   V2  Shares follow the weights exactly: `accept` corrects the rounding of the number of slots.
+ *   V3  After GROUP_DRAWS_MAX draws all members are compared, so that the last working one is
+ *       found. This is slow, but happens only when nearly all members are down.
+ *
+ * Chawla, Reed, Juhnke and Syed 2011 (SPOCA). Twin: native/src/kernel/draw.cc.
+ */
+import { mixHash } from "../../base/common/hash.ts";
+import { PICKER_RENDEZVOUS, PICKER_WRR } from "../../base/layout/gen/enums.ts";
+import { GROUP_WEIGHT_V4 } from "../../base/layout/gen/plan.ts";
+import { GROUP_DRAWS_MAX, PLAN_PART_ALL } from "../../base/layout/limits.ts";
+import { PLAN_ROW_WORDS } from "../table/plans.ts";
+import {
+  ACCEPT,
+  ACCEPT_MASK,
+  ANSWERS_SHIFT,
+  COMPARED_MAX,
+  costAt,
+  costOf,
+  FIRST_MEMBER,
+  GOLDEN,
+  MEMBER_WORDS,
+  nextStep,
+  OWN_SHIFT,
+  PART_SHIFT,
+  ROW_MASK,
+  SEED,
+  SHARE,
+  take,
+  WEIGHT_MASK,
+} from "./members.ts";
+import type { Kernel } from "./scratch.ts";
+
+const GROUP_WEIGHTS = GROUP_WEIGHT_V4 >> 2;
+/** The octet above a sum of weights is a part of the group's seed. */
+const SUM_MASK = 0xffffff;
+/** Keeps the choice of a group apart from that of its first member, whose seed it may borrow. */
+const GROUP_SALT = 0x67726f75;
+
+/** Whether the endpoints of `k.groups` are drawn, and not all compared. */
+export function isDrawn(k: Kernel, picker: number): boolean {
+  let slotBits = 0;
+  let members = 0;
+  for (let g = 0; g < k.picked.groups; g += 1) {
+    const size = k.plans[(k.groups[g]! & ROW_MASK) * PLAN_ROW_WORDS]!;
+    slotBits |= size >>> 16;
+    members += size & 0xffff;
+  }
+  return slotBits !== 0 && (picker !== PICKER_RENDEZVOUS || members > COMPARED_MAX);
+}
+
+/** Leaves one of several groups, in proportion to what lives of them: a rendezvous, like members. */
+export function pickGroup(k: Kernel, key: number): void {
+  const { plans, groups, picked } = k;
+  let best = 0;
+  let bestCost = 0;
+  let bestWeight = 0;
+  for (let g = 0; g < picked.groups; g += 1) {
+    const at = (groups[g]! & ROW_MASK) * PLAN_ROW_WORDS;
+    const part = groups[g]! >>> PART_SHIFT;
+    const all = plans[at + GROUP_WEIGHTS + picked.kind]! & SUM_MASK;
+    const weight = Math.ceil((all * part) / PLAN_PART_ALL);
+    if (weight === 0) continue;
+    const cost = costOf(seedOf(plans, at), key ^ GROUP_SALT);
+    if (bestWeight !== 0 && cost * bestWeight >= bestCost * weight) continue;
+    best = g;
+    bestCost = cost;
+    bestWeight = weight;
+  }
+  groups[0] = groups[best]!;
+  picked.groups = 1;
+}
+
+/** A group whose members come and go has a seed of its own. */
+function seedOf(plans: Int32Array, group: number): number {
+  const at = group + GROUP_WEIGHTS;
+  const own =
+    (plans[at]! >>> 24) | ((plans[at + 1]! >>> 24) << 8) | ((plans[at + 2]! >>> 24) << 16);
+  return own !== 0 ? own : plans[group + FIRST_MEMBER + SEED]!;
+}
+
+/** Picks `answers` endpoints of the one group that is left; with `dead` as if all of it lived. */
+export function draw(
+  k: Kernel,
+  picker: number,
+  answers: number,
+  endpoints: number,
+  key: number,
+  dead: number,
+): void {
+  const { plans, picked, cursors } = k;
+  const group = (k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS;
+  const bits = plans[group]! >>> 16;
+  const first = group + FIRST_MEMBER;
+  const slots = first + (plans[group]! & 0xffff) * MEMBER_WORDS;
+  const living = (dead === 0 ? ANSWERS_SHIFT : OWN_SHIFT) + picked.kind;
+  const inTurn = picker === PICKER_WRR;
+  let step = inTurn ? nextStep(k) : 0;
+  for (let n = 0; n < GROUP_DRAWS_MAX && picked.count < answers; n += 1) {
+    const point = inTurn
+      ? Math.imul(step, GOLDEN)
+      : mixHash(key ^ Math.imul(n + 1, GOLDEN | 0)) | 0;
+    const slot = point >>> (32 - bits);
+    const number = (plans[slots + (slot >> 1)]! >>> ((slot & 1) << 4)) & 0xffff;
+    const member = first + (number - 1) * MEMBER_WORDS;
+    if (number !== 0 && ((plans[member + SHARE]! >>> living) & 1) !== 0) {
+      // The 15 bits behind those that named the slot say where in it the point lies.
+      const accepted =
+        dead !== 0 || (point << bits) >>> 17 < (plans[member + ACCEPT]! & ACCEPT_MASK);
+      if (accepted && (picked.count === 0 || !isTaken(k, endpoints, member))) {
+        take(k, endpoints, member);
+      }
+    }
+    if (inTurn && picked.count < answers) {
+      // The step that ended it is the one that other hints of the answer see.
+      cursors[picked.row] = cursors[picked.row]! + 1;
+      step = cursors[picked.row]!;
+    }
+  }
+  while (picked.count < answers && compareAll(k, first, slots, living, endpoints, key)) {
+    // One after the other.
+  }
+}
+
+function isTaken(k: Kernel, endpoints: number, member: number): boolean {
+  const { picked } = k;
+  // The endpoint is written behind the last one, where take will put it.
+  const count = picked.count;
+  take(k, endpoints, member);
+  picked.count = count;
+  for (let i = 0; i < count; i += 1) {
+    if (picked.endpoints[i] === picked.endpoints[count]) return true;
+  }
+  return false;
+}
+
+/** V3: takes the best of all members that live and are not taken; false if there is none. */
+function compareAll(
+  k: Kernel,
+  first: number,
+  end: number,
+  living: number,
+  endpoints: number,
+  key: number,
+): boolean {
+  const { plans } = k;
+  let best = -1;
+  let bestCost = 0;
+  let bestWeight = 0;
+  for (let member = first; member < end; member += MEMBER_WORDS) {
+    const share = plans[member + SHARE]!;
+    if (((share >>> living) & 1) === 0 || isTaken(k, endpoints, member)) continue;
+    const weight = living < OWN_SHIFT ? share & WEIGHT_MASK : 1;
+    const cost = costAt(k, member, key);
+    if (best >= 0 && cost * bestWeight >= bestCost * weight) continue;
+    best = member;
+    bestCost = cost;
+    bestWeight = weight;
+  }
+  if (best < 0) return false;
+  take(k, endpoints, best);
+  return true;
+}

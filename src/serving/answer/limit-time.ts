@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Limits the time of the stream threads that one network may take.
+ *
+ * Over TCP the address of a client is certain, so answers cannot flood others, and their number
+ * means little: one client may ask a thousand names in one turn, and another may need a signature
+ * for a handshake. What they take from other clients is the time of the thread, so that is limited.
+ *
+ * Buckets, networks, multiples and memory are those of limit.ts. A bucket has the time at which it
+ * would be empty again: at a rate of 5,000 µs per second, a microsecond of work fills it by 200.
+ *
+ * Invariants
+ *   T1  A check fills no bucket. Work fills it even beyond the limit, because its length is known
+ *       only afterwards. So a client exceeds its limit by at most one turn.
+ *   T2  No client is refused for longer than DEBT_MICROS_MAX after its last work.
+ *   T3  Clients on the allow list are neither limited nor charged, so their neighbours do not pay
+ *       for them.
+ *
+ * As Knot's time-rate-limit, and with its rate. Twin: native/src/kernel/limit.cc.
+ */
+
+import { toMicros, type WrappedMs, wordAfter } from "../../base/common/wrapping.ts";
+import { LIMIT_MODE_OFF } from "../../base/layout/gen/enums.ts";
+import * as at from "../../base/layout/gen/settings.ts";
+import {
+  CLASS_STREAM,
+  fill,
+  isAllowed,
+  type Limiter,
+  loadAddress,
+  look,
+  over,
+  PASS,
+  seedOf,
+  V4_BITS,
+  V4_TIMES,
+  V6_BITS,
+  V6_TIMES,
+} from "./limit.ts";
+import type { Settings } from "./settings.ts";
+
+/**
+ * How far a bucket may be filled beyond what is allowed at once. A turn that took long, perhaps
+ * because the machine was busy, must not shut a network out for minutes. With the longest window it
+ * is still less ahead than what a bucket can be told to be asleep by (limit.ts).
+ */
+const DEBT_MICROS_MAX = 30_000_000;
+
+/** Whether time is counted at all. */
+export function isTimeLimited(s: Settings): boolean {
+  return s.u8[at.SETTINGS_STREAM_MODE] !== LIMIT_MODE_OFF;
+}
+
+/** Whether work may begin for a client, its address as in a slot. OVER is counted. */
+export function limitTime(
+  l: Limiter,
+  s: Settings,
+  counters: Float64Array,
+  client: Uint8Array,
+  family: number,
+  nowMs: WrappedMs,
+): number {
+  if (!isTimeLimited(s)) return PASS;
+  loadAddress(l, client, 0, family);
+  if (!isAhead(l, s, family, nowMs, 0)) return PASS;
+  if (isAllowed(l, s, family)) return PASS;
+  return over(counters, CLASS_STREAM, s.u8[at.SETTINGS_STREAM_MODE]!);
+}
+
+/** Charges work that was done for a client; gives false if it is one that does not pay. */
+export function chargeTime(
+  l: Limiter,
+  s: Settings,
+  client: Uint8Array,
+  family: number,
+  nowMs: WrappedMs,
+  micros: number,
+): boolean {
+  if (!isTimeLimited(s)) return false;
+  loadAddress(l, client, 0, family);
+  if (isAllowed(l, s, family)) return false;
+  isAhead(l, s, family, nowMs, micros);
+  fill(l, family === 4 ? V4_BITS.length : V6_BITS.length);
+  return true;
+}
+
+/** Whether a bucket of the client holds too much; finds what they hold after more work, for `fill`. */
+function isAhead(
+  l: Limiter,
+  s: Settings,
+  family: number,
+  nowMs: WrappedMs,
+  micros: number,
+): boolean {
+  const bits = family === 4 ? V4_BITS : V6_BITS;
+  const times = family === 4 ? V4_TIMES : V6_TIMES;
+  const now = toMicros(nowMs);
+  const rate = s.i32[at.SETTINGS_STREAM_MICROS_PER_SECOND >> 2]!;
+  const window = s.i32[at.SETTINGS_STREAM_WINDOW_MICROS >> 2]!;
+  const most = window + DEBT_MICROS_MAX;
+  const seed = seedOf(s, CLASS_STREAM, family, 0);
+  let isOver = false;
+  for (let i = 0; i < bits.length; i += 1) {
+    const cost = Math.min(Math.floor((micros * 1e6) / (rate * times[i]!)), most);
+    const ahead = look(l, s, i, seed, bits[i]!, now, cost, most);
+    l.times[i] = wordAfter(now, Math.min(ahead + cost, most));
+    if (ahead > window) isOver = true;
+  }
+  return isOver;
+}

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Steered answers of all types except addresses and CNAME: the records of the picked endpoints.
+ *
+ * They are stored in the table like those of a zone, but with uncompressed names (layout/table.ts
+ * T8). So they can be written for any owner, one by one, with the TTL of the plan.
+ *
+ * Invariants
+ *   N1  No record is repeated in an answer, even if several endpoints have it (RFC 2181 §5).
+ *
+ * Twin: native/src/kernel/records.cc.
+ */
+
+import { ENDPOINT_FLAG_RECORDS, RRSET_FLAG_ADDITIONAL } from "../../base/layout/gen/enums.ts";
+import {
+  DIRECTORY_STEERING,
+  ENDPOINT_FLAGS,
+  ENDPOINT_TARGET,
+  ENDPOINT_TARGET_SIZE,
+  RRSET_COUNT,
+  RRSET_REF_DATA,
+  RRSET_REF_FLAGS,
+  RRSET_SIZE,
+  RRSET_TARGET_AT,
+  SEGMENT_SIZE,
+} from "../../base/layout/gen/table.ts";
+import { get16 } from "../../dns/protocol/sink.ts";
+import type { TableViews } from "../table/reader.ts";
+import { findRRset } from "./lookup.ts";
+import type { Kernel } from "./scratch.ts";
+import { beginRR, RR_HEAD_SIZE } from "./writer.ts";
+
+/** The records do not fit; nothing is written. */
+export const RECORDS_FULL = -1;
+/** The records are written, and name nobody whose addresses should follow. */
+export const NO_TARGET = -2;
+
+/** RRsetRef of the records of `type` that the endpoint at absolute ref `endpoint` has, or 0. */
+export function findRecords(
+  table: TableViews,
+  steering: number,
+  endpoint: number,
+  type: number,
+): number {
+  if ((table.u16[(endpoint + ENDPOINT_FLAGS) >> 1]! & ENDPOINT_FLAG_RECORDS) === 0) return 0;
+  const size = table.u16[(endpoint + ENDPOINT_TARGET_SIZE) >> 1]!;
+  const node = steering + table.u32[(endpoint + ENDPOINT_TARGET) >> 2]! + ((size + 3) & ~3);
+  return findRRset(table, node, type);
+}
+
+/**
+ * Writes the records of all picked endpoints, which have some, into the answer section. Gives where in
+ * their data the names stand whose addresses should follow, or one of the above.
+ */
+export function answerRecords(k: Kernel, type: number): number {
+  const { out, picked, table } = k;
+  const steering = table.u32[(k.root + SEGMENT_SIZE + DIRECTORY_STEERING) >> 2]!;
+  const owner = k.name.labelPos[0]!;
+  const before = out.at;
+  let targetAt = NO_TARGET;
+  let count = 0;
+  for (let i = 0; i < picked.count; i += 1) {
+    const ref = findRecords(table, steering, picked.endpoints[i]!, type);
+    const rrset = steering + table.u32[(ref + RRSET_REF_DATA) >> 2]!;
+    if ((table.u16[(ref + RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_ADDITIONAL) !== 0) {
+      targetAt = table.u16[(rrset + RRSET_TARGET_AT) >> 1]!;
+    }
+    const records = table.u16[(rrset + RRSET_COUNT) >> 1]!;
+    let from = rrset + RRSET_SIZE + RR_HEAD_SIZE;
+    for (let n = 0; n < records; n += 1) {
+      const size = get16(table.u8, from - 2);
+      if (i === 0 || !isWritten(k, before, from, size)) {
+        const data = beginRR(out, owner, type, picked.ttl, size);
+        if (data < 0) {
+          out.at = before;
+          return RECORDS_FULL;
+        }
+        for (let j = 0; j < size; j += 1) out.packet[data + j] = table.u8[from + j]!;
+        count += 1;
+      }
+      from += size + RR_HEAD_SIZE;
+    }
+  }
+  out.answers += count;
+  return targetAt;
+}
+
+/** N1: whether a record that was written from message offset `first` on has the data at `from`. */
+function isWritten(k: Kernel, first: number, from: number, size: number): boolean {
+  const { out, table } = k;
+  for (let at = first; at < out.at; ) {
+    const data = out.start + at + RR_HEAD_SIZE;
+    const written = get16(out.packet, data - 2);
+    let same = 0;
+    if (written === size) {
+      while (same < size && out.packet[data + same] === table.u8[from + same]) same += 1;
+      if (same === size) return true;
+    }
+    at += RR_HEAD_SIZE + written;
+  }
+  return false;
+}

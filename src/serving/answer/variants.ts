@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Adds the signatures to an RRset that depends on the client. Every RRset that a policy can give was
+ * signed ahead (layout/table.ts T10), so this is a lookup by the records that were just written.
+ *
+ * Invariants
+ *   VA1  In a signed zone, a client that sets DO never gets such an RRset without its signatures.
+ *   VA2  RRset and RRSIGs have one TTL, which is at most the original TTL (RFC 4034 §3, §3.1.4).
+ *
+ * Twin: native/src/kernel/variants.cc.
+ */
+
+import { RRSET_FLAG_VARIANTS } from "../../base/layout/gen/enums.ts";
+import {
+  RRSET_REF_FLAGS,
+  SEGMENT_SIZE,
+  VARIANT_ENTRY_SIZE,
+  VARIANT_KEY_FIELDS,
+  VARIANT_KEY_SIGNATURE_SIZE,
+  VARIANT_KEY_SIZE,
+  VARIANTS_KEY_COUNT,
+  VARIANTS_NODATA,
+  VARIANTS_SEED,
+  VARIANTS_SIZE,
+  ZONE_APEX,
+} from "../../base/layout/gen/table.ts";
+import { RRSIG_FIELDS_SIZE } from "../../base/layout/limits.ts";
+import { get16, get32 } from "../../dns/protocol/sink.ts";
+import { variantsAt } from "../table/reader.ts";
+import { addRecord, findEntry } from "../table/variant-key.ts";
+import { TYPE_RRSIG } from "./codes.ts";
+import { isSignedZone } from "./respond.ts";
+import type { Kernel } from "./scratch.ts";
+import { beginRR, lowerTtls, RR_HEAD_SIZE, ttlAt } from "./writer.ts";
+
+export const VARIANT_WRITTEN = 0;
+/** The signatures do not fit. */
+export const VARIANT_FULL = 1;
+/** The RRset was never signed. */
+export const VARIANT_MISSING = 2;
+
+/** Where the original TTL stands in the RDATA of an RRSIG. */
+const ORIGINAL_TTL_AT = 4;
+
+/** Whether the answer from the zone that was found needs signatures. */
+export function wantsVariant(k: Kernel): boolean {
+  const { question: q } = k;
+  return q.type === TYPE_RRSIG || (q.dnssecOk !== 0 && isSignedZone(k.table, k.found.zone));
+}
+
+export function hasVariants({ table, found }: Kernel): boolean {
+  return (table.u16[(found.rrset + RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_VARIANTS) !== 0;
+}
+
+/**
+ * Signs the RRset that was found, and written from message offset `from` on. For a question of type
+ * RRSIG the signatures take its place.
+ */
+export function signVariant(k: Kernel, from: number): number {
+  if (!hasVariants(k)) return VARIANT_MISSING;
+  const { out, table, found, variantHash: sum } = k;
+  const block = variantsAt(table, found.node, found.rrset);
+  const seed = table.i32[(block + VARIANTS_SEED) >> 2]!;
+  sum[0] = 0;
+  sum[1] = 0;
+  let count = 0;
+  for (let at = from; at < out.at; count += 1) {
+    const size = get16(out.packet, out.start + at + 10);
+    addRecord(sum, seed, out.packet, out.start + at + RR_HEAD_SIZE, size);
+    at += RR_HEAD_SIZE + size;
+  }
+  const entry = findEntry(table, block, sum);
+  if (entry === 0) return VARIANT_MISSING;
+  lowerTtls(
+    out,
+    from,
+    get32(table.u8, block + VARIANTS_SIZE + VARIANT_KEY_FIELDS + ORIGINAL_TTL_AT),
+  );
+  const ttl = ttlAt(out, from);
+  if (k.question.type === TYPE_RRSIG) {
+    out.at = from;
+    out.answers -= count;
+  }
+  return putSignatures(k, block, entry, ttl) ? VARIANT_WRITTEN : VARIANT_FULL;
+}
+
+/** An RRSIG for each key of the block; false if they do not fit. */
+function putSignatures(k: Kernel, block: number, entry: number, ttl: number): boolean {
+  const { out, table, found } = k;
+  const apex = found.zone + table.u32[(found.zone + SEGMENT_SIZE + ZONE_APEX) >> 2]!;
+  const keyCount = table.u16[(block + VARIANTS_KEY_COUNT) >> 1]!;
+  let signature = entry + VARIANT_ENTRY_SIZE;
+  for (let i = 0; i < keyCount; i += 1) {
+    const key = block + VARIANTS_SIZE + i * VARIANT_KEY_SIZE;
+    const size = table.u16[(key + VARIANT_KEY_SIGNATURE_SIZE) >> 1]!;
+    const dataSize = RRSIG_FIELDS_SIZE + found.apexSize + size;
+    let to = beginRR(out, k.name.labelPos[0]!, TYPE_RRSIG, ttl, dataSize);
+    if (to < 0) return false;
+    to = copy(k, to, key + VARIANT_KEY_FIELDS, RRSIG_FIELDS_SIZE);
+    to = copy(k, to, apex, found.apexSize);
+    copy(k, to, signature, size);
+    signature += size;
+  }
+  out.answers += keyCount;
+  return true;
+}
+
+/** From the table into the packet; gives the end. */
+function copy(k: Kernel, to: number, from: number, size: number): number {
+  const { packet } = k.out;
+  const { u8 } = k.table;
+  for (let i = 0; i < size; i += 1) packet[to + i] = u8[from + i]!;
+  return to + size;
+}
+
+/** Where the NODATA record of the steered RRset that was found lies; 0 if it has none. */
+export function findNodata(k: Kernel): number {
+  if (!hasVariants(k)) return 0;
+  const block = variantsAt(k.table, k.found.node, k.found.rrset);
+  return block + k.table.u32[(block + VARIANTS_NODATA) >> 2]!;
+}

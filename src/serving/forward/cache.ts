@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Answers of upstream resolvers, by question, in memory that the kernels read (src/serving/answer/cached.ts).
+ *
+ * Whole answers are kept and not RRsets, so a false record in an answer affects no other question. An
+ * answer stays beyond its TTL for the time when no upstream works (RFC 8767).
+ *
+ * The access list of a zone is an entry too. Without it the kernels answer nothing of the zone.
+ */
+
+import { elapsedMs, readMs } from "../../base/common/wrapping.ts";
+import {
+  FORWARD_FLAG_CHECKING_DISABLED,
+  FORWARD_FLAG_DNSSEC_OK,
+  FORWARD_FLAG_RULES,
+} from "../../base/layout/gen/enums.ts";
+import * as at from "../../base/layout/gen/forward.ts";
+import type { Question } from "../../dns/protocol/message.ts";
+import { lowerName } from "../../dns/protocol/names.ts";
+import type { Prefix } from "../../steering/geo/prefix.ts";
+import {
+  clearEntries,
+  DATA_SIZE_MAX,
+  dataAt,
+  dataSizeOf,
+  type EntryKey,
+  entryAt,
+  findEntry,
+} from "../table/cache-entries.ts";
+import type { TableViews } from "../table/reader.ts";
+import { type CachedAnswer, cachedAnswer } from "./reply.ts";
+import { putEntry, type Ring, removeEntries, removeEntry } from "./ring.ts";
+
+/** RFC 8767 §5 suggests one to three days. */
+const STALE_MS_MAX = 86_400_000;
+/** Clients of further rules are answered by the transfer thread. */
+const RULES_MAX = Math.floor(DATA_SIZE_MAX / at.FORWARD_RULE_SIZE);
+
+export interface CacheKey extends Question {
+  readonly dnssecOk: boolean;
+  readonly cd: boolean;
+  /** Of the zone: a kernel whose table has other zones must not apply the wrong access list. */
+  readonly apexLabels: number;
+}
+
+export interface ClientRule {
+  /** Null: any address. */
+  readonly prefix: Prefix | null;
+  readonly tls: boolean;
+}
+
+export interface Cached {
+  readonly answer: CachedAnswer;
+  readonly ageSecs: number;
+  /** Its TTL has not passed. */
+  readonly isFresh: boolean;
+}
+
+/** Times are milliseconds as in a packet slot. */
+export interface AnswerCache {
+  readonly octets: number;
+  find(key: CacheKey, now: number): Cached | null;
+  put(key: CacheKey, answer: CachedAnswer, now: number): void;
+  remove(key: CacheKey): void;
+  /** Lets the kernels answer these clients for a zone. */
+  allow(apex: Uint8Array, rules: readonly ClientRule[], now: number): void;
+  /** False after `forbid`, and if the rules were evicted. */
+  hasRules(apex: Uint8Array): boolean;
+  forbid(apex: Uint8Array): void;
+  /** Removes what is too old. Call it regularly: after 49 days the clock wraps, and it would look new. */
+  sweep(now: number): void;
+  clear(): void;
+}
+
+/** Takes over `memory`, and empties it. `seed` is a random number. */
+export function createAnswerCache(memory: TableViews, seed: number): AnswerCache {
+  const ring: Ring = { memory, octets: 0 };
+  const field = (entry: number, offset: number): number => memory.u32[(entry + offset) >> 2]!;
+  const ttlOf = (entry: number): number => field(entry, at.FORWARD_ENTRY_TTL_SECS);
+  const ageOf = (entry: number, now: number): number =>
+    elapsedMs(readMs(memory.i32, entry + at.FORWARD_ENTRY_STORED_MS), now);
+  const isGone = (entry: number, now: number): boolean =>
+    ageOf(entry, now) >= ttlOf(entry) * 1000 + STALE_MS_MAX;
+  clearEntries(memory);
+  memory.i32[at.FORWARD_RING_SEED >> 2] = seed;
+  return {
+    get octets() {
+      return ring.octets;
+    },
+    find(key, now) {
+      const place = findEntry(memory, answerKey(key));
+      const entry = entryAt(place);
+      if (place === 0 || isGone(entry, now)) return null;
+      const from = dataAt(memory, entry);
+      const octets = memory.u8.slice(from, from + dataSizeOf(memory, entry));
+      const answer = cachedAnswer(octets, octets[3]! & 15, ttlOf(entry));
+      const ageSecs = Math.floor(ageOf(entry, now) / 1000);
+      return { answer, ageSecs, isFresh: ageSecs < answer.ttlSecs };
+    },
+    put: (key, { octets, ttlSecs }, now) => putEntry(ring, answerKey(key), octets, ttlSecs, now),
+    remove: (key) => removeEntry(ring, answerKey(key)),
+    allow: (apex, rules, now) => putEntry(ring, rulesKey(apex), packRules(rules), 0, now),
+    hasRules: (apex) => findEntry(memory, rulesKey(apex)) !== 0,
+    forbid: (apex) => removeEntry(ring, rulesKey(apex)),
+    sweep: (now) => removeEntries(ring, (entry) => isGone(entry, now)),
+    clear() {
+      clearEntries(memory);
+      ring.octets = 0;
+    },
+  };
+}
+
+function answerKey({ name, type, class: cls, dnssecOk, cd, apexLabels }: CacheKey): EntryKey {
+  const flags = (dnssecOk ? FORWARD_FLAG_DNSSEC_OK : 0) | (cd ? FORWARD_FLAG_CHECKING_DISABLED : 0);
+  const [question, variant] = [(type << 16) | cls, (apexLabels << 8) | flags];
+  return { name: lowerName(name), from: 0, to: name.length, question, variant };
+}
+
+function rulesKey(apex: Uint8Array): EntryKey {
+  const name = lowerName(apex);
+  return { name, from: 0, to: name.length, question: 0, variant: FORWARD_FLAG_RULES };
+}
+
+function packRules(all: readonly ClientRule[]): Uint8Array {
+  const rules = all.slice(0, RULES_MAX);
+  const out = new Uint8Array(rules.length * at.FORWARD_RULE_SIZE);
+  for (const [i, { prefix, tls }] of rules.entries()) {
+    const rule = i * at.FORWARD_RULE_SIZE;
+    out[rule + at.FORWARD_RULE_TLS] = tls ? 1 : 0;
+    if (prefix === null) continue;
+    out.set(prefix.octets, rule + at.FORWARD_RULE_ADDRESS);
+    out[rule + at.FORWARD_RULE_FAMILY] = prefix.octets.length === 4 ? 4 : 6;
+    out[rule + at.FORWARD_RULE_BITS] = prefix.length;
+  }
+  return out;
+}

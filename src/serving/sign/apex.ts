@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The records that signing adds to the apex or changes there: serial, DNSKEY, CDS, CDNSKEY and
+ * NSEC3PARAM. Such records of other providers in the source are published beside ours.
+ *
+ * RFC 7344 CDS and CDNSKEY; RFC 8078 §4 removing the DS; RFC 8901 §2.1.2 several providers;
+ * RFC 9276 §3.1 parameters of NSEC3; RFC 9077 §3 TTL of denial.
+ */
+import type { Fault } from "../../base/common/faults.ts";
+import { sameOctets } from "../../base/common/octets.ts";
+import { VARIANT_KEYS_MAX } from "../../base/layout/limits.ts";
+import { HASH_LABEL_SIZE } from "../../dns/protocol/hash-label.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { NAME_SIZE_MAX, nameToText } from "../../dns/protocol/names.ts";
+import { get32 } from "../../dns/protocol/sink.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { serialAdd, soaSerial, soaWithSerial } from "../../dns/zone/serial.ts";
+import type { Digest } from "../table/digest.ts";
+import type { ShardNode } from "../table/shard-nodes.ts";
+import { canonicalSet } from "./batch.ts";
+import { DS_SHA256, dnskeyOf, dsRdata, keyTag } from "./key-records.ts";
+import { finding, refuse } from "./refusal.ts";
+import type { KeyUse, SigningSpec } from "./types.ts";
+
+/** The types that keys with `signsKeys` sign. */
+export const KEY_TYPES: ReadonlySet<number> = new Set([Type.DNSKEY, Type.CDS, Type.CDNSKEY]);
+
+/** SHA-1, no flags, no iterations, no salt: an NSEC3PARAM, and the beginning of each NSEC3. */
+export const NSEC3_PARAMETERS = Uint8Array.of(1, 0, 0, 0, 0);
+
+const DELETE_CDS = Uint8Array.of(0, 0, 0, 0, 0);
+const DELETE_CDNSKEY = Uint8Array.of(0, 0, 3, 0, 0);
+
+/** In the order of their RRSIGs. */
+export function keysThat({ keys }: SigningSpec, use: "signsKeys" | "signsZone"): KeyUse[] {
+  return keys.filter((key) => key[use]).sort((a, b) => a.algorithm - b.algorithm || a.tag - b.tag);
+}
+
+/** The TTL of negative answers, and so of NSEC and NSEC3. */
+export function denialTtlOf({ ttl, rdatas: [rdata] }: RRset): number {
+  return Math.min(ttl, get32(rdata!, rdata!.length - 4));
+}
+
+/** Refuses a spec with keys by which no validator would accept the zone. */
+export function checkSpec(spec: SigningSpec, apex: Uint8Array): void {
+  const zone = nameToText(apex);
+  const unusable = (what: string): never => refuse("DNSSEC_KEYS_UNUSABLE", `${zone}: ${what}`);
+  const tags = new Set<string>();
+  for (const key of spec.keys) {
+    const { algorithm, tag } = key;
+    const dnskey = dnskeyOf(key);
+    if (keyTag(dnskey) !== tag || dnskey[3] !== algorithm) {
+      unusable(`the key with the tag ${tag} does not match its DNSKEY`);
+    }
+    if (tags.has(`${algorithm} ${tag}`)) unusable(`two keys have the tag ${tag}`);
+    tags.add(`${algorithm} ${tag}`);
+  }
+  const published = spec.keys.filter((key) => key.isPublished);
+  if (!published.some((key) => key.signsKeys)) unusable("no published key signs the DNSKEY set");
+  if (!published.some((key) => key.signsZone)) unusable("no published key signs the zone");
+  if (keysThat(spec, "signsZone").length > VARIANT_KEYS_MAX) {
+    unusable(`more than ${VARIANT_KEYS_MAX} keys sign the zone`);
+  }
+  if (spec.denial === "nsec3" && apex.length + HASH_LABEL_SIZE > NAME_SIZE_MAX) {
+    unusable("the name of the zone is too long for NSEC3; use `denial: nsec`");
+  }
+}
+
+/** The apex as it is served, without signatures and NSEC. Warnings are added to `warnings`. */
+export function servedApex(
+  node: ShardNode,
+  spec: SigningSpec,
+  serialOffset: number,
+  digest: Digest,
+  warnings: Fault[],
+): ShardNode {
+  const owner = node.name;
+  const rrsets = new Map(node.rrsets);
+  const put = (type: number, ttl: number, rdatas: readonly Uint8Array[]): void => {
+    if (rdatas.length === 0) rrsets.delete(type);
+    else rrsets.set(type, { owner, type, ttl, rdatas: canonicalSet(type, rdatas) });
+  };
+  const foreign = (type: number): readonly Uint8Array[] => node.rrsets.get(type)?.rdatas ?? [];
+  const soa = rrsets.get(Type.SOA)!;
+  const rdatas = soa.rdatas.map((one) =>
+    soaWithSerial(one, serialAdd(soaSerial(one), serialOffset)),
+  );
+  rrsets.set(Type.SOA, { ...soa, rdatas });
+  if (rrsets.delete(Type.ZONEMD)) {
+    warnings.push(finding("DNSSEC_ZONEMD", `the ZONEMD of ${nameToText(owner)} is not served`));
+  }
+  if (spec.keys.length === 0) return { ...node, rrsets };
+
+  const ttl = spec.dnskeyTtlSecs;
+  const published = spec.keys.filter((key) => key.isPublished).map(dnskeyOf);
+  put(Type.DNSKEY, ttl, [...published, ...foreign(Type.DNSKEY)]);
+  warnings.push(...foreign(Type.DNSKEY).flatMap((one) => checkForeign(one, spec, owner)));
+  const forParent = spec.keys.filter((key) => key.isForParent).map(dnskeyOf);
+  const digests = forParent.map((one) => dsRdata(owner, one, DS_SHA256, (_, all) => digest(all)));
+  for (const [type, own, deletion] of [
+    [Type.CDS, digests, DELETE_CDS],
+    [Type.CDNSKEY, forParent, DELETE_CDNSKEY],
+  ] as const) {
+    // The request to remove the DS may only stand alone.
+    const others = foreign(type).filter((one) => own.length === 0 || !sameOctets(one, deletion));
+    put(type, ttl, spec.deletesDs ? [deletion] : [...own, ...others]);
+  }
+  put(Type.NSEC3PARAM, denialTtlOf(soa), spec.denial === "nsec3" ? [NSEC3_PARAMETERS] : []);
+  return { ...node, rrsets };
+}
+
+/** Such a key is still published: the answers of its provider need it. */
+function checkForeign(dnskey: Uint8Array, { keys }: SigningSpec, apex: Uint8Array): Fault[] {
+  if (keys.some((key) => sameOctets(dnskeyOf(key), dnskey))) return [];
+  const [algorithm, tag] = [dnskey[3], keyTag(dnskey)];
+  const alike = keys.filter((key) => key.algorithm === algorithm);
+  const which = `the DNSKEY with the tag ${tag} in ${nameToText(apex)}`;
+  if (!alike.some((key) => key.signsZone)) {
+    const detail = `${which} has the algorithm ${algorithm}, with which the zone is not signed`;
+    return [finding("DNSSEC_FOREIGN_KEY", `${detail}; remove it, or set the same \`algorithm\``)];
+  }
+  if (!alike.some((key) => key.tag === tag)) return [];
+  const detail = `${which} has the tag of one of the zone's own keys; replace one of the two`;
+  return [finding("DNSSEC_FOREIGN_KEY", detail)];
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * How many signatures the steered names of a configuration need, known before any is made.
+ *
+ * The owner is signed too, so a policy counts again for each of its names: ten thousand names with a
+ * hundred endpoints are millions of signatures at each renewal. A server refuses more than its limit.
+ */
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { groupKeys } from "../../base/common/packed-map.ts";
+import { createPageSearch } from "../../base/common/sorted-list.ts";
+import { typeNumber } from "../../dns/protocol/iana.ts";
+import type { PlaceOf } from "../../steering/resource/place.ts";
+import { isToBeSigned } from "../../steering/resource/signing.ts";
+import { packedNames } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, SteeredNames, Zone } from "../../steering/resource/types.ts";
+import { offersOf, type PoolsAndPolicies } from "./offers.ts";
+import { countVariants } from "./variants.ts";
+
+/** The names of a zone that have one type from one policy. */
+export interface BudgetTerm {
+  readonly policy: string;
+  readonly type: string;
+  readonly names: number;
+  /** For each name, at most. */
+  readonly variants: number;
+  /** Of one key: the variants of each name, and the proof that it has none. */
+  readonly signatures: number;
+}
+
+type Use = Pick<BudgetTerm, "policy" | "type" | "names">;
+
+/** The largest first. */
+export function termsOf(state: PoolsAndPolicies, { steered }: Pick<Zone, "steered">): BudgetTerm[] {
+  const terms = usesOf(steered).map((use) => {
+    const variants = countVariants([state], use.policy, typeNumber(use.type));
+    return { ...use, variants, signatures: use.names * (variants + 1) };
+  });
+  return terms.sort((a, b) => b.signatures - a.signatures);
+}
+
+/** A zone may have a million names, and keeps the same list while pools change. */
+const counted = new WeakMap<SteeredNames, readonly Use[]>();
+
+function usesOf(steered: SteeredNames): readonly Use[] {
+  const before = counted.get(steered);
+  if (before !== undefined) return before;
+  const uses = new Map<string, Use>();
+  for (const { value: rows, count } of groupKeys(packedNames(steered), 0)) {
+    for (const { policy, types } of rows) {
+      for (const type of types) {
+        const key = `${policy} ${type}`;
+        uses.set(key, { policy, type, names: count + (uses.get(key)?.names ?? 0) });
+      }
+    }
+  }
+  counted.set(steered, [...uses.values()]);
+  return counted.get(steered)!;
+}
+
+export function isBundledPolicy(state: PoolsAndPolicies, policyId: string): boolean {
+  return offersOf([state], policyId).some(({ isBundled }) => isBundled);
+}
+
+export type Budgeted = Pick<DesiredState, "pools" | "policies" | "zones">;
+
+export interface Budget {
+  /** Of the steered names of all signed zones, for one key. */
+  readonly signatures: number;
+  readonly largest: (BudgetTerm & { readonly apex: string }) | null;
+}
+
+const listBudgetedZones = createPageSearch((zones: readonly Zone[]) =>
+  zones.filter((zone) => zone.steered.length > 0 && isToBeSigned(zone)),
+);
+
+export function budgetOf(state: Budgeted): Budget {
+  let signatures = 0;
+  let largest: Budget["largest"] = null;
+  if (state.policies.length === 0) return { signatures, largest };
+  for (const zone of listBudgetedZones(state.zones)) {
+    for (const term of termsOf(state, zone)) {
+      signatures += term.signatures;
+      if (term.signatures > (largest?.signatures ?? 0)) largest = { ...term, apex: zone.apex };
+    }
+  }
+  return { signatures, largest };
+}
+
+/** Why a server with this limit refuses the budget; null if it does not. */
+export function budgetExcess({ signatures, largest }: Budget, variantsMax: number): string | null {
+  if (largest === null || signatures <= variantsMax) return null;
+  const sum = `steered names need ${signatures} signatures, but node.signing.variantsMax is ${variantsMax}`;
+  const advice =
+    "let names share one steered name by CNAME or wildcard, lower `answers`, or raise the limit";
+  return `${sum}. The largest part is in ${largest.apex}: ${termText(largest)}; ${advice}`;
+}
+
+/** The same as a finding, at the policy that needs most. */
+export function budgetFaults(state: Budgeted, variantsMax: number, placeOf: PlaceOf): Fault[] {
+  const budget = budgetOf(state);
+  const detail = budgetExcess(budget, variantsMax);
+  if (detail === null) return [];
+  return [fault("DNSSEC_BUDGET", placeOf(["policies", budget.largest!.policy], "key"), detail)];
+}
+
+/** `policy www, A: 3 names with 100 variants each`. */
+export function termText({ policy, type, names, variants }: BudgetTerm): string {
+  const each = `${variants} ${variants === 1 ? "variant" : "variants"}`;
+  return `policy ${policy}, ${type}: ${names === 1 ? `1 name with ${each}` : `${names} names with ${each} each`}`;
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The order of a zone's NSEC or NSEC3 chain, and the RDATA of its records.
+ *
+ * A link is known by the key that it has in a denial segment (table/denial-key.ts). The segments in
+ * force are the order, so an edit only lists the keys that come and go. A new chain is all `added`.
+ *
+ * RFC 4034 §4.1 NSEC; RFC 4035 §2.3 which names and types; RFC 5155 §3.2, §7.1 NSEC3.
+ */
+import { compareOctets } from "../../base/common/octets.ts";
+import { SHA1_SIZE, sha1 } from "../../base/common/sha1.ts";
+import { NODE_FLAG_OCCLUDED } from "../../base/layout/gen/enums.ts";
+import { DENIAL_KEY_SIZE_MAX } from "../../base/layout/limits.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { NAME_SIZE_MAX } from "../../dns/protocol/names.ts";
+import { sortKeys } from "../table/build/build-denial.ts";
+import { createWriter, putOctets } from "../table/build/writer.ts";
+import { entryCount, entryKey, placeOfKey } from "../table/denial-entries.ts";
+import { putNameKey } from "../table/denial-key.ts";
+import type { TableViews } from "../table/reader.ts";
+import { apexKey } from "../table/table-image.ts";
+import { NSEC3_PARAMETERS } from "./apex.ts";
+import type { SigningSpec } from "./types.ts";
+
+export type Denial = SigningSpec["denial"];
+
+/** Key `i` is `octets[at[i], at[i + 1])`, and was the one with the number `order[i]` when it was added. */
+export interface SortedKeys {
+  readonly octets: Uint8Array;
+  readonly at: Uint32Array;
+  readonly order: Uint32Array;
+}
+
+/** The denial segments in force. */
+export interface KeptChain {
+  readonly views: TableViews;
+  readonly refs: Uint32Array;
+  /** Keys that go, by apexKey. */
+  readonly removed: ReadonlySet<string>;
+}
+
+export interface Chain {
+  readonly kept: KeptChain | null;
+  readonly added: SortedKeys;
+}
+
+/** Only NSEC3 has links for empty non-terminals. */
+export function isLink(denial: Denial, flags: number, typeCount: number): boolean {
+  return (flags & NODE_FLAG_OCCLUDED) === 0 && (denial === "nsec3" || typeCount > 0);
+}
+
+const labelAt = new Uint8Array(128);
+const scratch = new Uint8Array(DENIAL_KEY_SIZE_MAX);
+
+/** The key of the name that has these labels in front of the apex. */
+export function keyOf(denial: Denial, labels: Uint8Array, apex: Uint8Array): Uint8Array {
+  if (denial === "nsec3") {
+    const hash = new Uint8Array(SHA1_SIZE);
+    scratch.set(labels);
+    scratch.set(apex, labels.length);
+    sha1(scratch, 0, labels.length + apex.length, hash, 0);
+    return hash;
+  }
+  let count = 0;
+  for (let at = 0; at < labels.length; at += 1 + labels[at]!) labelAt[count++] = at;
+  return scratch.slice(0, putNameKey(scratch, labels, labelAt, 0, count));
+}
+
+export function keyOfName(denial: Denial, name: Uint8Array, apex: Uint8Array): Uint8Array {
+  return keyOf(denial, name.subarray(0, name.length - apex.length), apex);
+}
+
+/** The inverse for NSEC. */
+export function nameOfKey(key: Uint8Array, apex: Uint8Array): Uint8Array {
+  let from = NAME_SIZE_MAX - apex.length;
+  scratch.set(apex, from);
+  for (let i = 0; i < key.length; i += 1) {
+    let size = 0;
+    for (let k = i; key[k] !== 0; k += key[k] === 1 ? 2 : 1) size += 1;
+    from -= 1 + size;
+    scratch[from] = size;
+    for (let to = from + 1; key[i] !== 0; i += 1) {
+      scratch[to++] = key[i] === 1 ? key[++i]! - 1 : key[i]!;
+    }
+  }
+  return scratch.slice(from, NAME_SIZE_MAX);
+}
+
+/** `list` calls `add` with each key. They are moved into their order, so that a search reads less memory. */
+export function collectKeys(list: (add: (key: Uint8Array) => void) => void): SortedKeys {
+  const w = createWriter(64);
+  const ends = [0];
+  list((key) => ends.push(putOctets(w, key) + key.length));
+  const order = sortKeys(w.octets, Uint32Array.from(ends));
+  const octets = new Uint8Array(w.at);
+  const at = new Uint32Array(ends.length);
+  for (let i = 0, to = 0; i < order.length; i += 1) {
+    const end = ends[order[i]! + 1]!;
+    for (let from = ends[order[i]!]!; from < end; from += 1) octets[to++] = w.octets[from]!;
+    at[i + 1] = to;
+  }
+  return { octets, at, order };
+}
+
+export function keyNumbered({ octets, at }: SortedKeys, i: number): Uint8Array {
+  return octets.subarray(at[i]!, at[i + 1]!);
+}
+
+/** The key that follows `key`; after the last one, the first. */
+export function keyAfter(chain: Chain, key: Uint8Array): Uint8Array {
+  return firstAbove(chain, key) ?? firstAbove(chain, null)!;
+}
+
+/** Null stands before all keys. */
+function firstAbove({ kept, added }: Chain, key: Uint8Array | null): Uint8Array | null {
+  const { octets, at, order } = added;
+  let low = 0;
+  for (let high = key === null ? 0 : order.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    const from = at[middle]!;
+    const size = at[middle + 1]! - from;
+    if (compareOctets(octets, from, size, key!, 0, key!.length) <= 0) low = middle + 1;
+    else high = middle;
+  }
+  const next = low < order.length ? keyNumbered(added, low) : null;
+  if (kept === null) return next;
+  const { views, refs, removed } = kept;
+  const place = key === null ? null : placeOfKey(views, refs, key);
+  let entry = place === null ? 0 : place.entry + (place.isThere ? 1 : 0);
+  for (let segment = place?.segment ?? 0; segment < refs.length; segment += 1, entry = 0) {
+    for (; entry < entryCount(views, refs[segment]!); entry += 1) {
+      const own = entryKey(views, refs[segment]!, entry);
+      if (next !== null && compareOctets(next, 0, next.length, own, 0, own.length) < 0) return next;
+      if (removed.size === 0 || !removed.has(apexKey(own))) return own;
+    }
+  }
+  return next;
+}
+
+/**
+ * The key in force in front of a key that comes or goes. Of the links that stay, only those get another
+ * successor.
+ */
+export function keptKeyBefore({ views, refs }: KeptChain, key: Uint8Array): Uint8Array {
+  const { segment, entry } = placeOfKey(views, refs, key);
+  if (entry > 0) return entryKey(views, refs[segment]!, entry - 1);
+  const ref = refs.at(segment - 1)!;
+  return entryKey(views, ref, entryCount(views, ref) - 1);
+}
+
+/** `types` ascend. */
+export function typeBitmap(types: readonly number[]): number[] {
+  const octets: number[] = [];
+  let head = -1;
+  for (const type of types) {
+    if (octets[head] !== type >> 8) head = octets.push(type >> 8, 0) - 2;
+    const at = head + 2 + ((type & 0xff) >> 3);
+    while (octets.length <= at) octets.push(0);
+    octets[at]! |= 0x80 >> (type & 7);
+    octets[head + 1] = at - head - 1;
+  }
+  return octets;
+}
+
+/** Where the bitmap begins in the RDATA of an NSEC3. */
+export const NSEC3_BITMAP_AT = NSEC3_PARAMETERS.length + 1 + SHA1_SIZE;
+
+export const denialType = (denial: Denial): number => (denial === "nsec" ? Type.NSEC : Type.NSEC3);
+
+export function denialRdata(
+  denial: Denial,
+  apex: Uint8Array,
+  nextKey: Uint8Array,
+  bitmap: ArrayLike<number>,
+): Uint8Array {
+  const next = denial === "nsec" ? nameOfKey(nextKey, apex) : nextKey;
+  const bitmapAt = denial === "nsec" ? next.length : NSEC3_BITMAP_AT;
+  const rdata = new Uint8Array(bitmapAt + bitmap.length);
+  if (denial === "nsec3") rdata.set([...NSEC3_PARAMETERS, SHA1_SIZE]);
+  rdata.set(next, bitmapAt - next.length);
+  rdata.set(bitmap, bitmapAt);
+  return rdata;
+}

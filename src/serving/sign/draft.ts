@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A zone while it is signed: all that its nodes and links depend on. Plain data, for any thread. */
+import { NODE_FLAG_APEX } from "../../base/layout/gen/enums.ts";
+import type { CreateHash } from "../../dns/zone/zonemd.ts";
+import type { Digest } from "../table/digest.ts";
+import type { ShardNode } from "../table/shard-nodes.ts";
+import type { SignedFacts, Window } from "../table/signed-facts.ts";
+import type { Chain, Denial } from "./chain.ts";
+import type { PoolsAndPolicies } from "./offers.ts";
+import type { Source, ZoneInTable } from "./source.ts";
+import type { PublicKey, Signer } from "./types.ts";
+
+export interface Tools {
+  readonly signer: Signer;
+  readonly digest: Digest;
+  readonly createHash: CreateHash;
+}
+
+export interface Draft {
+  readonly source: Source;
+  /** It stands for the apex of the source (apex.ts). */
+  readonly apexNode: ShardNode;
+  /** Keys for DNSKEY, CDS and CDNSKEY, and for all other types. */
+  readonly keySigners: readonly PublicKey[];
+  readonly zoneSigners: readonly PublicKey[];
+  readonly windows: readonly Window[];
+  readonly denial: Denial;
+  readonly denialTtl: number;
+  readonly states: readonly PoolsAndPolicies[];
+  /** As in its facts. */
+  readonly flattened: SignedFacts["flattened"];
+  /** The signed zone in force, if its signatures may be reused. */
+  readonly before: ZoneInTable | null;
+  /** Whether that has the same spec. If not, a tag of `keySigners` may have meant another key. */
+  readonly isSameSpec: boolean;
+  readonly chain: Chain;
+}
+
+/** What is known before the chain is. */
+export type Basis = Omit<Draft, "chain">;
+
+export function servedNode({ apexNode }: Basis, node: ShardNode): ShardNode {
+  return (node.flags & NODE_FLAG_APEX) === 0 ? node : apexNode;
+}
+
+export function sliceOfShard({ windows, source }: Basis, shard: number): number {
+  return (shard * windows.length) >> source.built.shardBits;
+}
+
+export function sliceOfHash({ windows }: Basis, hash: Uint8Array): number {
+  return (hash[0]! * windows.length) >> 8;
+}

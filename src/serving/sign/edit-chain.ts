@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The denial segments after an edit. Those that stay have their digest and no octets. */
+import { assert } from "../../base/common/assert.ts";
+import { sameOctets } from "../../base/common/octets.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { BuiltSegment } from "../table/build/writer.ts";
+import { entryCount, entryKey } from "../table/denial-entries.ts";
+import { DIGEST_SIZE, equalDigests } from "../table/digest.ts";
+import { editDenial } from "../table/edit/edit-denial.ts";
+import { viewsOf } from "../table/reader.ts";
+import { apexKey } from "../table/table-image.ts";
+import { createBatch, signBatch } from "./batch.ts";
+import { isLink, keyNumbered, keyOfName, NSEC3_BITMAP_AT, nameOfKey } from "./chain.ts";
+import { type Draft, sliceOfHash, type Tools } from "./draft.ts";
+import { linkRecord } from "./node.ts";
+import { hashedInForce, hashedRecord, signHashed } from "./parts.ts";
+import type { EditPlan } from "./plan.ts";
+import { type Place, sourceNode, type ZoneInTable } from "./source.ts";
+
+export interface EditedChain {
+  readonly segments: readonly BuiltSegment[];
+  /** By their numbers: those with NSEC3 records in a slice that is due. */
+  readonly due: ReadonlyMap<number, Place>;
+  readonly made: number;
+}
+
+/** As `editDenial` takes them. */
+interface Changes {
+  readonly before: readonly RRset[];
+  readonly after: readonly RRset[];
+  readonly made: number;
+}
+
+export function editChain(draft: Draft, plan: EditPlan, tools: Tools): EditedChain {
+  const { views, header } = draft.before!;
+  const isHashed = draft.denial === "nsec3";
+  const { before, after, made } = isHashed
+    ? signChanged(draft, plan, tools)
+    : listOwners(draft, plan);
+  const edited = editDenial({ views, header, before, after, digest: tools.digest });
+  assert(edited !== null, "the chain in force has the links of its source");
+  const { segments } = edited;
+  const due = new Map<number, Place>();
+  if (!isHashed || plan.dueSlices.size === 0) return { segments, due, made };
+  for (const [i, place] of placesOf(segments, draft.before!).entries()) {
+    const sliceAt = (entry: number) => sliceOfHash(draft, entryKey(place.views, place.ref, entry));
+    const [first, last] = [sliceAt(0), sliceAt(entryCount(place.views, place.ref) - 1)];
+    if (plan.dueSlices.values().some((slice) => first <= slice && slice <= last)) due.set(i, place);
+  }
+  return { segments, due, made };
+}
+
+/** The segments of NSEC have only the owners. */
+function listOwners({ source, chain }: Draft, { removed }: EditPlan): Changes {
+  const standIn = (key: Uint8Array): RRset => {
+    const owner = nameOfKey(key, source.built.apex);
+    return { owner, type: Type.NSEC, ttl: 0, rdatas: [owner] };
+  };
+  const after = Array.from(chain.added.order, (_, i) => standIn(keyNumbered(chain.added, i)));
+  return { before: removed.map(standIn), after, made: 0 };
+}
+
+function signChanged(draft: Draft, plan: EditPlan, { signer }: Tools): Changes {
+  const { source } = draft;
+  const { apex } = source.built;
+  const links = new Map<string, { hash: Uint8Array; record: RRset }>();
+  for (const hash of plan.relinked) {
+    const { ttl, rdatas } = hashedInForce(draft, hash)[0]!;
+    const bitmap = rdatas[0]!.subarray(NSEC3_BITMAP_AT);
+    links.set(apexKey(hash), { hash, record: { ...linkRecord(draft, hash, bitmap), ttl } });
+  }
+  for (const name of plan.names.values().flatMap((names) => names.values())) {
+    const node = sourceNode(source, name);
+    if (node === null || !isLink("nsec3", node.flags, 0)) continue;
+    const hash = keyOfName("nsec3", name, apex);
+    links.set(apexKey(hash), { hash, record: hashedRecord(draft, hash, node) });
+  }
+  const batch = createBatch(apex);
+  const before = plan.removed.flatMap((hash) => hashedInForce(draft, hash));
+  const after: RRset[] = [];
+  for (const { hash, record } of links.values()) {
+    const old = hashedInForce(draft, hash);
+    if (old[0]?.ttl === record.ttl && sameOctets(old[0].rdatas[0]!, record.rdatas[0]!)) continue;
+    before.push(...old);
+    after.push(record, signHashed(draft, batch, hash, record, old));
+  }
+  return { before, after, made: signBatch(batch, signer) };
+}
+
+/** Those without octets are segments of `zone`, in its order. */
+export function placesOf(segments: readonly BuiltSegment[], zone: ZoneInTable): Place[] {
+  const { views, header } = zone;
+  let kept = 0;
+  return segments.map(({ octets, digest }) => {
+    if (octets.length > 0) return { views: viewsOf(octets), ref: 0 };
+    while (!equalDigests(header.denialDigests, kept * DIGEST_SIZE, digest, 0)) {
+      kept += 1;
+      assert(kept < header.denialRefs.length, "a segment without octets is in the table");
+    }
+    return { views, ref: header.denialRefs[kept]! };
+  });
+}

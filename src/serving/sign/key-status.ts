@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The state of a zone's keys for operators: where it is, what it waits for, and what they have to do. */
+import { timeText } from "../../dns/protocol/fields-dnssec.ts";
+import { awaitsParent, phaseEnd, phaseRow } from "./key-phases.ts";
+import { plannedRollover, type Rollover } from "./key-rollovers.ts";
+import { type KeyState, PHASES, specOf } from "./key-state.ts";
+import type { KeyUse } from "./types.ts";
+
+export const KEY_PHASES = [
+  "awaiting-ds",
+  "secure",
+  "unsigning",
+  ...PHASES.filter((phase) => phase !== "steady"),
+] as const;
+export type KeyPhase = (typeof KEY_PHASES)[number];
+
+export interface KeyStatus {
+  readonly phase: KeyPhase;
+  readonly since: number;
+  /** What happens next, and when. */
+  readonly next: string;
+  /** `next` without its time; given if `until` is. */
+  readonly nextStep?: string;
+  /** When that happens; null if it depends on others, or if nothing is planned. */
+  readonly until: number | null;
+  /** What holds it up. */
+  readonly waitsFor: readonly string[];
+  /** What the operator has to do, unless the parent follows CDS records. */
+  readonly action: string | null;
+  /** The keys whose DS belongs at the parent now. */
+  readonly dsKeys: readonly KeyUse[];
+}
+
+const ROLLOVER_TEXTS: Readonly<Record<Rollover, string>> = {
+  zsk: "a rollover of the ZSK begins",
+  ksk: "a rollover of the KSK begins",
+  algorithm: "a rollover of the algorithm begins",
+  single: "the change to a single key begins",
+};
+
+export function dateText(secs: number): string {
+  return timeText(Math.ceil(secs)).replace(/(.{4})(..)(..)(..)(..)(..)/, "$1-$2-$3T$4:$5:$6Z");
+}
+
+export function keyPhaseOf({ phase, isLeaving, ds }: KeyState): KeyPhase {
+  if (isLeaving) return "unsigning";
+  if (phase !== "steady") return phase;
+  return ds.standing === "seen" ? "secure" : "awaiting-ds";
+}
+
+export function describe(state: KeyState, nowSecs: number): KeyStatus {
+  const { servers, parent, keys } = state.obstacles;
+  const dsKeys = specOf(state).keys.filter((key) => key.isForParent);
+  return {
+    phase: keyPhaseOf(state),
+    since: state.since,
+    ...nextOf(state, nowSecs),
+    waitsFor: [...servers, parent, keys].filter((text) => text !== ""),
+    action: actionOf(state, dsKeys),
+    dsKeys,
+  };
+}
+
+function nextOf(state: KeyState, nowSecs: number): Pick<KeyStatus, "next" | "nextStep" | "until"> {
+  const timed = (text: string, until: number) => {
+    const when = until > nowSecs ? `at ${dateText(until)}` : `(due since ${dateText(until)})`;
+    return { next: `${text} ${when}`, nextStep: text, until };
+  };
+  const row = phaseRow(state);
+  if (row === null) {
+    const planned = plannedRollover(state);
+    if (planned !== null) return timed(ROLLOVER_TEXTS[planned.kind], planned.at);
+    const isAwaited = keyPhaseOf(state) === "awaiting-ds";
+    const next = isAwaited ? "the zone is secure when the parent has the DS" : "nothing is planned";
+    return { next, until: null };
+  }
+  const end = phaseEnd(state);
+  if (end !== null) return timed(row.text, end);
+  const change = state.isLeaving ? "removed" : "changed";
+  const awaited =
+    state.servedAt === null ? "all servers serve this step" : `the parent has ${change} the DS`;
+  return { next: `${row.text} when ${awaited} and caches have expired`, until: null };
+}
+
+function actionOf(state: KeyState, dsKeys: readonly KeyUse[]): string | null {
+  const tags = dsKeys.map(({ tag }) => tag).join(" and ");
+  if (keyPhaseOf(state) === "awaiting-ds") return `give the DS of key ${tags} to the parent`;
+  if (!awaitsParent(state) || state.ds.changedAt !== null) return null;
+  if (state.isLeaving) return "have the parent remove all DS records";
+  return `have the parent replace the old DS by that of key ${tags}`;
+}

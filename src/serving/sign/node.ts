@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A node of the source → the node with its NSEC, its signatures and its blocks of variants.
+ *
+ * Invariants
+ *   N1  Only authoritative data is signed: at a cut DS and NSEC, below a cut or a DNAME nothing.
+ *   N2  A name's record in the chain lists each type that the name can answer with. The NODATA record
+ *       of a steered type lacks that one type and no other, or resolvers would deny the others from
+ *       their caches (RFC 8198).
+ *   N3  The chain denies the types of a policy without endpoints only for its `negativeTtlSecs`.
+ */
+
+import { isHidden } from "../../base/common/alias-id.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { NODE_FLAG_APEX } from "../../base/layout/gen/enums.ts";
+import { rrsetSizeMax } from "../../base/layout/limits.ts";
+import { readReflectedTypes } from "../../dns/protocol/fields-reflect.ts";
+import { Type, typeText } from "../../dns/protocol/iana.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { get16 } from "../../dns/protocol/sink.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { ownerOfHash } from "../../dns/zone/signed.ts";
+import { NO_POLICY, type SteeredType } from "../table/build/zone-nodes.ts";
+import { RR_FIXED_SIZE } from "../table/rrset.ts";
+import type { ShardNode } from "../table/shard-nodes.ts";
+import type { Window } from "../table/signed-facts.ts";
+import { KEY_TYPES } from "./apex.ts";
+import { type Batch, type SignedRecords, signRRset } from "./batch.ts";
+import { denialRdata, denialType, isLink, keyAfter, keyOfName, typeBitmap } from "./chain.ts";
+import type { Basis, Draft } from "./draft.ts";
+import { hintVariantsOf } from "./hint-variants.ts";
+import { offersOf, policiesOf } from "./offers.ts";
+import { finding, refuse } from "./refusal.ts";
+import { isAuthoritative } from "./source.ts";
+import { blockOf, hasHints, hintSourceOf, signVariants } from "./steered.ts";
+import { hintedForTransfer, signForTransfer, steeredForTransfer } from "./transferred.ts";
+import { variantsOf } from "./variants.ts";
+
+/** What the nodes of one shard share. */
+export interface ShardWork {
+  readonly draft: Draft;
+  readonly batch: Batch;
+  readonly window: Window;
+  readonly warnings: Fault[];
+}
+
+export function refuseSignedSource(apex: Uint8Array, found: string): never {
+  const advice =
+    "remove these records, or set `replaceSignatures` to drop them at the next transfer. If another signer takes over, run `azimuth dnssec forget`";
+  refuse("DNSSEC_SOURCE_SIGNED", `${nameToText(apex)} has ${found}; ${advice}`);
+}
+
+/** The result is complete when the batch is signed. `before` is the signed node in force. */
+export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | null): ShardNode {
+  const { draft } = work;
+  const { name, flags } = node;
+  const { apex } = draft.source.built;
+  if (node.signatures.length > 0 || node.rrsets.has(Type.NSEC) || node.rrsets.has(Type.NSEC3)) {
+    refuseSignedSource(apex, `RRSIG, NSEC or NSEC3 records at ${nameToText(name)}`);
+  }
+  if (!isLink("nsec", flags, node.rrsets.size + node.steered.length)) return node;
+  const signatures: RRset[] = [];
+  const hinted: SteeredType[] = [];
+  for (const rrset of node.rrsets.values()) {
+    if (!isAuthoritative(flags, rrset.type)) continue;
+    if (rrset.type === Type.REFLECT) warnOfReflect(work, rrset);
+    if (hasHints(rrset)) signHinted(work, rrset, before, hinted);
+    else signatures.push(signStatic(work, rrset, flags, before));
+  }
+  let { rrsets } = node;
+  if (draft.denial === "nsec") {
+    const nsec = chainRecord(draft, keyOfName("nsec", name, apex), node);
+    rrsets = new Map(rrsets).set(Type.NSEC, nsec);
+    signatures.push(signStatic(work, nsec, flags, before));
+  }
+  const steered = node.steered.length === 0 ? node.steered : signSteered(work, node, before);
+  return { name, flags, rrsets, signatures, steered, hinted };
+}
+
+/** The record is signed as data, and the chain denies the types that it would answer. */
+function warnOfReflect({ warnings }: ShardWork, { owner, rdatas }: RRset): void {
+  if (rdatas.every((rdata) => readReflectedTypes(rdata).length === 0)) return;
+  const detail = `${nameToText(owner)} REFLECT gives no addresses; move it to an unsigned child zone`;
+  warnings.push(finding("DNSSEC_REFLECT", detail));
+}
+
+function signStatic(work: ShardWork, rrset: RRset, flags: number, before: ShardNode | null): RRset {
+  const { draft, batch, window } = work;
+  const { owner, type, ttl } = rrset;
+  const isOfKeys = (flags & NODE_FLAG_APEX) !== 0 && KEY_TYPES.has(type);
+  const keys = isOfKeys ? draft.keySigners : draft.zoneSigners;
+  const known = isOfKeys && !draft.isSameSpec ? null : signedRecords(before, type);
+  const rdatas = signRRset(batch, rrset, keys, window, known);
+  const room = rrsetSizeMax(owner.length) - sizeOf(rrset.rdatas);
+  if (room < SIGNATURES_SIZE_MAX) {
+    batch.afterwards.push(() => {
+      if (sizeOf(rdatas) <= room) return;
+      const what = `${nameToText(owner)} ${typeText(type)} has ${sizeOf(rrset.rdatas)} bytes`;
+      work.warnings.push(finding("DNSSEC_RRSET_TOO_LARGE", what));
+    });
+  }
+  return { owner, type: Type.RRSIG, ttl, rdatas };
+}
+
+/** More than any set of keys needs. */
+const SIGNATURES_SIZE_MAX = 16 * 1024;
+
+function sizeOf(rdatas: readonly Uint8Array[]): number {
+  let size = 0;
+  for (const rdata of rdatas) size += RR_FIXED_SIZE + rdata.length;
+  return size;
+}
+
+/** A static RRset of a signed node; null if it has none, or no signatures of it. */
+export function signedRecords(node: ShardNode | null, type: number): SignedRecords | null {
+  const signatures = node?.signatures.find(({ rdatas }) => get16(rdatas[0]!, 0) === type);
+  if (signatures === undefined) return null;
+  return { rdatas: node!.rrsets.get(type)!.rdatas, signatures: signatures.rdatas };
+}
+
+/**
+ * A steered type without a variant is never answered, and so not listed. What is looked up may get records at
+ * any time, so its types are, unless a secondary has to deny one by the chain.
+ */
+function isListed({ source, states, flattened }: Basis, { type, policy }: SteeredType): boolean {
+  const id = source.built.policies[policy]!;
+  if (variantsOf(states, id, type).ends.length > 0) return true;
+  if (flattened !== undefined || type === Type.CNAME) return false;
+  return isHidden(id) || offersOf(states, id).some(({ isLookedUp }) => isLookedUp);
+}
+
+/** N2, ascending. */
+function listedTypes(basis: Basis, node: ShardNode): number[] {
+  const { denial } = basis;
+  const { flags } = node;
+  const types: number[] = [];
+  for (const type of node.rrsets.keys()) if (isAuthoritative(flags, type)) types.push(type);
+  for (const one of node.steered) {
+    if (isAuthoritative(flags, one.type) && isListed(basis, one)) types.push(one.type);
+  }
+  if (denial === "nsec") types.push(Type.NSEC);
+  if (types.length > 0) types.push(Type.RRSIG);
+  if (!isAuthoritative(flags, Type.NS)) types.push(Type.NS);
+  return types.sort((a, b) => a - b);
+}
+
+/** The record of a node in the chain. */
+export function chainRecord(draft: Draft, key: Uint8Array, node: ShardNode): RRset {
+  const record = linkRecord(draft, key, typeBitmap(listedTypes(draft, node)), node.name);
+  return node.steered.length === 0 ? record : { ...record, ttl: steeredLinkTtl(draft, node) };
+}
+
+/** N3. One missing family is usually for good, and a short TTL would shorten the denials of other names too. */
+function steeredLinkTtl(basis: Basis, { steered }: ShardNode): number {
+  const { source, states, denialTtl } = basis;
+  const listed = steered.filter((one) => isListed(basis, one));
+  const hasAddresses = listed.some(isAddress);
+  const ttls = steered
+    .filter((one) => !listed.includes(one) && !(hasAddresses && isAddress(one)))
+    .map(({ policy }) => source.built.policies[policy]!)
+    .flatMap((id) => states.flatMap((state) => policiesOf(state).get(id)?.negativeTtlSecs ?? []));
+  return Math.min(denialTtl, ...ttls);
+}
+
+const isAddress = ({ type }: SteeredType): boolean => type === Type.A || type === Type.AAAA;
+
+/** The NSEC or NSEC3 of a name with these types. */
+function denialRecord(draft: Draft, name: Uint8Array, types: readonly number[]): RRset {
+  const key = keyOfName(draft.denial, name, draft.source.built.apex);
+  return linkRecord(draft, key, typeBitmap(types), name);
+}
+
+/** The same by its key. An NSEC3 needs no `name`. */
+export function linkRecord(
+  { denial, denialTtl, chain, source }: Draft,
+  key: Uint8Array,
+  bitmap: ArrayLike<number>,
+  name?: Uint8Array,
+): RRset {
+  const { apex } = source.built;
+  const owner = denial === "nsec" ? name! : ownerOfHash(key, 0, apex);
+  const rdata = denialRdata(denial, apex, keyAfter(chain, key), bitmap);
+  return { owner, type: denialType(denial), ttl: denialTtl, rdatas: [rdata] };
+}
+
+function signSteered(work: ShardWork, node: ShardNode, old: ShardNode | null): SteeredType[] {
+  const { draft, batch, window } = work;
+  const { apex, policies } = draft.source.built;
+  const owner = node.name;
+  const listed = listedTypes(draft, node);
+  const hash = draft.denial === "nsec" ? null : keyOfName("nsec3", owner, apex);
+  const steered = [...node.steered];
+  for (const [i, { type, policy }] of node.steered.entries()) {
+    if (!isAuthoritative(node.flags, type)) continue;
+    const before = blockOf(old, type);
+    const others = listed.filter((one) => one !== type);
+    const record = denialRecord(draft, owner, others);
+    const known = before?.nodata ? { ...before.nodata, rdatas: [before.nodata.rdata] } : null;
+    const signatures = signRRset(batch, record, draft.zoneSigners, window, known);
+    const nodata = { hash, ttl: record.ttl, rdata: record.rdatas[0]!, signatures };
+    const variants = variantsOf(draft.states, policies[policy]!, type);
+    const flat = steeredForTransfer(draft, policy, type);
+    const complete = signForTransfer(work, { owner, type }, flat, old);
+    signVariants(draft, batch, { owner, type, variants, nodata, window, before }, (block) => {
+      steered[i] = { type, policy, signed: complete(block) };
+    });
+  }
+  return steered;
+}
+
+function signHinted(
+  work: ShardWork,
+  rrset: RRset,
+  old: ShardNode | null,
+  hinted: SteeredType[],
+): void {
+  const { draft, batch, window } = work;
+  const { owner, type } = rrset;
+  const variants = hintVariantsOf(draft.states, rrset, hintSourceOf(draft.source));
+  const input = { owner, type, variants, nodata: null, window, before: blockOf(old, type) };
+  const complete = signForTransfer(work, rrset, hintedForTransfer(draft, rrset), old);
+  signVariants(draft, batch, input, (block) => {
+    hinted.push({ type, policy: NO_POLICY, signed: complete(block) });
+  });
+}

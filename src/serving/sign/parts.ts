@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The parts of signing that do not depend on each other: one shard, or one denial segment. Any thread
+ * may do them, in any order. Each is one batch of signatures, and small enough for the processor's cache.
+ */
+import type { Fault } from "../../base/common/faults.ts";
+import { nameHash } from "../../base/common/hash.ts";
+import { RRSET_FLAG_SIGNED, ZONE_FLAG_NSEC3 } from "../../base/layout/gen/enums.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { writeDenial } from "../table/build/build-denial.ts";
+import { type BuiltSegment, put16, put32 } from "../table/build/writer.ts";
+import { entryCount, entryKey, entryRRsets, placeOfKey } from "../table/denial-entries.ts";
+import { editShard, writeShard } from "../table/edit/write-nodes.ts";
+import { checkShard } from "../table/open/open-zone.ts";
+import { viewsOf } from "../table/reader.ts";
+import { putWholeRRset } from "../table/rrset.ts";
+import { readNode, readShard, type ShardNode } from "../table/shard-nodes.ts";
+import { wholeNode } from "../table/zone-records.ts";
+import { type Batch, createBatch, signBatch, signRRset } from "./batch.ts";
+import { keyNumbered } from "./chain.ts";
+import {
+  type Basis,
+  type Draft,
+  servedNode,
+  sliceOfHash,
+  sliceOfShard,
+  type Tools,
+} from "./draft.ts";
+import { chainRecord, signNode } from "./node.ts";
+import { orFault, Refusal } from "./refusal.ts";
+import { type Place, type Source, shardAt, sourceNode } from "./source.ts";
+import { countSigned } from "./steered.ts";
+
+export type Part =
+  /** Some names of a shard; all if `names` is null. */
+  | { readonly kind: "shard"; readonly shard: number; readonly names: readonly Uint8Array[] | null }
+  /** A segment of a new chain: the keys [from, to) of `chain.added`. */
+  | { readonly kind: "links"; readonly from: number; readonly to: number }
+  /** A segment of NSEC3 records that are right but for their windows. */
+  | { readonly kind: "renew"; readonly place: Place };
+
+export interface SignWork {
+  readonly kind: "sign";
+  readonly draft: Draft;
+  /** `WholePlan.nodes`, for the parts that need them. */
+  readonly nodes: Uint32Array | null;
+  readonly parts: readonly Part[];
+}
+
+export interface SignedPart {
+  readonly segment: BuiltSegment;
+  readonly made: number;
+  /** Signatures in the blocks of the nodes that were written, and in their versions in force. */
+  readonly variants: number;
+  readonly variantsBefore: number;
+  readonly warnings: readonly Fault[];
+}
+
+export function signPart(work: SignWork, number: number, tools: Tools): SignedPart | Fault {
+  const part = work.parts[number]!;
+  return orFault(() => {
+    if (part.kind === "shard") return signShard(work.draft, part.shard, part.names, tools);
+    const written =
+      part.kind === "links"
+        ? signLinks(work, part.from, part.to, tools)
+        : renewLinks(work.draft, part.place, tools);
+    return { ...written, variants: 0, variantsBefore: 0, warnings: [] };
+  });
+}
+
+function signShard(
+  draft: Draft,
+  shard: number,
+  names: readonly Uint8Array[] | null,
+  { signer, digest }: Tools,
+): SignedPart {
+  const { source, before } = draft;
+  const { apex, policies } = source.built;
+  const batch = createBatch(apex);
+  const work = { draft, batch, window: draft.windows[sliceOfShard(draft, shard)]!, warnings: [] };
+  let variantsBefore = 0;
+  const edit = (name: Uint8Array, node: ShardNode | null) => {
+    const old = before && wholeNode(before.views, before.header, name);
+    if (node !== null) variantsBefore += countSigned(old);
+    return { name, node: node && signNode(work, servedNode(draft, node), old) };
+  };
+  const { views, ref } = shardAt(source, shard);
+  const edits =
+    names?.map((name) => edit(name, sourceNode(source, name))) ??
+    Array.from(readShard(views, ref, apex).values(), (node) => edit(node.name, node));
+  const made = signBatch(batch, signer);
+  const target = { apex, policies, digest };
+  const nodes = edits.flatMap(({ node }) => node ?? []);
+  const built =
+    names === null
+      ? writeShard(target, nodes)
+      : editShard(target, before!.views, before!.header.shardRefs[shard]!, edits);
+  const variants = nodes.reduce((sum, node) => sum + countSigned(node), 0);
+  const { warnings } = work;
+  return { segment: verifiedShard(source, shard, built), made, variants, variantsBefore, warnings };
+}
+
+/** It is still in the cache, and the thread that publishes it need not read it again. */
+export function verifiedShard(
+  source: Source,
+  shard: number,
+  built: BuiltSegment | Fault,
+): BuiltSegment {
+  if ("key" in built) throw new Refusal(built);
+  const { apex, policies, shardBits } = source.built;
+  const part = { views: viewsOf(built.octets), ref: 0, length: built.octets.length };
+  const apexHash = nameHash(apex, 0, apex.length);
+  const zone = { apexHash, apexSize: apex.length, policyCount: policies.length, shard, shardBits };
+  const found = checkShard(part, zone);
+  if (found !== null) throw new Refusal(found);
+  return built;
+}
+
+type Written = Pick<SignedPart, "segment" | "made">;
+
+function signLinks({ draft, nodes }: SignWork, from: number, to: number, tools: Tools): Written {
+  const { source, chain } = draft;
+  const keys = Array.from({ length: to - from }, (_, i) => keyNumbered(chain.added, from + i));
+  if (draft.denial === "nsec") return { segment: writeDenial(keys, tools.digest), made: 0 };
+  const records = keys.map((key, i) => {
+    const at = 2 * chain.added.order[from + i]!;
+    const { views, ref } = shardAt(source, nodes![at]!);
+    const node = readNode(views, ref, ref + nodes![at + 1]!, source.built.apex);
+    return hashedRecord(draft, key, node);
+  });
+  return writeHashed(draft, keys, records, tools);
+}
+
+/** The NSEC3 of a node of the source. */
+export function hashedRecord(draft: Draft, hash: Uint8Array, node: ShardNode): RRset {
+  return chainRecord(draft, hash, servedNode(draft, node));
+}
+
+function renewLinks(draft: Draft, { views, ref }: Place, tools: Tools): Written {
+  const keys = Array.from({ length: entryCount(views, ref) }, (_, i) => entryKey(views, ref, i));
+  const links = keys.map((_, i) => entryRRsets(views, ref, i, draft.source.built.apex));
+  const records = links.map(([record]) => record!);
+  return writeHashed(draft, keys, records, tools, (i) => links[i]!);
+}
+
+function writeHashed(
+  draft: Draft,
+  hashes: readonly Uint8Array[],
+  records: readonly RRset[],
+  { signer, digest }: Tools,
+  beforeOf = (i: number): readonly RRset[] => hashedInForce(draft, hashes[i]!),
+): Written {
+  const batch = createBatch(draft.source.built.apex);
+  const signatures = records.map((one, i) =>
+    signHashed(draft, batch, hashes[i]!, one, beforeOf(i)),
+  );
+  const made = signBatch(batch, signer);
+  const segment = writeDenial(hashes, digest, (w, entry, i) => {
+    const { ttl, rdatas } = records[i]!;
+    put32(w, entry + layout.DENIAL_ENTRY_DATA, putWholeRRset(w, Type.NSEC3, ttl, rdatas));
+    put16(w, entry + layout.DENIAL_ENTRY_FLAGS, RRSET_FLAG_SIGNED);
+    putWholeRRset(w, Type.RRSIG, ttl, signatures[i]!.rdatas);
+  });
+  return { segment, made };
+}
+
+/** The NSEC3 of a hash and its signatures; nothing if there is none to be reused. */
+export function hashedInForce({ before }: Basis, hash: Uint8Array): readonly RRset[] {
+  if (before?.header.denialFlag !== ZONE_FLAG_NSEC3) return [];
+  const { views, header } = before;
+  const { segment, entry, isThere } = placeOfKey(views, header.denialRefs, hash);
+  return isThere ? entryRRsets(views, header.denialRefs[segment]!, entry, header.apex) : [];
+}
+
+/** The RRSIGs of an NSEC3, complete when the batch is signed. */
+export function signHashed(
+  draft: Basis,
+  batch: Batch,
+  hash: Uint8Array,
+  record: RRset,
+  [old, signatures]: readonly RRset[],
+): RRset {
+  const known = old && signatures ? { rdatas: old.rdatas, signatures: signatures.rdatas } : null;
+  const window = draft.windows[sliceOfHash(draft, hash)]!;
+  const rdatas = signRRset(batch, record, draft.zoneSigners, window, known);
+  return { ...record, type: Type.RRSIG, rdatas };
+}

@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds what differs between the signed zone in force and the wanted one. It signs nothing.
+ *
+ *   changed shard of the source   its changed names, and their predecessors in the chain
+ *   changed policy                the names that have it
+ *   slice with another window     all of its shards, and its hashes
+ *   always                        the apex
+ *
+ * Other keys, another form or TTL of denial, or another number of shards change every node. Then the
+ * chain is built anew, and signatures are still reused where they fit.
+ */
+
+import { ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 } from "../../base/layout/gen/enums.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { segmentLength } from "../table/reader.ts";
+import type { ShardNode } from "../table/shard-nodes.ts";
+import type { SignedFacts } from "../table/signed-facts.ts";
+import { apexKey } from "../table/table-image.ts";
+import { zoneNode, zoneSoa } from "../table/zone-records.ts";
+import { denialTtlOf } from "./apex.ts";
+import { isOfKey } from "./batch.ts";
+import {
+  type Chain,
+  collectKeys,
+  type Denial,
+  isLink,
+  keptKeyBefore,
+  keyOf,
+  keyOfName,
+  nameOfKey,
+} from "./chain.ts";
+import type { Basis } from "./draft.ts";
+import { COST, type Spend, signingCost } from "./effort.ts";
+import { signedRecords } from "./node.ts";
+import {
+  changedNames,
+  flagsAt,
+  forEachNode,
+  isKept,
+  ownLabels,
+  shardAt,
+  shardCount,
+  shardOfName,
+  sourceNode,
+  typeCountAt,
+} from "./source.ts";
+import { countSigned, hasHints } from "./steered.ts";
+import { sameWindow } from "./windows.ts";
+import { checkBudget, findTailored } from "./zone-budget.ts";
+
+export interface WholePlan {
+  readonly kind: "whole";
+  readonly chain: Chain;
+  /** For each key of the chain, as it was added, two words: the shard of its node, and the node's offset there. */
+  readonly nodes: Uint32Array;
+}
+
+export interface EditPlan {
+  readonly kind: "edit";
+  readonly chain: Chain;
+  readonly dueSlices: ReadonlySet<number>;
+  /** The names that are signed again or go, by shard and apexKey. */
+  readonly names: ReadonlyMap<number, ReadonlyMap<string, Uint8Array>>;
+  /** Keys of the chain in force: those that go, and those that get another successor. */
+  readonly removed: readonly Uint8Array[];
+  readonly relinked: readonly Uint8Array[];
+  /** Signatures in the blocks in force, without those of names that go. */
+  readonly variantsKept: number;
+}
+
+export interface PlanInput {
+  readonly basis: Basis;
+  readonly versions: SignedFacts["versions"];
+  readonly variantsMax: number;
+  readonly spend: Spend;
+}
+
+/** An edit holds its names as values. More of them, and more than this share, are signed as a whole. */
+const EDIT_NAMES_MAX = 1024;
+const EDIT_SHARE_MAX = 1 / 8;
+
+export const denialFlag = (denial: Denial): number =>
+  denial === "nsec" ? ZONE_FLAG_NSEC : ZONE_FLAG_NSEC3;
+
+export function planSigning(input: PlanInput): WholePlan | EditPlan {
+  const changed = canEdit(input.basis) ? findChanged(input) : null;
+  return changed === null ? planWhole(input) : planEdit(input, changed);
+}
+
+function canEdit({ before, source, denial, denialTtl, zoneSigners, windows }: Basis): boolean {
+  if (before === null) return false;
+  const { views, header } = before;
+  const { signatures } = signedRecords(zoneNode(views, header, header.apex), Type.SOA)!;
+  return (
+    header.shardBits === source.built.shardBits &&
+    header.signing!.facts.windows.length === windows.length &&
+    header.denialFlag === denialFlag(denial) &&
+    denialTtlOf(zoneSoa(views, header)) === denialTtl &&
+    signatures.length === zoneSigners.length &&
+    zoneSigners.every((key) => signatures.some((one) => isOfKey(one, key)))
+  );
+}
+
+function planWhole({ basis, variantsMax, spend }: PlanInput): WholePlan {
+  const { source, denial } = basis;
+  const { apex, ownerCount } = source.built;
+  const cost = signingCost(basis.zoneSigners);
+  spend(2 * ownerCount * cost);
+  const tailored = findTailored(basis, spend);
+  checkBudget(basis, tailored, variantsMax);
+  for (const { variants } of tailored) spend(variants * cost);
+  const nodes = new Uint32Array(2 * ownerCount);
+  let at = 0;
+  const added = collectKeys((add) => {
+    for (let shard = 0; shard < shardCount(source); shard += 1) {
+      const place = shardAt(source, shard);
+      const { views } = place;
+      forEachNode(place, (node) => {
+        if (!isLink(denial, flagsAt(views, node), typeCountAt(views, node))) return;
+        add(keyOf(denial, ownLabels(views, node), apex));
+        nodes[at++] = shard;
+        nodes[at++] = node - place.ref;
+      });
+    }
+  });
+  return { kind: "whole", chain: { kept: null, added }, nodes };
+}
+
+/** By apexKey; null if there are too many for an edit. */
+function findChanged({ basis: { source }, spend }: PlanInput): Map<string, Uint8Array> | null {
+  const most = Math.max(EDIT_NAMES_MAX, source.built.ownerCount * EDIT_SHARE_MAX);
+  const changed = new Map<string, Uint8Array>();
+  for (let shard = 0; shard < shardCount(source); shard += 1) {
+    if (isKept(source, shard)) continue;
+    spend(COST.compare);
+    for (const name of changedNames(source, shard)) {
+      spend(COST.differ);
+      changed.set(apexKey(name), name);
+    }
+    if (changed.size > most) return null;
+  }
+  return changed;
+}
+
+/** A plan while it is made. */
+interface Edit extends PlanInput {
+  readonly names: Map<number, Map<string, Uint8Array>>;
+  /** Names, by apexKey, whose steered types have changed. */
+  readonly resteered: Set<string>;
+}
+
+function planEdit(input: PlanInput, changed: ReadonlyMap<string, Uint8Array>): EditPlan {
+  const { basis, spend } = input;
+  const { source, denial, windows } = basis;
+  const { apex, ownerCount } = source.built;
+  const { views, header } = basis.before!;
+  const { facts } = header.signing!;
+  const dueSlices = new Set(
+    windows.keys().filter((i) => !sameWindow(windows[i]!, facts.windows[i])),
+  );
+  const all = 2 * ownerCount + facts.variants;
+  spend((all * signingCost(basis.zoneSigners) * dueSlices.size) / windows.length);
+  const edit: Edit = { ...input, names: new Map(), resteered: new Set() };
+  if (!basis.isSameSpec) spend(3 * signingCost(basis.keySigners));
+  touch(edit, apex);
+  const [come, removed]: [Uint8Array[], Uint8Array[]] = [[], []];
+  const hasLink = (node: ShardNode | null): boolean =>
+    node !== null && isLink(denial, node.flags, node.rrsets.size + node.steered.length);
+  let variantsKept = facts.variants;
+  for (const [key, name] of changed) {
+    touch(edit, name);
+    const [old, now] = [zoneNode(views, source.kept!.header, name), sourceNode(source, name)];
+    if (hasLink(old) !== hasLink(now))
+      (hasLink(now) ? come : removed).push(keyOfName(denial, name, apex));
+    if (now === null) variantsKept -= countSigned(zoneNode(views, header, name));
+    else if (now.steered.length > 0 && steeringOf(old) !== steeringOf(now)) {
+      edit.resteered.add(key);
+    }
+  }
+  const kept = { views, refs: header.denialRefs, removed: new Set(removed.map(apexKey)) };
+  const before = [...come, ...removed].map((key) => keptKeyBefore(kept, key));
+  const relinked = new Map(before.map((key) => [apexKey(key), key.slice()]));
+  for (const key of kept.removed) relinked.delete(key);
+  if (denial === "nsec") for (const key of relinked.values()) touch(edit, nameOfKey(key, apex));
+  touchTailored(edit, changed.size > 0, denial === "nsec" ? new Map() : relinked);
+  const added = collectKeys((add) => come.forEach(add));
+  const { names } = edit;
+  return {
+    kind: "edit",
+    chain: { kept, added },
+    dueSlices,
+    names,
+    removed,
+    relinked: [...relinked.values()],
+    variantsKept,
+  };
+}
+
+function steeringOf(node: ShardNode | null): string {
+  return node === null ? "" : JSON.stringify([node.flags, node.steered]);
+}
+
+function touch({ basis, names, spend }: Edit, name: Uint8Array): void {
+  const { source, before, zoneSigners } = basis;
+  const shard = shardOfName(source, name);
+  if (!names.has(shard)) {
+    spend(segmentLength(before!.views, before!.header.shardRefs[shard]!) * COST.octet);
+    names.set(shard, new Map());
+  }
+  const key = apexKey(name);
+  if (names.get(shard)!.has(key)) return;
+  names.get(shard)!.set(key, name);
+  // Mostly one RRset of it has changed, and its link.
+  spend(2 * signingCost(zoneSigners));
+}
+
+/**
+ * Blocks of variants depend on more than their node: on policies, on the targets of hints, and on the
+ * next hash. A hash does not lead back to its name, so that is searched among the steered ones.
+ */
+function touchTailored(
+  edit: Edit,
+  hasSourceChanged: boolean,
+  relinkedHashes: ReadonlyMap<string, Uint8Array>,
+): void {
+  const { basis, versions, resteered, spend } = edit;
+  const { apex, policies, hinted } = basis.source.built;
+  const { header, policies: known } = basis.before!;
+  const { versions: signed, flattened } = header.signing!.facts;
+  const isNew = policies.map(
+    (id, i) =>
+      id !== known[i] ||
+      `${versions[id]}` !== `${signed[id]}` ||
+      basis.flattened?.[i] !== flattened?.[i],
+  );
+  const hasNewPolicy = isNew.includes(true);
+  const hasNewHints = hinted && (hasNewPolicy || hasSourceChanged);
+  const mayGrow = hasNewPolicy || hasNewHints || resteered.size > 0;
+  if (!mayGrow && relinkedHashes.size === 0) return;
+  const tailored = findTailored(basis, spend);
+  if (mayGrow) checkBudget(basis, tailored, edit.variantsMax);
+  for (const { node, variants } of tailored) {
+    const hasNewVariants =
+      resteered.has(apexKey(node.name)) ||
+      node.steered.some(({ policy }) => isNew[policy]) ||
+      (hasNewHints && node.rrsets.values().some(hasHints));
+    if (hasNewVariants) spend(variants * signingCost(basis.zoneSigners));
+    const isRelinked =
+      relinkedHashes.size > 0 && relinkedHashes.has(apexKey(keyOfName("nsec3", node.name, apex)));
+    if (hasNewVariants || isRelinked) touch(edit, node.name);
+  }
+}

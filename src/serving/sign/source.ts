@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the unsigned zone that is to be signed. Its shards come from a compiler, or lie in the table.
+ *
+ * A walk over all nodes reads their octets in place. Only nodes that are signed become values.
+ */
+import { mixHash, nameHash } from "../../base/common/hash.ts";
+import * as enums from "../../base/layout/gen/enums.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { concat } from "../../dns/protocol/message.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { get32 } from "../../dns/protocol/sink.ts";
+import { type BuiltZone, shardOctets } from "../table/build/build-zone.ts";
+import { DIGEST_SIZE, equalDigests } from "../table/digest.ts";
+import { nodesNotIn } from "../table/edit/splice-shard.ts";
+import { keptZone, type ZoneInTable } from "../table/kept-zone.ts";
+import { readOverflow } from "../table/overflow.ts";
+import { segmentLength, type TableViews, viewsOf } from "../table/reader.ts";
+import { labelsAt, readNames, readNode, type ShardNode } from "../table/shard-nodes.ts";
+import { shardOf } from "../table/slots.ts";
+import { sourceOf } from "../table/table-image.ts";
+import { wholeNode } from "../table/zone-records.ts";
+import { refuse } from "./refusal.ts";
+
+export type { ZoneInTable };
+
+export interface Source {
+  readonly built: BuiltZone;
+  /** The source in force, which has the shards that `built` has no octets of. */
+  readonly kept: ZoneInTable | null;
+}
+
+/** Where a segment lies. */
+export interface Place {
+  readonly views: TableViews;
+  readonly ref: number;
+}
+
+/** `built` is null for the source in force. */
+export function openSource(built: BuiltZone | null, inForce: ZoneInTable | null): Source {
+  const kept = inForce && { ...inForce, header: sourceOf(inForce.header) };
+  if (built !== null) return { built, kept };
+  if (kept === null) refuse("TABLE_REFERENCE", "there is no zone to sign");
+  return { built: keptZone(kept), kept };
+}
+
+export const shardCount = ({ built }: Source): number => 1 << built.shardBits;
+
+/** Whether the source in force has the same shard. */
+export function isKept({ built, kept }: Source, shard: number): boolean {
+  if (kept?.header.shardBits !== built.shardBits) return false;
+  const at = shard * DIGEST_SIZE;
+  return equalDigests(built.shards.digests, at, kept.header.shardDigests, at);
+}
+
+export function shardAt(source: Source, shard: number): Place {
+  const { built, kept } = source;
+  if (isKept(source, shard)) return { views: kept!.views, ref: kept!.header.shardRefs[shard]! };
+  const octets = shardOctets(built.shards, shard);
+  if (octets.length > 0) return { views: viewsOf(octets), ref: 0 };
+  const apex = nameToText(built.apex);
+  refuse("TABLE_REFERENCE", `shard ${shard} of ${apex} was built upon another table`);
+}
+
+export function octetsAt({ views, ref }: Place): Uint8Array {
+  return views.u8.subarray(ref, ref + segmentLength(views, ref));
+}
+
+export function shardOfName({ built }: Source, name: Uint8Array): number {
+  return shardOf(mixHash(nameHash(name, 0, name.length)), built.shardBits);
+}
+
+const NO_REFS = new Uint32Array(0);
+
+/** `name` is in lower case, and at or below the apex. */
+export function sourceNode(source: Source, name: Uint8Array): ShardNode | null {
+  const { views, ref } = shardAt(source, shardOfName(source, name));
+  const { apex } = source.built;
+  const shardRefs = Uint32Array.of(ref);
+  return wholeNode(views, { apex, shardRefs, shardBits: 0, denialRefs: NO_REFS }, name);
+}
+
+/** Calls `visit` with the place of each node in `views`. */
+export function forEachNode({ views: { u32 }, ref }: Place, visit: (node: number) => void): void {
+  const head = ref + layout.SEGMENT_SIZE;
+  const first = head + layout.ZONE_SHARD_SIZE;
+  const end = first + u32[(head + layout.ZONE_SHARD_SLOT_COUNT) >> 2]! * layout.SLOT_SIZE;
+  for (let slot = first; slot < end; slot += layout.SLOT_SIZE) {
+    const target = u32[(slot + layout.SLOT_TARGET) >> 2]!;
+    if (target !== 0) visit(ref + target);
+  }
+}
+
+export const flagsAt = ({ u16 }: TableViews, node: number): number =>
+  u16[(node + layout.NODE_FLAGS) >> 1]!;
+
+/** Steered ones included. */
+export const typeCountAt = ({ u8 }: TableViews, node: number): number =>
+  u8[node + layout.NODE_RRSET_COUNT]!;
+
+/** The labels of a node in front of the apex; a view. */
+export function ownLabels(views: TableViews, node: number): Uint8Array {
+  const at = labelsAt(views, node);
+  return views.u8.subarray(at, at + views.u8[node + layout.NODE_OWNER_SIZE]!);
+}
+
+const refAt = (node: number, i: number): number =>
+  node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
+
+/** Whether the zone is the authority for this type at a node with these flags (RFC 4035 §2.2). */
+export function isAuthoritative(flags: number, type: number): boolean {
+  if ((flags & enums.NODE_FLAG_OCCLUDED) !== 0) return false;
+  return (flags & enums.NODE_FLAG_CUT) === 0 || type === Type.DS;
+}
+
+/** The nodes of a shard that are steered or have hints. */
+export function tailoredNodes(source: Source, shard: number): ShardNode[] {
+  const place = shardAt(source, shard);
+  const { views } = place;
+  const nodes: ShardNode[] = [];
+  forEachNode(place, (node) => {
+    let flags = 0;
+    for (let i = typeCountAt(views, node) - 1; i >= 0; i -= 1) {
+      flags |= views.u16[(refAt(node, i) + layout.RRSET_REF_FLAGS) >> 1]!;
+    }
+    if ((flags & (enums.RRSET_FLAG_STEERED | enums.RRSET_FLAG_HINTS)) === 0) return;
+    nodes.push(readNode(views, place.ref, node, source.built.apex));
+  });
+  return nodes;
+}
+
+/** The largest TTL of the static RRsets of a shard that are signed, but for those of the apex. */
+export function largestTtlIn(place: Place): number {
+  const { views } = place;
+  const { u8, u16, u32 } = views;
+  let largest = 0;
+  forEachNode(place, (node) => {
+    const flags = flagsAt(views, node);
+    if ((flags & enums.NODE_FLAG_APEX) !== 0) return;
+    for (let i = typeCountAt(views, node) - 1; i >= 0; i -= 1) {
+      const ref = refAt(node, i);
+      if ((u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & enums.RRSET_FLAG_STEERED) !== 0) continue;
+      if (!isAuthoritative(flags, u16[(ref + layout.RRSET_REF_TYPE) >> 1]!)) continue;
+      const first = place.ref + u32[(ref + layout.RRSET_REF_DATA) >> 2]! + layout.RRSET_SIZE;
+      largest = Math.max(largest, get32(u8, first + 6));
+    }
+  });
+  return largest;
+}
+
+/** The names whose nodes differ between a shard and that of the source in force; some twice. */
+export function changedNames(source: Source, shard: number): Uint8Array[] {
+  const { apex } = source.built;
+  const { views: table, header } = source.kept!;
+  const before = octetsAt({ views: table, ref: header.shardRefs[shard]! });
+  const views = viewsOf(concat([before, octetsAt(shardAt(source, shard))]));
+  const refs = [0, before.length];
+  // Records in the overflow lie outside their nodes.
+  const hasOverflow = refs.some((ref) => readOverflow(views, ref, apex).length > 0);
+  const labels = refs.flatMap((ref, i) =>
+    hasOverflow
+      ? [...readNames(views, ref)]
+      : nodesNotIn(views, ref, refs[1 - i]!).map((node) => ownLabels(views, node)),
+  );
+  return labels.map((own) => concat([own, apex]));
+}

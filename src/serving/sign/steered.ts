@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Signs the variants of a steered type, or of an RRset with hints, into a block (table/variants.ts).
+ * Signatures of the block in force are kept, so a changed pool signs only its new variants.
+ */
+import { isSubdomain } from "../../dns/protocol/names.ts";
+import { awaitsHints } from "../../dns/protocol/rdata.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { ShardNode } from "../table/shard-nodes.ts";
+import type { Window } from "../table/signed-facts.ts";
+import {
+  buildVariants,
+  indexVariants,
+  type NodataRecord,
+  type ReadVariants,
+  readVariants,
+  type VariantIndex,
+} from "../table/variants.ts";
+import { addToBatch, type Batch, hasFields, rrsigFields } from "./batch.ts";
+import type { Basis } from "./draft.ts";
+import type { HintSource } from "./hint-variants.ts";
+import { isAuthoritative, type Source, sourceNode } from "./source.ts";
+import type { TypeVariants } from "./types.ts";
+
+export interface BlockInput {
+  readonly owner: Uint8Array;
+  readonly type: number;
+  readonly variants: TypeVariants;
+  /** Its signatures may be in the batch. */
+  readonly nodata: NodataRecord | null;
+  readonly window: Window;
+  readonly before: ReadVariants | null;
+}
+
+/** Thousands of names may have one policy. */
+const indexes = new WeakMap<TypeVariants, VariantIndex>();
+
+/** `take` gets the block when the batch is signed. */
+export function signVariants(
+  { zoneSigners }: Basis,
+  batch: Batch,
+  { owner, type, variants, nodata, window, before }: BlockInput,
+  take: (block: Uint8Array) => void,
+): void {
+  const index = indexes.get(variants) ?? indexVariants(variants);
+  indexes.set(variants, index);
+  const { rdatas, members, ends, originalTtl } = variants;
+  const keys = zoneSigners.map((key) => {
+    const fields = rrsigFields({ owner, type, ttl: originalTtl }, key, window);
+    const number = before?.count ? before.fields.findIndex((one) => hasFields(one, fields)) : -1;
+    const known = number < 0 ? null : before!.signaturesFor(index, number);
+    const own = { fields, signatures: known?.signatures ?? new Uint8Array(0) };
+    for (const i of known?.missing ?? ends.keys()) {
+      const set = Array.from(members.subarray(ends[i - 1] ?? 0, ends[i]), (k) => rdatas[k]!);
+      addToBatch(batch, key, fields, { owner, rdatas: set }, (signature) => {
+        if (own.signatures.length === 0) {
+          own.signatures = new Uint8Array(ends.length * signature.length);
+        }
+        own.signatures.set(signature, i * signature.length);
+      });
+    }
+    return own;
+  });
+  batch.afterwards.push(() => take(buildVariants(index, keys, nodata)));
+}
+
+/** The block that a signed node has for a type. */
+export function blockOf(node: ShardNode | null, type: number): ReadVariants | null {
+  const all = [...(node?.steered ?? []), ...(node?.hinted ?? [])];
+  const block = all.find((one) => one.type === type)?.signed;
+  return block === undefined ? null : readVariants(block);
+}
+
+/** The signatures in all blocks of a node. */
+export function countSigned(node: ShardNode | null): number {
+  if (node === null || (node.steered.length === 0 && node.hinted === undefined)) return 0;
+  let sum = 0;
+  for (const { signed } of [...node.steered, ...(node.hinted ?? [])]) {
+    if (signed === undefined) continue;
+    const { count, fields, nodata } = readVariants(signed);
+    sum += (count + (nodata === null ? 0 : 1)) * fields.length;
+  }
+  return sum;
+}
+
+export function hasHints({ type, rdatas }: RRset): boolean {
+  return rdatas.some((rdata) => awaitsHints(type, rdata));
+}
+
+/** Where the kernels find the addresses of a target (src/serving/answer/hints.ts). */
+export function hintSourceOf(source: Source): HintSource {
+  const { apex, policies } = source.built;
+  return (target, type) => {
+    const node = isSubdomain(target, apex) ? sourceNode(source, target) : null;
+    if (node === null || !isAuthoritative(node.flags, type)) return null;
+    const steered = node.steered.find((one) => one.type === type);
+    return steered ? policies[steered.policy]! : (node.rrsets.get(type)?.rdatas ?? null);
+  };
+}

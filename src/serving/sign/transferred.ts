@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Signs what a transfer has in the place of a steered or hinted RRset (table/flattened.ts).
+ *
+ * It gets signatures of its own, even where a variant has the same records. Theirs have the highest TTL
+ * of any plan, and an ordinary signed zone has the TTL of the RRset there (RFC 4034 §3.1.4).
+ */
+import { fillHints } from "../../dns/protocol/fill-hints.ts";
+import { isSubdomain } from "../../dns/protocol/names.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { readFlattened, withFlattened } from "../table/flattened.ts";
+import type { ShardNode } from "../table/shard-nodes.ts";
+import type { Window } from "../table/signed-facts.ts";
+import { type Batch, canonicalSet, signRRset } from "./batch.ts";
+import type { Basis } from "./draft.ts";
+import { type FlatRecords, flatteningOf } from "./flatten.ts";
+import { isAuthoritative, sourceNode } from "./source.ts";
+
+/** Null if the zone is not flattened, or the policy has no such records. */
+export function steeredForTransfer(basis: Basis, policy: number, type: number): FlatRecords | null {
+  if (basis.flattened === undefined) return null;
+  return flatteningOf(basis.states).recordsOf(basis.source.built.policies[policy]!, type);
+}
+
+/** With the addresses that the transfer has for each target, and their lowest TTL; null if there is none. */
+export function hintedForTransfer(basis: Basis, template: RRset): FlatRecords | null {
+  const { source, flattened } = basis;
+  if (flattened === undefined && source.built.policies.length > 0) return null;
+  const addressesOf = (target: Uint8Array, type: number): FlatRecords | null => {
+    const node = isSubdomain(target, source.built.apex) ? sourceNode(source, target) : null;
+    if (node === null || !isAuthoritative(node.flags, type)) return null;
+    const steered = node.steered.find((one) => one.type === type);
+    return steered
+      ? steeredForTransfer(basis, steered.policy, type)
+      : (node.rrsets.get(type) ?? null);
+  };
+  let { ttl } = template;
+  const rdatas = template.rdatas.map((rdata) =>
+    fillHints(template.owner, rdata, (target, type) => {
+      const found = addressesOf(target, type);
+      ttl = Math.min(ttl, found?.ttl ?? ttl);
+      return found?.rdatas ?? null;
+    }),
+  );
+  return { ttl, rdatas: canonicalSet(template.type, rdatas) };
+}
+
+/** Gives the function that adds `flat` to its block, once the batch is signed. `old` is the node in force. */
+export function signForTransfer(
+  { draft, batch, window }: { draft: Basis; batch: Batch; window: Window },
+  { owner, type }: Pick<RRset, "owner" | "type">,
+  flat: FlatRecords | null,
+  old: ShardNode | null,
+): (block: Uint8Array) => Uint8Array {
+  if (flat === null) return (block) => block;
+  const blocks = [...(old?.steered ?? []), ...(old?.hinted ?? [])];
+  const before = blocks.find((one) => one.type === type)?.signed;
+  const known = before === undefined ? null : readFlattened(before);
+  const signatures = signRRset(batch, { owner, type, ...flat }, draft.zoneSigners, window, known);
+  return (block) => withFlattened(block, type, { ...flat, signatures });
+}

@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * When signatures are made again, how long they are valid, and how that moves the serial.
+ *
+ * Each period of `renewSecs` has 16 ticks, shifted by a hash of the apex so that zones do not all
+ * renew at once. A small zone renews at every 16th tick. A large one has up to 16 slices, which take
+ * turns. A record gets the window of its slice, whenever it was edited.
+ *
+ * Invariants
+ *   W1  Windows and offset follow from spec, apex, size and time, so all signers agree on them.
+ *   W2  The offset never falls below that in force, and passes it whenever signatures are replaced.
+ *
+ * Apexes are in wire form and lower case. Times are seconds of UNIX time.
+ */
+
+import { mixHash, nameHash } from "../../base/common/hash.ts";
+import { SHARD_OWNERS_MAX } from "../../base/layout/limits.ts";
+import { serialAdd, serialNewer } from "../../dns/zone/serial.ts";
+import { bitsFor } from "../table/build/writer.ts";
+import type { SignedFacts, Window } from "../table/signed-facts.ts";
+import { textDigest } from "./offers.ts";
+import type { Schedule, SigningSpec } from "./types.ts";
+
+const TICKS = 16;
+/** A slice has at least this many shards: fewer are signed in less than a second. */
+const SLICE_SHARDS_MIN = 16;
+/** For validators whose clocks are behind. */
+const EARLY_SECS = 7200;
+
+/**
+ * What a tick or a key step adds to the serial. Edits add less meanwhile, so a signer that is one edit
+ * ahead and a signer that is one renewal ahead do not give the same serial to different contents.
+ */
+export const SERIAL_STEP = 1009;
+
+/** A power of two. Slice `i` has the shards, and the hashes of NSEC3, whose top bits are `i`. */
+function sliceCount(ownerCount: number): number {
+  return Math.min(TICKS, 2 ** bitsFor(ownerCount, SHARD_OWNERS_MAX * SLICE_SHARDS_MIN));
+}
+
+function shiftOf({ renewSecs }: Schedule, apex: Uint8Array): number {
+  return mixHash(nameHash(apex, 0, apex.length)) % renewSecs;
+}
+
+function timeOfTick(schedule: Schedule, apex: Uint8Array, tick: number): number {
+  return shiftOf(schedule, apex) + Math.floor((tick * schedule.renewSecs) / TICKS);
+}
+
+/** The last one that is not after `secs`. */
+function tickAt(schedule: Schedule, apex: Uint8Array, secs: number): number {
+  const passed = Math.floor(secs) + 1 - shiftOf(schedule, apex);
+  return Math.ceil((passed * TICKS) / schedule.renewSecs) - 1;
+}
+
+function floorTo(value: number, step: number): number {
+  return Math.floor(value / step) * step;
+}
+
+/** One for each slice; none without keys. */
+export function windowsAt(
+  { keys, schedule, backdatedSecs = 0 }: SigningSpec,
+  apex: Uint8Array,
+  ownerCount: number,
+  nowSecs: number,
+): Window[] {
+  if (keys.length === 0) return [];
+  const length = sliceCount(ownerCount);
+  const now = tickAt(schedule, apex, nowSecs);
+  const early = backdatedSecs + Math.min(EARLY_SECS, Math.ceil(schedule.validitySecs / 4));
+  return Array.from({ length }, (_, slice) => {
+    const own = (slice * TICKS) / length;
+    const renewed = timeOfTick(schedule, apex, own + floorTo(now - own, TICKS));
+    return { inception: renewed - early, expiration: renewed + schedule.validitySecs };
+  });
+}
+
+/** When the next slice is due; infinite without keys. */
+export function nextRenewal(
+  { keys, schedule }: SigningSpec,
+  apex: Uint8Array,
+  ownerCount: number,
+  nowSecs: number,
+): number {
+  if (keys.length === 0) return Number.POSITIVE_INFINITY;
+  const step = TICKS / sliceCount(ownerCount);
+  return timeOfTick(schedule, apex, floorTo(tickAt(schedule, apex, nowSecs), step) + step);
+}
+
+export function sameWindow(a: Window, b: Window | undefined): boolean {
+  return a.inception === b?.inception && a.expiration === b.expiration;
+}
+
+/** Whether a zone was signed by another spec, or for another time: a later one too. */
+export function isDue(
+  facts: SignedFacts,
+  spec: SigningSpec,
+  apex: Uint8Array,
+  ownerCount: number,
+  nowSecs: number,
+): boolean {
+  if (facts.spec !== specDigest(spec)) return true;
+  const windows = windowsAt(spec, apex, ownerCount, nowSecs);
+  if (windows.length !== facts.windows.length) return true;
+  return !windows.every((window, i) => sameWindow(window, facts.windows[i]));
+}
+
+/** The offset of the largest zones, which is at least that of any other. */
+export function serialOffsetAt(spec: SigningSpec, apex: Uint8Array, nowSecs: number): number {
+  return scheduledOffset(spec, apex, TICKS, nowSecs);
+}
+
+function scheduledOffset(
+  { keys, schedule }: SigningSpec,
+  apex: Uint8Array,
+  slices: number,
+  nowSecs: number,
+): number {
+  if (keys.length === 0) return schedule.serialOffset;
+  const renewed = floorTo(tickAt(schedule, apex, nowSecs), TICKS / slices);
+  const ticks = Math.max(0, renewed - tickAt(schedule, apex, schedule.since));
+  return schedule.serialOffset + ticks * SERIAL_STEP;
+}
+
+/**
+ * W2. `served` is what is known of the zone in force: null if there is none, "plain" if it is served
+ * as its source. Where the schedule gives too little, 1 is added, so that the next tick catches up.
+ * `isOther`: secondaries get other records, of which the serial of the source says nothing.
+ */
+export function nextSerialOffset(
+  served: SignedFacts | "plain" | null,
+  spec: SigningSpec,
+  apex: Uint8Array,
+  ownerCount: number,
+  nowSecs: number,
+  isOther = false,
+): number {
+  const scheduled = scheduledOffset(spec, apex, sliceCount(ownerCount), nowSecs);
+  if (served === null) return scheduled;
+  if (served === "plain") return Math.max(scheduled, spec.keys.length === 0 ? 0 : 1);
+  const moves = isOther || isDue(served, spec, apex, ownerCount, nowSecs);
+  return Math.max(scheduled, served.serialOffset + (moves ? 1 : 0));
+}
+
+/**
+ * The offset that keeps the served serial rising when that of the source falls. With a source that goes
+ * from 500 to 100 and an offset of 7, the offset becomes 408, and the served serial goes from 507 to 508.
+ */
+export function raiseOffsetAfterFall(
+  offset: number,
+  servedSerial: number,
+  sourceSerial: number,
+): number {
+  const serial = serialAdd(sourceSerial, offset);
+  if (serialNewer(serial, servedSerial)) return offset;
+
+  // A whole number of steps would look like a renewal, and would not be saved with the keys.
+  const gain = ((servedSerial - serial) >>> 0) + 1;
+  return offset + gain + (gain % SERIAL_STEP === 0 ? 1 : 0);
+}
+
+/** For a zone that was never signed, and only gets a ZONEMD. It adds nothing to the serial. */
+export const DIGEST_ONLY_SPEC: SigningSpec = {
+  step: 0,
+  keys: [],
+  deletesDs: false,
+  dnskeyTtlSecs: 0,
+  denial: "nsec",
+  schedule: { validitySecs: 0, renewSecs: 0, since: 0, serialOffset: 0 },
+};
+
+/** To everything about DNSSEC, such a zone is a plain one. */
+export function isDigestOnly(facts: SignedFacts | null): boolean {
+  return facts?.spec === specDigest(DIGEST_ONLY_SPEC);
+}
+
+const digests = new WeakMap<SigningSpec, string>();
+
+/** It does not depend on the order of keys and fields. */
+export function specDigest(spec: SigningSpec): string {
+  const known = digests.get(spec);
+  if (known !== undefined) return known;
+  const { validitySecs, renewSecs, since, serialOffset } = spec.schedule;
+  const keys = spec.keys.map((key) =>
+    [key.dnskey, key.isPublished, key.signsKeys, key.signsZone, key.isForParent].join(),
+  );
+  const digest = textDigest([
+    [spec.step, spec.deletesDs, spec.dnskeyTtlSecs, spec.denial],
+    [validitySecs, renewSecs, since, serialOffset],
+    keys.sort(),
+  ]);
+  digests.set(spec, digest);
+  return digest;
+}

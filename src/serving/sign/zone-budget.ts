@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Counts the variants of a zone before any of them is listed, and refuses too many. */
+import { nameToText } from "../../dns/protocol/names.ts";
+import type { ShardNode } from "../table/shard-nodes.ts";
+import type { Basis } from "./draft.ts";
+import { COST, type Spend } from "./effort.ts";
+import { steeredHints } from "./hint-variants.ts";
+import { offersOf } from "./offers.ts";
+import { refuse } from "./refusal.ts";
+import { shardCount, tailoredNodes } from "./source.ts";
+import { hasHints, hintSourceOf } from "./steered.ts";
+import { countVariants } from "./variants.ts";
+
+/** A node that is steered or has hints. */
+export interface Tailored {
+  readonly node: ShardNode;
+  /** What one key signs for it at most. */
+  readonly variants: number;
+}
+
+/** Walks over the whole zone, unless its header shows that there are none. */
+export function findTailored({ source, states }: Basis, spend: Spend): Tailored[] {
+  const { policies, hinted } = source.built;
+  if (policies.length === 0 && !hinted) return [];
+  spend(shardCount(source) * COST.walk);
+  const counts = new Map<string, number>();
+  const countOf = (policy: number, type: number): number => {
+    const key = `${policy} ${type}`;
+    if (!counts.has(key)) counts.set(key, countVariants(states, policies[policy]!, type));
+    return counts.get(key)!;
+  };
+  const endpointsOf = (policy: string): number =>
+    offersOf(states, policy).reduce((sum, { endpoints }) => sum + endpoints.length, 0);
+  const found: Tailored[] = [];
+  for (let shard = 0; shard < shardCount(source); shard += 1) {
+    for (const node of tailoredNodes(source, shard)) {
+      spend(2 * COST.read);
+      let variants = 0;
+      for (const { policy, type } of node.steered) variants += countOf(policy, type) + 1;
+      for (const rrset of node.rrsets.values().filter(hasHints)) {
+        const hints = steeredHints(rrset, hintSourceOf(source));
+        variants += 3 * Math.max(0, ...hints.map(({ policy }) => endpointsOf(policy))) + 1;
+      }
+      found.push({ node, variants });
+    }
+  }
+  return found;
+}
+
+/**
+ * The limit is for one key and one version of each policy. A change or a rollout needs that room for
+ * each version, and must not be refused between two configurations that are within the limit.
+ */
+export function checkBudget(
+  { source, states }: Basis,
+  tailored: readonly Tailored[],
+  variantsMax: number,
+): void {
+  const { apex, policies } = source.built;
+  const sum = tailored.reduce((all, { variants }) => all + variants, 0);
+  const versions = policies.reduce((most, id) => Math.max(most, offersOf(states, id).length), 1);
+  if (sum <= variantsMax * versions) return;
+  const { node, variants } = tailored.reduce((a, b) => (b.variants > a.variants ? b : a));
+  refuse(
+    "DNSSEC_BUDGET",
+    `${nameToText(apex)} needs ${sum} signatures, ${variants} of them for ${nameToText(node.name)}, ` +
+      `but ${variantsMax * versions} are allowed; lower \`answers\`, let names share one steered ` +
+      "name by CNAME or wildcard, or raise node.signing.variantsMax",
+  );
+}

@@ -1,0 +1,339 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Source, zone in force, spec and time → the signed zone, with the octets of what differs.
+ *
+ *   prepareSigning   the apex, the windows, and what differs (plan.ts)     one thread, no signature
+ *   finish           shards and denial segments (parts.ts), joined         any threads
+ *
+ * Invariants
+ *   Z1  The octets are those of signing from nothing at that time, whatever was in force, provided that
+ *       signatures are deterministic. Only the serial may be ahead (W2 of windows.ts).
+ *   Z2  All or nothing: a fault in any part leaves no result.
+ *   Z3  Signing adds no node, so a shard has the names of the same shard of the source.
+ */
+
+import type { Fault } from "../../base/common/faults.ts";
+import { sameOctets } from "../../base/common/octets.ts";
+import { bad, good, type Result } from "../../base/common/result.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { nameToText } from "../../dns/protocol/names.ts";
+import { coveredBy } from "../../dns/zone/records.ts";
+import { beginsSegment, cutKeys, NO_DENIAL } from "../table/build/build-denial.ts";
+import {
+  type BuiltShards,
+  type BuiltZone,
+  type SoaFields,
+  soaFields,
+} from "../table/build/build-zone.ts";
+import type { BuiltSegment } from "../table/build/writer.ts";
+import { DIGEST_SIZE, equalDigests } from "../table/digest.ts";
+import { viewsOf } from "../table/reader.ts";
+import { readShardNode, type ShardNode } from "../table/shard-nodes.ts";
+import type { SignedFacts } from "../table/signed-facts.ts";
+import type { ZoneHeader } from "../table/table-image.ts";
+import { zoneNode } from "../table/zone-records.ts";
+import { checkSpec, denialTtlOf, keysThat, servedApex } from "./apex.ts";
+import { isOfKey, verifyAtApex } from "./batch.ts";
+import { type Basis, type Draft, sliceOfShard, type Tools } from "./draft.ts";
+import { editChain } from "./edit-chain.ts";
+import { COST, type Spend } from "./effort.ts";
+import { flattenedVersions } from "./flatten.ts";
+import { largestTtlOf } from "./largest-ttl.ts";
+import { refuseSignedSource, signedRecords } from "./node.ts";
+import type { PoolsAndPolicies } from "./offers.ts";
+import type { Part, SignedPart, SignWork } from "./parts.ts";
+import { denialFlag, type EditPlan, planSigning, type WholePlan } from "./plan.ts";
+import { orFault, Refusal, refuse } from "./refusal.ts";
+import {
+  openSource,
+  type Source,
+  shardCount,
+  shardOfName,
+  sourceNode,
+  type ZoneInTable,
+} from "./source.ts";
+import type { SigningSpec } from "./types.ts";
+import { copiedDenial, unsignedShards } from "./unsigned.ts";
+import { policyVersion } from "./variants.ts";
+import { nextSerialOffset, raiseOffsetAfterFall, specDigest, windowsAt } from "./windows.ts";
+import {
+  addPlaceholder,
+  type DigestInput,
+  dropZonemd,
+  findZonemdObstacle,
+  servesZonemd,
+  writeZonemd,
+} from "./zonemd.ts";
+
+export interface SignInput {
+  /** As it is served: with `header.signing` if Azimuth has signed it. It may be a placeholder. */
+  readonly inForce: ZoneInTable | null;
+  /** Null for the source in force. Shards without octets are those of the source in force. */
+  readonly source: BuiltZone | null;
+  readonly spec: SigningSpec;
+  /** The zone is signed for the answers of all of them. The wanted one is the last. */
+  readonly states: readonly PoolsAndPolicies[];
+  /** Its steered names are transferred, flattened. */
+  readonly isFlattened?: boolean;
+  /** It gets a ZONEMD, if it can have one. */
+  readonly wantsZonemd?: boolean;
+  readonly nowSecs: number;
+  readonly variantsMax: number;
+}
+
+/** Has `signPart` called for each part, by any threads. Gives the results in order. */
+export type DoParts = (work: SignWork) => readonly (SignedPart | Fault)[];
+
+/** Does the signing that was prepared. The table must not have changed meanwhile. */
+export type Finish = (doParts: DoParts) => Result<BuiltZone>;
+
+/** What both kinds of zones begin with. */
+interface Start {
+  readonly source: Source;
+  /** The zone in force, if it has a source: the result may leave out its segments. */
+  readonly served: ZoneHeader | null;
+  readonly apexNode: ShardNode;
+  readonly facts: SignedFacts;
+  readonly warnings: Fault[];
+}
+
+/** Faults come out of the function that it gives. Throws what `spend` and the signer throw. */
+export function prepareSigning(input: SignInput, tools: Tools, spend: Spend = () => {}): Finish {
+  const prepared = orFault(() => prepare(input, tools, spend));
+  return (doParts) => {
+    const result = typeof prepared === "function" ? orFault(() => prepared(doParts)) : prepared;
+    return "key" in result ? bad([result]) : result;
+  };
+}
+
+function prepare(input: SignInput, tools: Tools, spend: Spend): Finish {
+  const { inForce, spec, states, nowSecs, variantsMax } = input;
+  const source = openSource(input.source, inForce);
+  const { apex, ownerCount, negativeSoa, policies } = source.built;
+  // A placeholder has nothing to sign.
+  if (negativeSoa.length === 0) return () => good(source.built);
+  const known = inForce?.header.signing?.facts;
+  const served = known ?? (inForce?.header.negativeSoa.length ? "plain" : null);
+  const isFlattened = input.isFlattened === true && spec.keys.length > 0;
+  const flattened = flattenedVersions(isFlattened, states, policies);
+  const obstacle = input.wantsZonemd ? findZonemdObstacle(source.built) : null;
+  const hasZonemd = input.wantsZonemd === true && obstacle === null;
+  if (hasZonemd) spend(ownerCount * COST.zonemd);
+  const isOther =
+    known !== undefined &&
+    (hasOtherFlattened(source, known, flattened) ||
+      (spec.keys.length > 0 && hasZonemd !== servesZonemd(inForce!)));
+  const usualOffset = nextSerialOffset(served, spec, apex, ownerCount, nowSecs, isOther);
+  // A primary may lower its serial, but our secondaries take only a higher one.
+  const hasOtherSerial = known !== undefined && source.built.serial !== source.kept!.header.serial;
+  const serialOffset =
+    hasOtherSerial && spec.keys.length > 0
+      ? raiseOffsetAfterFall(usualOffset, inForce!.header.serial, source.built.serial)
+      : usualOffset;
+  const windows = windowsAt(spec, apex, ownerCount, nowSecs);
+  const warnings: Fault[] = obstacle === null ? [] : [obstacle];
+  const written = sourceNode(source, apex)!;
+  const kept = input.wantsZonemd ? dropZonemd(written) : written;
+  const apexNode = servedApex(kept, spec, serialOffset, tools.digest, warnings);
+  const start: Start = {
+    source,
+    served: known === undefined ? null : inForce!.header,
+    apexNode: hasZonemd ? addPlaceholder(apexNode) : apexNode,
+    facts: {
+      step: spec.step,
+      spec: specDigest(spec),
+      windows,
+      serialOffset,
+      versions: {},
+      largestTtl: 0,
+      variants: 0,
+      ...(flattened && { flattened }),
+    },
+    warnings,
+  };
+  const complete = (result: Result<BuiltZone>, basis: Basis | null): Result<BuiltZone> =>
+    hasZonemd
+      ? addDigest(start, { source, zone: result.value!, inForce, basis }, tools, result.faults)
+      : result;
+
+  if (spec.keys.length === 0) {
+    if (spec.isHandedOver && known?.windows.length && !source.built.signed) refuseUnsigned(apex);
+    const result = complete(withoutKeys(start, tools, spend), null);
+    return () => result;
+  }
+  checkSpec(spec, apex);
+  if (source.built.signed) refuseSignedSource(apex, "RRSIG records");
+  if (source.built.denial.flag !== 0) refuseSignedSource(apex, "NSEC or NSEC3 records");
+  const basis = basisOf(input, start, tools);
+  const versionsOf = (id: string) => [...new Set(states.map((one) => policyVersion(one, id)))];
+  const versions = Object.fromEntries(policies.map((id) => [id, versionsOf(id).sort()]));
+  const plan = planSigning({ basis, versions, variantsMax, spend });
+  const facts = { ...start.facts, versions, largestTtl: largestTtlOf(basis, versions, spend) };
+  const draft = { ...basis, chain: plan.chain };
+  return (doParts) => complete(finish({ ...start, facts }, draft, plan, tools, doParts), basis);
+}
+
+function addDigest(
+  start: Start,
+  input: DigestInput,
+  tools: Tools,
+  warnings: readonly Fault[],
+): Result<BuiltZone> {
+  const { source, zone } = input;
+  const written = new Map<number, BuiltSegment>();
+  for (const [shard, octets] of zone.shards.parts.entries()) {
+    const digest = zone.shards.digests.subarray(shard * DIGEST_SIZE, (shard + 1) * DIGEST_SIZE);
+    if (octets.length > 0) written.set(shard, { octets, digest });
+  }
+
+  written.set(shardOfName(source, zone.apex), writeZonemd(input, tools));
+  return good({ ...zone, shards: joinShards(start, written) }, warnings);
+}
+
+/** The DS is still at the parent, so validators would reject the zone. */
+function refuseUnsigned(apex: Uint8Array): never {
+  const zone = nameToText(apex);
+  const advice = `load the zone as signed by the other signer, or have the DS removed and run \`azimuth dnssec confirm no-ds ${zone}\``;
+  refuse(
+    "DNSSEC_KEYS_UNUSABLE",
+    `the keys of ${zone} were handed over to another signer: ${advice}`,
+  );
+}
+
+/** Steering changes what secondaries get without an edit of the SOA: by its policies, or by its names. */
+function hasOtherFlattened(
+  source: Source,
+  known: SignedFacts,
+  flattened: SignedFacts["flattened"],
+): boolean {
+  if (`${flattened}` !== `${known.flattened}`) return true;
+  if (flattened === undefined || source.built.serial !== source.kept!.header.serial) return false;
+  return !sameOctets(source.built.shards.digests, source.kept!.header.shardDigests);
+}
+
+function basisOf({ inForce, spec, states }: SignInput, start: Start, { signer }: Tools): Basis {
+  const { source, apexNode, facts } = start;
+  const zoneSigners = keysThat(spec, "signsZone");
+  const known = inForce?.header.signing?.facts;
+  const isSameSpec = known?.spec === facts.spec;
+  // An RRSIG names its key only by a tag, which another key may have had before.
+  const hasSameKeys = ({ views, header }: ZoneInTable): boolean => {
+    const node = zoneNode(views, header, header.apex)!;
+    const soa = node.rrsets.get(Type.SOA)!;
+    return signedRecords(node, Type.SOA)!.signatures.every((rrsig) =>
+      zoneSigners.every((key) => !isOfKey(rrsig, key) || verifyAtApex(signer, key, soa, rrsig)),
+    );
+  };
+  const canReuse = !!known?.windows.length && (isSameSpec || hasSameKeys(inForce!));
+  return {
+    source,
+    apexNode,
+    keySigners: keysThat(spec, "signsKeys"),
+    zoneSigners,
+    windows: facts.windows,
+    denial: spec.denial,
+    denialTtl: denialTtlOf(apexNode.rrsets.get(Type.SOA)!),
+    states,
+    flattened: facts.flattened,
+    before: canReuse ? inForce : null,
+    isSameSpec,
+  };
+}
+
+/** A source that was signed elsewhere is served as it is: its SOA has a signature. */
+function withoutKeys(start: Start, { digest }: Tools, spend: Spend): Result<BuiltZone> {
+  const { source, served, apexNode } = start;
+  const { built } = source;
+  const facts = built.signed ? { ...start.facts, serialOffset: 0 } : start.facts;
+  const written = unsignedShards(source, built.signed ? null : apexNode, served, digest, spend);
+  const zone = {
+    ...built,
+    ...(built.signed ? {} : soaOf(apexNode)),
+    shards: joinShards(start, written),
+    denial: copiedDenial(source),
+    signing: { source: built, facts, made: 0 },
+  };
+  const isShown = ({ key }: Fault): boolean => !built.signed || key === "ZONEMD_NOT_MADE";
+  return good(zone, start.warnings.filter(isShown));
+}
+
+function finish(
+  start: Start,
+  draft: Draft,
+  plan: WholePlan | EditPlan,
+  tools: Tools,
+  doParts: DoParts,
+): Result<BuiltZone> {
+  const { source, warnings } = start;
+  const { apex } = source.built;
+  const shards = shardParts(draft, plan);
+  const chain = plan.kind === "edit" ? editChain(draft, plan, tools) : null;
+  const { octets, at, order } = draft.chain.added;
+  const links: (readonly [number, Part])[] =
+    chain === null
+      ? cutKeys(order.length, (i) => beginsSegment(octets, at[i]!, at[i + 1]! - at[i]!)).map(
+          (run, i) => [i, { kind: "links", ...run }],
+        )
+      : Array.from(chain.due, ([i, place]) => [i, { kind: "renew", place }]);
+  const nodes = plan.kind === "whole" && draft.denial === "nsec3" ? plan.nodes : null;
+  const parts = [...shards, ...links.map(([, part]) => part)];
+  const done = doParts({ kind: "sign", draft, nodes, parts }).map((one) => {
+    if ("key" in one) throw new Refusal(one);
+    return one;
+  });
+  const written = new Map(shards.map(({ shard }, i) => [shard, done[i]!.segment]));
+  const segments = [...(chain?.segments ?? [])];
+  for (const [i, [number]] of links.entries()) segments[number] = done[shards.length + i]!.segment;
+  const sum = (of: (part: SignedPart) => number) => done.reduce((all, one) => all + of(one), 0);
+  const untouched =
+    plan.kind === "whole" ? 0 : plan.variantsKept - sum((one) => one.variantsBefore);
+  const facts = { ...start.facts, variants: untouched + sum((one) => one.variants) };
+  const made = (chain?.made ?? 0) + sum((one) => one.made);
+  const apexShard = viewsOf(written.get(shardOfName(source, apex))!.octets);
+  const zone: BuiltZone = {
+    ...source.built,
+    ...soaOf(readShardNode(apexShard, 0, apex, apex)!),
+    shards: joinShards(start, written),
+    denial: { ...NO_DENIAL, flag: denialFlag(draft.denial), segments },
+    signing: { source: source.built, facts, made },
+  };
+  return good(zone, [...warnings, ...done.flatMap((one) => one.warnings)]);
+}
+
+function shardParts(draft: Draft, plan: WholePlan | EditPlan): (Part & { kind: "shard" })[] {
+  const parts: (Part & { kind: "shard" })[] = [];
+  for (let shard = 0; shard < shardCount(draft.source); shard += 1) {
+    if (plan.kind === "whole" || plan.dueSlices.has(sliceOfShard(draft, shard))) {
+      parts.push({ kind: "shard", shard, names: null });
+    } else if (plan.names.has(shard)) {
+      parts.push({ kind: "shard", shard, names: [...plan.names.get(shard)!.values()] });
+    }
+  }
+  return parts;
+}
+
+function soaOf({ name, rrsets, signatures }: ShardNode): SoaFields {
+  const own = signatures.filter((one) => coveredBy(one) === Type.SOA);
+  return soaFields(name, [rrsets.get(Type.SOA)!, ...own]);
+}
+
+const NO_OCTETS = new Uint8Array(0);
+
+/** Shards that were not written are those of the zone in force. Each is a part, so none is copied. */
+function joinShards(
+  { source, served }: Start,
+  written: ReadonlyMap<number, BuiltSegment>,
+): BuiltShards {
+  const count = shardCount(source);
+  const known = served?.shardBits === source.built.shardBits ? served.shardDigests : null;
+  const digests = known?.slice() ?? new Uint8Array(count * DIGEST_SIZE);
+  const parts = new Array<Uint8Array>(count).fill(NO_OCTETS);
+  for (const [shard, { octets, digest }] of written) {
+    if (known !== null && equalDigests(known, shard * DIGEST_SIZE, digest, 0)) continue;
+    digests.set(digest, shard * DIGEST_SIZE);
+    parts[shard] = octets;
+  }
+  const at = new Uint32Array(count + 1);
+  for (let shard = 0; shard < count; shard += 1) at[shard + 1] = at[shard]! + parts[shard]!.length;
+  return { parts, at, digests, verified: true };
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Allocates space for segments in table memory, retires it by epoch, and allocates it again.
+ *
+ * The memory has a fixed size and one address for the life of the process. The operating system
+ * commits pages when they are first written, and views of a growable buffer are some 30 times
+ * slower to read. If the arena is full, the publication is refused and the last good root stays in
+ * use.
+ *
+ * Invariants
+ *   R1  Offset 0 is never allocated: zero is the null reference.
+ *   R2  Segments start at multiples of SEGMENT_ALIGN, and so do the gaps between them.
+ *   R3  Space is not written again until every reader has left the roots that reach it (publish.ts
+ *       P3).
+ */
+import { assert } from "../../base/common/assert.ts";
+import type { Epoch, Ref } from "../../base/common/units.ts";
+import { SEGMENT_ALIGN, TABLE_SIZE_MAX } from "../../base/layout/limits.ts";
+import { createSpace, giveRun, reclaimRuns, retireRun, type Space, takeRun } from "./space.ts";
+
+/** Written over reclaimed octets where tests ask for it: as a ref it lies outside of any table. */
+export const POISON = 0xdb;
+
+export interface Arena {
+  readonly memory: Uint8Array;
+  readonly space: Space;
+  readonly poison: boolean;
+}
+
+/** The place of one segment. */
+export interface Extent {
+  readonly ref: Ref;
+  readonly size: number;
+}
+
+/** What an arena holds, in octets. */
+export interface ArenaUse {
+  readonly total: number;
+  readonly free: number;
+  readonly retired: number;
+}
+
+/**
+ * An arena over `memory`: empty, or with the segments in `live`, which ascend, in their places, as after loading
+ * the saved table; open.ts has verified that those are aligned and do not overlap, so the contrary is
+ * a Breach. `poison` overwrites what is reclaimed, so that a late reader shows.
+ */
+export function createArena(
+  memory: Uint8Array,
+  options: { poison?: boolean; live?: Iterable<Extent> } = {},
+): Arena {
+  assert(memory.length <= TABLE_SIZE_MAX, "a ref is a small integer");
+  const runs = Iterator.from(options.live ?? []).map(({ ref, size }) => {
+    assert(ref % SEGMENT_ALIGN === 0, "segments are aligned");
+    return { at: ref / SEGMENT_ALIGN, units: unitsOf(size) };
+  });
+  const units = Math.floor(memory.length / SEGMENT_ALIGN);
+  return { memory, space: createSpace(1, units, runs), poison: options.poison ?? false };
+}
+
+/** A place of `size` octets, or null if the arena has none. */
+export function allocate(arena: Arena, size: number): Ref | null {
+  const unit = takeRun(arena.space, unitsOf(size));
+  return unit < 0 ? null : ((unit * SEGMENT_ALIGN) as Ref);
+}
+
+/** Gives back a place that was never published. */
+export function release(arena: Arena, ref: Ref, size: number): void {
+  if (arena.poison) poisonRun(arena, ref / SEGMENT_ALIGN, unitsOf(size));
+  giveRun(arena.space, ref / SEGMENT_ALIGN, unitsOf(size));
+}
+
+/** Gives up a place that the publication of `epoch` made unreachable. */
+export function retire(arena: Arena, ref: Ref, size: number, epoch: Epoch): void {
+  retireRun(arena.space, ref / SEGMENT_ALIGN, unitsOf(size), epoch);
+}
+
+/** Frees what was retired at `observed` (minObserved of publish.ts) or before. Returns octets. */
+export function reclaim(arena: Arena, observed: Epoch): number {
+  const onFree = arena.poison
+    ? (at: number, units: number) => poisonRun(arena, at, units)
+    : undefined;
+  return reclaimRuns(arena.space, observed, onFree) * SEGMENT_ALIGN;
+}
+
+/** How much of the arena is in use. */
+export function arenaUse(arena: Arena): ArenaUse {
+  return {
+    total: (arena.space.end - arena.space.first) * SEGMENT_ALIGN,
+    free: arena.space.freeUnits * SEGMENT_ALIGN,
+    retired: arena.space.retiredUnits * SEGMENT_ALIGN,
+  };
+}
+
+function unitsOf(size: number): number {
+  return Math.ceil(size / SEGMENT_ALIGN);
+}
+
+function poisonRun(arena: Arena, at: number, units: number): void {
+  arena.memory.fill(POISON, at * SEGMENT_ALIGN, (at + units) * SEGMENT_ALIGN);
+}

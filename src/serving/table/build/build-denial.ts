@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builds denial segments: the records with which a signed zone proves absence, in search order.
+ *
+ * An NSEC belongs to its owner and is stored at the owner's node. Its denial segment has only the
+ * owner's key, to find the record that covers a name. An NSEC3 is stored only in its denial
+ * segment, because its owner is not a name of the zone (RFC 5155 §7.2.8).
+ *
+ * Invariants
+ *   DN1  The first key of a segment is chosen by the keys themselves and not by their number. So an
+ *        edit replaces only the segment in which it falls.
+ *   DN2  Equal zones give equal segments, whatever the order of records.
+ */
+import type { Fault } from "../../../base/common/faults.ts";
+import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../../base/common/hash.ts";
+import { compareOctets } from "../../../base/common/octets.ts";
+import {
+  RRSET_FLAG_SIGNED,
+  SEGMENT_KIND_DENIAL,
+  ZONE_FLAG_NSEC,
+  ZONE_FLAG_NSEC3,
+} from "../../../base/layout/gen/enums.ts";
+import * as layout from "../../../base/layout/gen/table.ts";
+import { DENIAL_ENTRIES_MEAN, DENIAL_KEY_SIZE_MAX } from "../../../base/layout/limits.ts";
+import { hashOfLabel } from "../../../dns/protocol/hash-label.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import { nameToText } from "../../../dns/protocol/names.ts";
+import { findRRset, type ZoneIndex } from "../../../dns/zone/owner-index.ts";
+import { recordRdata, recordType } from "../../../dns/zone/records.ts";
+import { type DenialForm, denialForm, isOfChain, signaturesOf } from "../../../dns/zone/signed.ts";
+import type { ZoneValue } from "../../../dns/zone/value.ts";
+import { keyPrefix, putNameKey } from "../denial-key.ts";
+import type { Digest } from "../digest.ts";
+import { createSource, putSigned, type RRsetSource } from "../rrset.ts";
+import { zoneFault } from "./build-shard.ts";
+import {
+  align,
+  type BuiltSegment,
+  beginSegment,
+  createWriter,
+  endSegment,
+  put16,
+  put32,
+  putOctets,
+  sealLeaf,
+  skip,
+  type Writer,
+} from "./writer.ts";
+
+/** How a zone proves absence, as stored in its header and its denial segments. */
+export interface BuiltDenial {
+  /** ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 or 0. */
+  readonly flag: number;
+  /** After an edit, one that the table has already has no octets. */
+  readonly segments: readonly BuiltSegment[];
+  readonly iterations: number;
+  readonly salt: Uint8Array;
+}
+
+export const NO_DENIAL: BuiltDenial = {
+  flag: 0,
+  segments: [],
+  iterations: 0,
+  salt: new Uint8Array(0),
+};
+
+/** Owners of the chain with their keys. */
+interface Chain {
+  readonly owners: readonly number[];
+  readonly keys: Uint8Array;
+  readonly keyAt: Uint32Array;
+}
+
+/** The denial segments of a zone; those of a zone that proves nothing are none. */
+export function buildDenial(
+  zone: ZoneValue,
+  index: ZoneIndex,
+  digest: Digest,
+): BuiltDenial | Fault {
+  const form = denialForm(zone, index);
+  if (form === null) return NO_DENIAL;
+  const segments = buildChain(zone, index, form, digest);
+  if ("key" in segments) return segments;
+  if (segments.length === 0) return NO_DENIAL;
+  const { iterations, salt } = form;
+  const flag = form.kind === "nsec" ? ZONE_FLAG_NSEC : ZONE_FLAG_NSEC3;
+  return { flag, segments, iterations, salt };
+}
+
+/** The segments of those records of a zone that are links of a chain of this form. */
+export function buildChain(
+  zone: ZoneValue,
+  index: ZoneIndex,
+  form: DenialForm,
+  digest: Digest,
+): BuiltSegment[] | Fault {
+  const chain = gatherChain(zone, index, form);
+  const { keys, keyAt } = chain;
+  const job = { source: createSource(zone), index, form, chain };
+  const segments: BuiltSegment[] = [];
+  const order = sortKeys(keys, keyAt);
+  const begins = (i: number) => beginsSegment(keys, keyAt[order[i]!]!, sizeOf(keyAt, order[i]!));
+  for (const { from, to } of cutKeys(order.length, begins)) {
+    const built = putSegment(job, order.subarray(from, to), digest);
+    if ("key" in built) return built;
+    segments.push(built);
+  }
+  return segments;
+}
+
+/** The numbers of the keys keys[keyAt[i], keyAt[i + 1]) in their order. */
+export function sortKeys(keys: Uint8Array, keyAt: Uint32Array): Uint32Array {
+  const order = new Uint32Array(keyAt.length - 1);
+  for (let i = 0; i < order.length; i += 1) order[i] = i;
+  return order.sort((a, b) =>
+    compareOctets(keys, keyAt[a]!, sizeOf(keyAt, a), keys, keyAt[b]!, sizeOf(keyAt, b)),
+  );
+}
+
+/** Which of `count` ascending keys each segment has. */
+export function cutKeys(
+  count: number,
+  begins: (i: number) => boolean,
+): { from: number; to: number }[] {
+  const segments: { from: number; to: number }[] = [];
+  for (let from = 0, to = 1; from < count; from = to, to += 1) {
+    while (to < count && !begins(to)) to += 1;
+    segments.push({ from, to });
+  }
+  return segments;
+}
+
+function sizeOf(keyAt: Uint32Array, i: number): number {
+  return keyAt[i + 1]! - keyAt[i]!;
+}
+
+/** DN1. */
+export function beginsSegment(keys: Uint8Array, at: number, size: number): boolean {
+  const hash = hashLabel(NAME_HASH_ROOT, keys, at, size);
+  return (mixHash(hash) & (DENIAL_ENTRIES_MEAN - 1)) === 0;
+}
+
+const labelAt = new Uint16Array(128);
+const key = new Uint8Array(DENIAL_KEY_SIZE_MAX);
+
+function gatherChain(zone: ZoneValue, index: ZoneIndex, form: DenialForm): Chain {
+  const owners: number[] = [];
+  const keyAt: number[] = [0];
+  const w = createWriter(index.ownerCount * 24);
+  for (let owner = 0; owner < index.ownerCount; owner += 1) {
+    const size =
+      form.kind === "nsec" ? nsecKey(zone, index, owner) : nsec3Key(zone, index, owner, form);
+    if (size < 0) continue;
+    owners.push(owner);
+    putOctets(w, key.subarray(0, size));
+    keyAt.push(w.at);
+  }
+  return { owners, keys: w.octets, keyAt: Uint32Array.from(keyAt) };
+}
+
+/** The key of an owner in `key`; −1 if it has no NSEC. */
+function nsecKey(zone: ZoneValue, index: ZoneIndex, owner: number): number {
+  if (findRRset(zone, index, owner, Type.NSEC) < 0) return -1;
+  const at = index.ownerAt[owner]!;
+  const end = at + index.ownerSize[owner]! - zone.apex.length;
+  let labels = 0;
+  for (let i = at; i < end; i += 1 + zone.octets[i]!) {
+    labelAt[labels] = i - at;
+    labels += 1;
+  }
+  return putNameKey(key, zone.octets.subarray(at), labelAt, 0, labels);
+}
+
+/** The same of an NSEC3 of the chain, right below the apex. */
+function nsec3Key(zone: ZoneValue, index: ZoneIndex, owner: number, form: DenialForm): number {
+  if (index.ownerSize[owner]! !== zone.apex.length + 33) return -1;
+  if (chainRecords(zone, index, owner, form).length === 0) return -1;
+  const hash = hashOfLabel(zone.octets, index.ownerAt[owner]!);
+  if (hash === null) return -1;
+  key.set(hash);
+  return hash.length;
+}
+
+/** The NSEC3 records of an owner that belong to the chain, as an order of their own. */
+function chainRecords(
+  zone: ZoneValue,
+  index: ZoneIndex,
+  owner: number,
+  form: DenialForm,
+): Uint32Array {
+  const records = index.order.subarray(index.start[owner]!, index.start[owner + 1]!);
+  return records.filter(
+    (record) =>
+      recordType(zone, record) === Type.NSEC3 && isOfChain(recordRdata(zone, record), form),
+  );
+}
+
+interface Job {
+  readonly source: RRsetSource;
+  readonly index: ZoneIndex;
+  readonly form: DenialForm;
+  readonly chain: Chain;
+}
+
+function putSegment(job: Job, entries: Uint32Array, digest: Digest): BuiltSegment | Fault {
+  const { keys, keyAt, owners } = job.chain;
+  let wrong: Fault | null = null;
+  const own = Array.from(entries, (entry) => keys.subarray(keyAt[entry]!, keyAt[entry + 1]!));
+  const built = writeDenial(own, digest, (w, at, i) => {
+    if (job.form.kind === "nsec3") wrong ??= putNsec3(job, w, at, owners[entries[i]!]!);
+  });
+  return wrong ?? built;
+}
+
+/** A segment of ascending keys. `putData` appends the NSEC3 of key `i`, whose DenialEntry is at `entry`. */
+export function writeDenial(
+  keys: readonly Uint8Array[],
+  digest: Digest,
+  putData?: (w: Writer, entry: number, i: number) => void,
+): BuiltSegment {
+  const w = createWriter(64 + keys.length * 256);
+  const start = beginSegment(w, SEGMENT_KIND_DENIAL, layout.DENIAL_SIZE);
+  put32(w, start + layout.SEGMENT_SIZE + layout.DENIAL_ENTRY_COUNT, keys.length);
+  const list = skip(w, keys.length * layout.DENIAL_ENTRY_SIZE);
+  for (const [i, octets] of keys.entries()) {
+    const at = list + i * layout.DENIAL_ENTRY_SIZE;
+    put16(w, at + layout.DENIAL_ENTRY_KEY_SIZE, octets.length);
+    put32(w, at + layout.DENIAL_ENTRY_PREFIX, keyPrefix(octets, 0, octets.length));
+    put32(w, at + layout.DENIAL_ENTRY_KEY, putOctets(w, octets));
+    align(w, 4);
+    putData?.(w, at, i);
+  }
+  endSegment(w, start);
+  return sealLeaf(w, digest);
+}
+
+/** Writes the NSEC3 of an entry with its signatures. */
+function putNsec3(job: Job, w: Writer, entry: number, owner: number): Fault | null {
+  const { source, index, form } = job;
+  const { zone } = source;
+  const records = chainRecords(zone, index, owner, form);
+  const [from, to] = signaturesOf(zone, index, owner, Type.NSEC3);
+  const order = Uint32Array.from([...records, ...index.order.subarray(from, to)]);
+  const signed = records.length;
+  const rrset = putSigned(w, source, order, [0, signed], [signed, order.length]);
+  if (rrset < 0) {
+    const name = nameToText(zone.octets, index.ownerAt[owner]!);
+    return zoneFault("TABLE_RRSET_TOO_LARGE", zone, records[0]!, name);
+  }
+  put32(w, entry + layout.DENIAL_ENTRY_DATA, rrset);
+  if (signed < order.length) put16(w, entry + layout.DENIAL_ENTRY_FLAGS, RRSET_FLAG_SIGNED);
+  return null;
+}

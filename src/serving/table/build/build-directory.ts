@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Builds the inner segments: zone headers, index shards and the directory. They refer to other
+ * segments by their position in the arena. So the control side builds them, after their children
+ * have been placed. They are small enough for that.
+ *
+ * Invariants
+ *   I1  A digest covers the children's digests and not their refs (layout/table.ts T1), so two
+ *       processes that place segments differently agree.
+ *   I2  A zone is in the index shard given by the top indexBits bits of its apex's mixed hash. The
+ *       number of index shards depends only on the number of zones.
+ */
+
+import { mixHash } from "../../../base/common/hash.ts";
+import { scratchOctets } from "../../../base/common/slab.ts";
+import type { Ref } from "../../../base/common/units.ts";
+import {
+  SEGMENT_KIND_DIRECTORY,
+  SEGMENT_KIND_INDEX_SHARD,
+  SEGMENT_KIND_ZONE,
+  TABLE_FINGERPRINT,
+  ZONE_FLAG_EXPIRED,
+  ZONE_FLAG_HINTS,
+  ZONE_FLAG_PRIVATE,
+  ZONE_FLAG_SIGNED,
+  ZONE_FLAG_SOURCE,
+} from "../../../base/layout/gen/enums.ts";
+import * as layout from "../../../base/layout/gen/table.ts";
+import { labelCount } from "../../../dns/protocol/names.ts";
+import {
+  DIGEST_SIZE,
+  type Digest,
+  innerDigest,
+  joinDigests,
+  type WordRun,
+  ZONE_TALLY_RUN,
+} from "../digest.ts";
+import { apexAt, forEachChild } from "../find-zone.ts";
+import { segmentLength, type TableViews } from "../reader.ts";
+import { encodeFacts, type SignedFacts } from "../signed-facts.ts";
+import { placeEntries, sortByHash } from "../slots.ts";
+import { PUBLIC_ACCESS } from "../zone-access.ts";
+import {
+  align,
+  type BuiltSegment,
+  beginSegment,
+  createWriter,
+  endSegment,
+  put8,
+  put16,
+  put32,
+  putOctets,
+  putWords,
+  skip,
+  type Writer,
+  writerOver,
+} from "./writer.ts";
+
+/** A segment that has its place. */
+export interface PlacedSegment {
+  readonly ref: Ref;
+  readonly size: number;
+  readonly digest: Uint8Array;
+}
+
+/** Parameters of the NSEC3 chain; 0 and empty for other zones. */
+export interface Nsec3Form {
+  readonly iterations: number;
+  readonly salt: Uint8Array;
+}
+
+/** What a zone header is made of. */
+export interface ZoneHeaderInput {
+  readonly apex: Uint8Array;
+  readonly serial: number;
+  readonly ownerCount: number;
+  readonly shardBits: number;
+  /** Which counter its answers go to; 0 for that of all zones without one. */
+  readonly tally: number;
+  /** Absolute refs of the shards, in order, and their digests one behind the other. */
+  readonly shardRefs: ArrayLike<number>;
+  readonly shardDigests: Uint8Array;
+  /** An RRset, its signatures behind it if `signed`; empty for a zone without data. */
+  readonly negativeSoa: Uint8Array;
+  readonly signed: boolean;
+  /** Some RRset has hints (layout/table.ts T6). */
+  readonly hinted: boolean;
+  /** ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 or 0; the segments as the shards, in the order of their keys. */
+  readonly denialFlag: number;
+  readonly denialRefs: ArrayLike<number>;
+  readonly denialDigests: Uint8Array;
+  readonly nsec3: Nsec3Form;
+  /** Indices into Steering.policies, in the zone's own order. */
+  readonly policies: readonly number[];
+  /** From `encodeAccess`; missing or empty for a public zone. */
+  readonly access?: Uint8Array;
+  /** If Azimuth has signed it: the header of its source, and the facts. */
+  readonly signedFrom?: { readonly source: PlacedSegment; readonly facts: SignedFacts } | undefined;
+}
+
+/** Builds a Zone segment. */
+export function buildZoneHeader(input: ZoneHeaderInput, digest: Digest): BuiltSegment {
+  const { access = PUBLIC_ACCESS } = input;
+  const room = 512 + input.shardRefs.length * 4 + input.negativeSoa.length + access.length;
+  const w = writerOver(scratchOctets(room));
+  const start = beginSegment(w, SEGMENT_KIND_ZONE, layout.ZONE_SIZE);
+  const head = start + layout.SEGMENT_SIZE;
+  put32(w, head + layout.ZONE_SERIAL, input.serial);
+  put32(w, head + layout.ZONE_OWNER_COUNT, input.ownerCount);
+  put16(w, head + layout.ZONE_SHARD_BITS, input.shardBits);
+  put16(w, head + layout.ZONE_TALLY, input.tally);
+  const { signedFrom } = input;
+  const ofSource = signedFrom === undefined ? [] : [putSigning(w, signedFrom)];
+  const shards = putWords(w, input.shardRefs);
+  put32(w, head + layout.ZONE_SHARDS, shards);
+  put32(w, head + layout.ZONE_POLICY_COUNT, input.policies.length);
+  if (input.policies.length > 0) {
+    put32(w, head + layout.ZONE_POLICIES, putWords(w, input.policies));
+  }
+  put8(w, head + layout.ZONE_APEX_SIZE, input.apex.length);
+  put8(w, head + layout.ZONE_APEX_LABELS, labelCount(input.apex));
+  put32(w, head + layout.ZONE_APEX, putOctets(w, input.apex));
+  align(w, 4);
+  putOctets(w, access);
+  const privacy = access.length === 0 ? 0 : ZONE_FLAG_PRIVATE;
+  const masked: WordRun[] = [
+    { at: shards, count: input.shardRefs.length, step: 4 },
+    ZONE_TALLY_RUN,
+    ...ofSource,
+  ];
+  if (input.denialRefs.length > 0) masked.push(putDenial(w, head, input));
+  if (input.negativeSoa.length > 0) {
+    const signed = input.signed ? ZONE_FLAG_SIGNED : 0;
+    const hinted = input.hinted ? ZONE_FLAG_HINTS : 0;
+    const source = signedFrom === undefined ? 0 : ZONE_FLAG_SOURCE;
+    put16(w, head + layout.ZONE_FLAGS, signed | hinted | source | privacy | input.denialFlag);
+    put32(w, head + layout.ZONE_NEGATIVE_SOA, putOctets(w, input.negativeSoa));
+  } else {
+    put16(w, head + layout.ZONE_FLAGS, ZONE_FLAG_EXPIRED | privacy);
+  }
+  endSegment(w, start);
+  const children = [input.shardDigests, input.denialDigests];
+  if (signedFrom !== undefined) children.push(signedFrom.source.digest);
+  return sealInner(w, masked, joinDigests(children), digest);
+}
+
+/** Gives a header that was changed in place the digest that `buildZoneHeader` would. */
+export function resealZoneHeader(views: TableViews, zone: number, digest: Digest): void {
+  const { u8, u32 } = views;
+  const size = segmentLength(views, zone);
+  const refs: number[] = [];
+  forEachChild(views, zone, (word) => {
+    // The others are those of its source.
+    if (word * 4 >= zone && word * 4 < zone + size) refs.push(word);
+  });
+  const input = scratchOctets(size + refs.length * DIGEST_SIZE);
+  input.set(u8.subarray(zone, zone + size));
+  input.fill(0, layout.SEGMENT_DIGEST, layout.SEGMENT_DIGEST + DIGEST_SIZE);
+  input.fill(0, ZONE_TALLY_RUN.at, ZONE_TALLY_RUN.at + ZONE_TALLY_RUN.step);
+  refs.forEach((word, i) => {
+    input.fill(0, word * 4 - zone, word * 4 - zone + 4);
+    const from = u32[word]! + layout.SEGMENT_DIGEST;
+    for (let k = 0; k < DIGEST_SIZE; k += 1) input[size + i * DIGEST_SIZE + k] = u8[from + k]!;
+  });
+  const value = digest(input);
+  for (let k = 0; k < DIGEST_SIZE; k += 1) u8[zone + layout.SEGMENT_DIGEST + k] = value[k]!;
+}
+
+/** Gives where its absolute ref stands. */
+function putSigning(w: Writer, from: NonNullable<ZoneHeaderInput["signedFrom"]>): WordRun {
+  const facts = encodeFacts(from.facts);
+  const at = skip(w, layout.SIGNING_SIZE);
+  put32(w, at + layout.SIGNING_SOURCE, from.source.ref);
+  put32(w, at + layout.SIGNING_FACTS_SIZE, facts.length);
+  putOctets(w, facts);
+  align(w, 4);
+  return { at: at + layout.SIGNING_SOURCE, count: 1, step: 4 };
+}
+
+/** The part of a header that is about denial; gives where its absolute refs stand. */
+function putDenial(w: Writer, head: number, input: ZoneHeaderInput): WordRun {
+  const { denialRefs, nsec3 } = input;
+  const list = putWords(w, denialRefs);
+  put32(w, head + layout.ZONE_DENIAL_COUNT, denialRefs.length);
+  put32(w, head + layout.ZONE_DENIALS, list);
+  put16(w, head + layout.ZONE_NSEC3_ITERATIONS, nsec3.iterations);
+  put16(w, head + layout.ZONE_NSEC3_SALT_SIZE, nsec3.salt.length);
+  if (nsec3.salt.length > 0) put32(w, head + layout.ZONE_NSEC3_SALT, putOctets(w, nsec3.salt));
+  align(w, 4);
+  return { at: list, count: denialRefs.length, step: 4 };
+}
+
+/** The zones of one index shard: the hash of each apex, and the ref of each header. */
+export interface IndexZones {
+  readonly hashes: number[];
+  readonly headers: number[];
+}
+
+/** Builds an IndexShard of zones in `views`; null if their hashes collide beyond PROBE_MAX. */
+export function buildIndexShard(
+  views: TableViews,
+  { hashes, headers }: IndexZones,
+  digest: Digest,
+): BuiltSegment | null {
+  const count = headers.length;
+  const mixed = new Uint32Array(hashes.map(mixHash));
+  const { order, mixed: inOrder } = sortByHash(mixed, count);
+  if (inOrder.some((hash, i) => hash === inOrder[i + 1])) {
+    const apexOf = (i: number): Uint8Array => apexAt(views, headers[i]!);
+    order.sort((a, b) => mixed[a]! - mixed[b]! || compareApexes(apexOf(a), apexOf(b)));
+  }
+  const placement = placeEntries(inOrder, 0, count);
+  if (placement === null) return null;
+  const { slotCount, probeMax, entries } = placement;
+  const w = createWriter(64 + slotCount * layout.SLOT_SIZE);
+  const start = beginSegment(w, SEGMENT_KIND_INDEX_SHARD, layout.INDEX_SHARD_SIZE);
+  const head = start + layout.SEGMENT_SIZE;
+  put32(w, head + layout.INDEX_SHARD_SLOT_COUNT, slotCount);
+  put32(w, head + layout.INDEX_SHARD_PROBE_MAX, probeMax);
+  const slots = skip(w, slotCount * layout.SLOT_SIZE);
+  const children = new Uint32Array((count * DIGEST_SIZE) / 4);
+  for (let slot = 0, word = 0; slot < slotCount; slot += 1) {
+    if (entries[slot]! < 0) continue;
+    const zone = order[entries[slot]!]!;
+    const at = slots + slot * layout.SLOT_SIZE;
+    put32(w, at + layout.SLOT_HASH, hashes[zone]!);
+    put32(w, at + layout.SLOT_TARGET, headers[zone]!);
+    const from = (headers[zone]! + layout.SEGMENT_DIGEST) >> 2;
+    for (let i = 0; i < DIGEST_SIZE / 4; i += 1) children[word++] = views.u32[from + i]!;
+  }
+  endSegment(w, start);
+  const masked = [{ at: slots + layout.SLOT_TARGET, count: slotCount, step: layout.SLOT_SIZE }];
+  return sealInner(w, masked, new Uint8Array(children.buffer), digest);
+}
+
+/** Entries with an equal hash are ordered by their octets. */
+function compareApexes(a: Uint8Array, b: Uint8Array): number {
+  const size = Math.min(a.length, b.length);
+  for (let i = 0; i < size; i += 1) if (a[i] !== b[i]) return a[i]! - b[i]!;
+  return a.length - b.length;
+}
+
+/** What a directory is made of. */
+export interface DirectoryInput {
+  readonly revision: number;
+  readonly zoneCount: number;
+  /** Bit n of word n >> 5: some apex has n labels. */
+  readonly apexDepths: ArrayLike<number>;
+  readonly indexBits: number;
+  readonly indexShards: readonly PlacedSegment[];
+  /** Sorted by id. */
+  readonly maps: readonly PlacedSegment[];
+  readonly steering: PlacedSegment | null;
+  /** First plan row of each policy, in the order of Steering.policies. */
+  readonly planRows: ArrayLike<number>;
+}
+
+/** Builds the Directory. */
+export function buildDirectory(input: DirectoryInput, digest: Digest): BuiltSegment {
+  const { indexShards, maps, steering, planRows } = input;
+  const w = createWriter(256 + 4 * (indexShards.length + maps.length + planRows.length));
+  const start = beginSegment(w, SEGMENT_KIND_DIRECTORY, layout.DIRECTORY_SIZE);
+  const head = start + layout.SEGMENT_SIZE;
+  put32(w, head + layout.DIRECTORY_FINGERPRINT, TABLE_FINGERPRINT);
+  put32(w, head + layout.DIRECTORY_REVISION_LOW, input.revision >>> 0);
+  put32(w, head + layout.DIRECTORY_REVISION_HIGH, Math.floor(input.revision / 2 ** 32));
+  put32(w, head + layout.DIRECTORY_ZONE_COUNT, input.zoneCount);
+  for (let i = 0; i < 4; i += 1) {
+    put32(w, head + layout.DIRECTORY_APEX_DEPTHS0 + i * 4, input.apexDepths[i]!);
+  }
+  put32(w, head + layout.DIRECTORY_INDEX_BITS, input.indexBits);
+  const shardList = putWords(
+    w,
+    indexShards.map((one) => one.ref),
+  );
+  put32(w, head + layout.DIRECTORY_INDEX_SHARDS, shardList);
+  const masked: WordRun[] = [
+    { at: head + layout.DIRECTORY_REVISION_LOW, count: 2, step: 4 },
+    { at: shardList, count: indexShards.length, step: 4 },
+  ];
+  put32(w, head + layout.DIRECTORY_MAP_COUNT, maps.length);
+  if (maps.length > 0) {
+    const list = putWords(
+      w,
+      Uint32Array.from(maps, (one) => one.ref),
+    );
+    put32(w, head + layout.DIRECTORY_MAPS, list);
+    masked.push({ at: list, count: maps.length, step: 4 });
+  }
+  if (steering !== null) {
+    put32(w, head + layout.DIRECTORY_STEERING, steering.ref);
+    masked.push({ at: head + layout.DIRECTORY_STEERING, count: 1, step: 4 });
+  }
+  put32(w, head + layout.DIRECTORY_POLICY_COUNT, planRows.length);
+  if (planRows.length > 0) {
+    const list = putWords(w, planRows);
+    put32(w, head + layout.DIRECTORY_PLAN_ROWS, list);
+    masked.push({ at: list, count: planRows.length, step: 4 });
+  }
+  endSegment(w, start);
+  const children = [...indexShards, ...maps, ...(steering === null ? [] : [steering])];
+  return sealInner(w, masked, joinDigests(children.map((one) => one.digest)), digest);
+}
+
+function sealInner(
+  w: Writer,
+  masked: readonly WordRun[],
+  children: Uint8Array,
+  digest: Digest,
+): BuiltSegment {
+  const octets = w.octets.slice(0, w.at);
+  const value = innerDigest(octets, masked, children, digest);
+  octets.set(value, layout.SEGMENT_DIGEST);
+  return { octets, digest: value };
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * How names in a template end: complete, or with a pointer to octets that every answer contains
+ * anyway.
+ *
+ * In the template such a pointer has a value of its own kind (T4c): PLACE_APEX, PLACE_OWNER, or the
+ * distance from the first RR to the rest of the name, in an earlier RDATA. The kernels convert it
+ * to a position in the message.
+ *
+ * Names of several records are compared here, once, when the table is built. So answers are as
+ * short as if the server had searched for common endings, without a search per answer.
+ */
+import { PLACE_APEX, PLACE_MAX, PLACE_OWNER } from "../../../base/layout/limits.ts";
+
+/** Endings that are remembered of one RRset. Sets with more names than that have few to share. */
+const ENDS_MAX = 256;
+
+/** Endings of the names that an RRset has so far. */
+export interface NameEnds {
+  count: number;
+  /** Where each stands in the octets of its zone, its size there, and its place in the template. */
+  readonly at: Uint32Array;
+  readonly sizes: Uint8Array;
+  readonly places: Uint16Array;
+  /** How much of it is the apex or the owner. */
+  readonly tails: Uint8Array;
+}
+
+export function createNameEnds(): NameEnds {
+  return {
+    count: 0,
+    at: new Uint32Array(ENDS_MAX),
+    sizes: new Uint8Array(ENDS_MAX),
+    places: new Uint16Array(ENDS_MAX),
+    tails: new Uint8Array(ENDS_MAX),
+  };
+}
+
+/** Remembers that the name octets[at, at + size) begins at `place` of the template. */
+export function rememberEnd(
+  ends: NameEnds,
+  at: number,
+  size: number,
+  tail: number,
+  place: number,
+): void {
+  const { count } = ends;
+  if (count === ENDS_MAX || place > PLACE_MAX) return;
+  ends.at[count] = at;
+  ends.sizes[count] = size;
+  ends.tails[count] = tail;
+  ends.places[count] = place;
+  ends.count += 1;
+}
+
+/**
+ * The place of an equal name, or −1. Equal letter for letter, so that an answer keeps the case that the
+ * zone has; but for the `tail`, whose case comes from the question anyway.
+ */
+export function placeOfEnd(
+  ends: NameEnds,
+  octets: Uint8Array,
+  at: number,
+  size: number,
+  tail: number,
+): number {
+  for (let i = 0; i < ends.count; i += 1) {
+    if (ends.sizes[i] !== size || ends.tails[i] !== tail) continue;
+    const from = ends.at[i]!;
+    let same = 0;
+    while (same < size - tail && octets[from + same] === octets[at + same]) same += 1;
+    if (same === size - tail) return ends.places[i]!;
+  }
+  return -1;
+}
+
+/** What stands at a pointer of a template. */
+export function placeAt(octets: Uint8Array, at: number): number {
+  return ((octets[at]! & 0x3f) << 8) | octets[at + 1]!;
+}
+
+/**
+ * Writes how the name goes on at the pointer `at`, of the template whose first RR stands at `first`.
+ * `labels` are those of its owner in front of the apex, `apex` is what is written for the apex. Gives
+ * where the name ends in `into`.
+ */
+export function copyEnd(
+  octets: Uint8Array,
+  first: number,
+  at: number,
+  labels: Uint8Array,
+  apex: Uint8Array,
+  into: Uint8Array,
+  to: number,
+): number {
+  let pointer = at;
+  let here = to;
+  for (;;) {
+    const place = placeAt(octets, pointer);
+    if (place === PLACE_OWNER) {
+      into.set(labels, here);
+      here += labels.length;
+    }
+    if (place === PLACE_OWNER || place === PLACE_APEX) {
+      into.set(apex, here);
+      return here + apex.length;
+    }
+    pointer = first + place;
+    while (octets[pointer]! < 0xc0) {
+      const size = octets[pointer]!;
+      for (let i = 0; i <= size; i += 1) into[here + i] = octets[pointer + i]!;
+      here += size + 1;
+      if (size === 0) return here;
+      pointer += size + 1;
+    }
+  }
+}

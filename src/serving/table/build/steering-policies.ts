@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The policies of the Steering segment: a list of entries, and further back the id of each.
+ *
+ * Most segments differ from the one before in a few policies. The octets of the others are copied, and only the refs
+ * to their ids are moved.
+ *
+ * Invariant
+ *   same-as-fresh  The earlier segment saves work, and never changes the result.
+ */
+
+import { nameHash } from "../../../base/common/hash.ts";
+import { getOrCompute } from "../../../base/common/remembered.ts";
+import { sameValue } from "../../../base/common/same-value.ts";
+import {
+  alignRows,
+  arrayWithChanges,
+  changesOf,
+  placeOf,
+} from "../../../base/common/sorted-list.ts";
+import { plainId } from "../../../base/common/staged-id.ts";
+import {
+  POLICY_FLAG_BUNDLED_V4,
+  POLICY_FLAG_IGNORE_ECS,
+  POLICY_FLAG_SITE,
+  POLICY_FLAG_TARGET_HASH,
+} from "../../../base/layout/gen/enums.ts";
+import * as layout from "../../../base/layout/gen/table.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { listOuterPolicies } from "../../../steering/resource/chain.ts";
+import { listPolicyKinds } from "../../../steering/resource/equal-policies.ts";
+import { withBranches } from "../../../steering/resource/shares.ts";
+import type { DesiredState, Policy } from "../../../steering/resource/types.ts";
+import { bundledFamilies, mayBundle } from "../../../steering/rules/bundles.ts";
+import type { Digest } from "../digest.ts";
+import { put8, put16, put32, putOctets, putText, skip, type Writer } from "./writer.ts";
+
+/** What steering needs of a map: its id and its number of regions. */
+export type MapSize = Readonly<{ id: string; regionCount: number }>;
+
+/** The policies of one segment, for the next one to copy. */
+export interface WrittenPolicies {
+  /** With their branches, sorted by id. */
+  readonly policies: readonly Policy[];
+  /** The number of regions of each. */
+  readonly rows: readonly number[];
+  /** All that an entry depends on, beside its policy and those that this names. */
+  readonly basis: unknown;
+  /** Offset of the list of entries. */
+  readonly listAt: number;
+  /** Offset of what each policy has behind the list, and the end of the last. */
+  readonly tails: Uint32Array;
+}
+
+export interface PolicyInput {
+  readonly state: Pick<DesiredState, "pools" | "policies">;
+  /** Sorted by id. The map of each policy is among them. */
+  readonly maps: readonly MapSize[];
+  readonly digest: Digest;
+  readonly before?: { readonly octets: Uint8Array; readonly written: WrittenPolicies } | undefined;
+}
+
+const idOf = ({ id }: Policy): string => id;
+
+/** Fills the list at `listAt`, and appends the ids. */
+export function putPolicies(w: Writer, listAt: number, input: PolicyInput): WrittenPolicies {
+  const { state, maps, before } = input;
+  const old = before?.written.policies ?? [];
+  const policies = arrayWithChanges(old, changesOf(old, withBranches(state.policies), idOf), idOf);
+  // Earlier versions refuse the flag of the target, so it is set only where it can matter.
+  const picksByName = listPolicyKinds(state.policies).some(
+    ({ sample }) => sample.picker === "name",
+  );
+  const sizes = maps.map(({ id, regionCount }) => [id, regionCount]);
+  const basis = [picksByName, sizes, mayBundle(state.policies) && state.pools];
+
+  const places = alignRows(sameValue(basis, before?.written.basis) ? old : [], policies, idOf);
+  // The flags of a chain also depend on the policies that it names.
+  for (const { id } of listOuterPolicies(state.policies)) places[placeOf(policies, id, idOf)] = -1;
+
+  const rows: number[] = [];
+  const written = { policies, rows, basis, listAt, tails: new Uint32Array(policies.length + 1) };
+  const putPolicy = createPolicyWriter(w, input, picksByName);
+  for (let i = 0; i < policies.length; i = rows.length) {
+    const from = places[i]!;
+    if (from < 0) {
+      written.tails[i] = w.at;
+      rows.push(putPolicy(listAt + i * layout.POLICY_SIZE, policies[i]!));
+      continue;
+    }
+
+    let count = 1;
+    while (places[i + count] === from + count) count += 1;
+    copyPolicies(w, written, before!, from, count);
+  }
+  written.tails[policies.length] = w.at;
+  return written;
+}
+
+/** Appends `count` neighbours of the earlier segment. */
+function copyPolicies(
+  w: Writer,
+  { rows, listAt, tails }: WrittenPolicies & { readonly rows: number[] },
+  { octets, written: old }: NonNullable<PolicyInput["before"]>,
+  from: number,
+  count: number,
+): void {
+  const to = rows.length;
+  const source = old.listAt + from * layout.POLICY_SIZE;
+  const entries = octets.subarray(source, source + count * layout.POLICY_SIZE);
+  w.octets.set(entries, listAt + to * layout.POLICY_SIZE);
+  const tail = old.tails[from]!;
+  const shift = putOctets(w, octets.subarray(tail, old.tails[from + count])) - tail;
+
+  for (let i = 0; i < count; i += 1) {
+    const name = listAt + (to + i) * layout.POLICY_SIZE + layout.POLICY_NAME;
+    put32(w, name, w.view.getUint32(name, true) + shift);
+    tails[to + i] = old.tails[from + i]! + shift;
+    rows.push(old.rows[from + i]!);
+  }
+}
+
+const CLIENT_FLAGS = { ecs: 0, resolver: POLICY_FLAG_IGNORE_ECS, site: POLICY_FLAG_SITE } as const;
+
+/** The writer returns the number of regions of its policy. */
+function createPolicyWriter(w: Writer, { state, maps, digest }: PolicyInput, picksByName: boolean) {
+  const mapIndex = new Map(maps.map(({ id }, i) => [id, i]));
+  const bundledOf = bundledFamilies(state);
+
+  return (at: number, policy: Policy): number => {
+    const target = picksByName && policy.target !== undefined ? nameFromText(policy.target) : null;
+    if (target !== null) put32(w, skip(w, 4), nameHash(target, 0, target.length) >>> 0);
+
+    const map = mapIndex.get(policy.map)!;
+    const regionCount = countRegions(policy, maps[map]);
+    const bundled = bundledOf(policy) * POLICY_FLAG_BUNDLED_V4;
+    const named = target === null ? 0 : POLICY_FLAG_TARGET_HASH;
+    put16(w, at + layout.POLICY_MAP, map);
+    put16(w, at + layout.POLICY_FLAGS, CLIENT_FLAGS[policy.client] | bundled | named);
+    put32(w, at + layout.POLICY_HASH_SEED, findSeed(policy, digest));
+    put32(w, at + layout.POLICY_REGION_COUNT, regionCount);
+    put8(w, at + layout.POLICY_STICKY_V4_BITS, policy.stickyV4Bits);
+    put8(w, at + layout.POLICY_STICKY_V6_BITS, policy.stickyV6Bits);
+    put16(w, at + layout.POLICY_NEGATIVE_TTL_SECS, Math.min(policy.negativeTtlSecs, 0xffff));
+    put32(w, at + layout.POLICY_NAME, putText(w, policy.id));
+    return regionCount;
+  };
+}
+
+/** Those of its map, and one for the site of the server. */
+export function countRegions({ client }: Pick<Policy, "client">, map: MapSize | undefined): number {
+  return (map?.regionCount ?? 0) + (client === "site" ? 1 : 0);
+}
+
+const seeds = new WeakMap<Policy, number>();
+
+/** After a change of pools or maps all policies may be written again, and thousands of them may belong to ALIAS records. */
+function findSeed(policy: Policy, digest: Digest): number {
+  return getOrCompute(seeds, policy, () => hashSeed(plainId(policy.copyOf ?? policy.id), digest));
+}
+
+/** The first 4 octets of SHA-256 of an id, as a number (G2 of build-steering.ts). */
+export function hashSeed(id: string, digest: Digest): number {
+  const octets = digest(new TextEncoder().encode(id));
+  return (octets[0]! | (octets[1]! << 8) | (octets[2]! << 16) | (octets[3]! << 24)) >>> 0;
+}

@@ -1,0 +1,313 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The nodes of a zone: every owner, every empty non-terminal above one, every steered owner, with
+ * the flags that a lookup needs on its way down.
+ *
+ * Nodes are numbers and not objects: a node is an index into flat arrays, since making a million
+ * objects would take longer than building the whole table. Owners keep the numbers of the
+ * ZoneIndex. Nodes without records follow, with names that point into the octets of a name below
+ * them.
+ *
+ * Invariants
+ *   N1  The parent of every node but the apex is a node (layout/table.ts T3, RFC 8020).
+ *   N2  Flags depend on the set of nodes and types alone, not on their order.
+ *
+ * RFC 4592 §2.2.2 empty non-terminals; RFC 1034 §4.2.1 cuts; RFC 6672 §2.3 below a DNAME.
+ */
+
+import { assert } from "../../../base/common/assert.ts";
+import { mixHash, nameHash } from "../../../base/common/hash.ts";
+import { scratchWords } from "../../../base/common/slab.ts";
+import {
+  NODE_FLAG_ALIAS,
+  NODE_FLAG_APEX,
+  NODE_FLAG_CUT,
+  NODE_FLAG_DNAME,
+  NODE_FLAG_OCCLUDED,
+  NODE_FLAG_WILDCARD_CHILD,
+} from "../../../base/layout/gen/enums.ts";
+import { Type } from "../../../dns/protocol/iana.ts";
+import type { ZoneIndex } from "../../../dns/zone/owner-index.ts";
+import { recordType } from "../../../dns/zone/records.ts";
+import {
+  indexSteered,
+  type Steered,
+  type SteeredIndex,
+  type SteeredKind,
+} from "../../../dns/zone/steered.ts";
+import type { ZoneValue } from "../../../dns/zone/value.ts";
+
+/** A type of an owner that takes its answer from a policy: index into ZoneNodes.policies. */
+export interface SteeredType {
+  readonly type: number;
+  readonly policy: number;
+  /** In a zone that Azimuth has signed: its block of variants (variants.ts). */
+  readonly signed?: Uint8Array;
+}
+
+/** `SteeredType.policy` of an entry that only brings the block of a static RRset with hints. */
+export const NO_POLICY = -1;
+
+/** All nodes of one zone; arrays are longer than `count`. */
+export interface ZoneNodes {
+  count: number;
+  /** Nodes below this number are the owners of the ZoneIndex. */
+  readonly owners: number;
+  readonly apex: number;
+  /** Offset and size of a node's name in poolOf(node). */
+  at: Uint32Array;
+  size: Uint8Array;
+  /** Name hash, and the same spread by mixHash. */
+  hash: Int32Array;
+  mixed: Uint32Array;
+  /** Number of the parent; −1 for the apex. */
+  parent: Int32Array;
+  flags: Uint8Array;
+  /** Octets in which names lie; those of the owners in the first, which is that of the zone. */
+  readonly pools: Uint8Array[];
+  /** Which pool the name of node `owners + i` lies in. */
+  poolNumber: Uint32Array;
+  /** For each node an index into `steeredKinds`. Nodes beyond its end are not steered. */
+  readonly steered: Uint32Array;
+  /** Lists of steered types, each sorted by type. The first one is empty. */
+  readonly steeredKinds: readonly (readonly SteeredType[])[];
+  /** Ids of the policies that the zone uses, sorted. */
+  readonly policies: readonly string[];
+}
+
+/** The octets in which the name of `node` lies. */
+export function poolOf(
+  nodes: { owners: number; pools: readonly Uint8Array[]; poolNumber: Uint32Array },
+  node: number,
+): Uint8Array {
+  return nodes.pools[node < nodes.owners ? 0 : nodes.poolNumber[node - nodes.owners]!]!;
+}
+
+/** Gathers the nodes of a zone. The apex owns records; steered owners lie at or below it. */
+export function gatherNodes(
+  zone: ZoneValue,
+  index: ZoneIndex,
+  owners: Steered,
+  makeWords: (length: number) => Uint32Array = scratchWords,
+): ZoneNodes {
+  const apex = index.find(zone.apex, 0, zone.apex.length);
+  assert(apex >= 0, "the apex of a checked zone owns records");
+  const steered = indexSteered(owners);
+  const nodes = createNodes(zone, index, apex, steered, makeWords);
+  const extras = createExtras(steered.count);
+  const { starts, kindOf } = steered;
+  for (let owner = 0; owner < steered.count; owner += 1) {
+    const kind = kindOf[owner]! + 1;
+    if (nodes.steeredKinds[kind]!.length === 0) continue;
+    const at = starts[owner]!;
+    nodes.steered[ensureNode(nodes, index, extras, 1, at, starts[owner + 1]! - at)] = kind;
+  }
+  linkParents(nodes, index, extras, zone.apex.length);
+  markTypes(nodes, zone, index);
+  markOccluded(nodes);
+  return nodes;
+}
+
+/** `policyOf` gives the index of a policy in those of the zone. */
+export function steeredTypes(kind: SteeredKind, policyOf: (id: string) => number): SteeredType[] {
+  return kind
+    .flatMap(({ types, policy }) => types.map((type) => ({ type, policy: policyOf(policy) })))
+    .sort((a, b) => a.type - b.type);
+}
+
+function createNodes(
+  zone: ZoneValue,
+  index: ZoneIndex,
+  apex: number,
+  steered: SteeredIndex,
+  makeWords: (length: number) => Uint32Array,
+): ZoneNodes {
+  const owners = index.ownerCount;
+  const room = owners + steered.count + 64;
+  const policies = [...new Set(steered.kinds.flat().map(({ policy }) => policy))].sort();
+  const numbers = new Map(policies.map((id, i) => [id, i]));
+  const octetsOf = (length: number): Uint8Array => {
+    const { buffer, byteOffset } = makeWords(Math.ceil(length / 4));
+    return new Uint8Array(buffer, byteOffset, length);
+  };
+  const hashes = makeWords(room);
+  const nodes: ZoneNodes = {
+    count: owners,
+    owners,
+    apex,
+    at: makeWords(room),
+    size: octetsOf(room),
+    hash: new Int32Array(hashes.buffer, hashes.byteOffset, room),
+    mixed: makeWords(room),
+    parent: new Int32Array(room),
+    flags: octetsOf(room),
+    pools: steered.count === 0 ? [zone.octets] : [zone.octets, steered.octets],
+    poolNumber: makeWords(room - owners),
+    steered: makeWords(steered.count === 0 ? 0 : owners + steered.count),
+    steeredKinds: [
+      [],
+      ...steered.kinds.map((kind) => steeredTypes(kind, (id) => numbers.get(id)!)),
+    ],
+    policies,
+  };
+  for (let i = 0; i < owners; i += 1) {
+    nodes.at[i] = index.ownerAt[i]!;
+    nodes.size[i] = index.ownerSize[i]!;
+    nodes.hash[i] = index.ownerHash[i]!;
+    nodes.mixed[i] = mixHash(index.ownerHash[i]!);
+  }
+  return nodes;
+}
+
+/** A hash of the nodes that the ZoneIndex does not know. */
+interface Extras {
+  slots: Int32Array;
+}
+
+function createExtras(expected: number): Extras {
+  return { slots: new Int32Array(2 ** Math.ceil(Math.log2(2 * expected + 16))).fill(-1) };
+}
+
+/** The node of a name, which is made if it is not there. */
+function ensureNode(
+  nodes: ZoneNodes,
+  index: ZoneIndex,
+  extras: Extras,
+  pool: number,
+  at: number,
+  size: number,
+): number {
+  const octets = nodes.pools[pool]!;
+  const hash = nameHash(octets, at, size);
+  const owner = index.findHashed(hash, octets, at, size);
+  if (owner >= 0) return owner;
+  const mask = extras.slots.length - 1;
+  let slot = mixHash(hash) & mask;
+  for (; extras.slots[slot]! >= 0; slot = (slot + 1) & mask) {
+    const node = extras.slots[slot]!;
+    if (nodes.hash[node] === hash && hasName(nodes, node, octets, at, size)) return node;
+  }
+  const node = nodes.count;
+  if (node === nodes.at.length) growNodes(nodes);
+  nodes.at[node] = at;
+  nodes.size[node] = size;
+  nodes.hash[node] = hash;
+  nodes.mixed[node] = mixHash(hash);
+  nodes.poolNumber[node - nodes.owners] = pool;
+  nodes.count = node + 1;
+  extras.slots[slot] = node;
+  if ((node - nodes.owners + 1) * 2 > extras.slots.length) growExtras(nodes, extras);
+  return node;
+}
+
+function hasName(
+  nodes: ZoneNodes,
+  node: number,
+  octets: Uint8Array,
+  at: number,
+  size: number,
+): boolean {
+  if (nodes.size[node] !== size) return false;
+  const pool = poolOf(nodes, node);
+  const from = nodes.at[node]!;
+  if (pool === octets && from === at) return true;
+  for (let i = 0; i < size; i += 1) if (pool[from + i] !== octets[at + i]) return false;
+  return true;
+}
+
+function growNodes(nodes: ZoneNodes): void {
+  const room = nodes.at.length * 2;
+  const grown = <T extends Uint8Array | Uint32Array | Int32Array>(to: T, from: T): T => {
+    to.set(from);
+    return to;
+  };
+  nodes.at = grown(new Uint32Array(room), nodes.at);
+  nodes.size = grown(new Uint8Array(room), nodes.size);
+  nodes.hash = grown(new Int32Array(room), nodes.hash);
+  nodes.mixed = grown(new Uint32Array(room), nodes.mixed);
+  nodes.parent = grown(new Int32Array(room), nodes.parent);
+  nodes.flags = grown(new Uint8Array(room), nodes.flags);
+  nodes.poolNumber = grown(new Uint32Array(room - nodes.owners), nodes.poolNumber);
+}
+
+function growExtras(nodes: ZoneNodes, extras: Extras): void {
+  const slots = new Int32Array(extras.slots.length * 2).fill(-1);
+  const mask = slots.length - 1;
+  for (let node = nodes.owners; node < nodes.count; node += 1) {
+    let slot = nodes.mixed[node]! & mask;
+    while (slots[slot]! >= 0) slot = (slot + 1) & mask;
+    slots[slot] = node;
+  }
+  extras.slots = slots;
+}
+
+/**
+ * Finds or makes the parent of every node. New nodes join the end and are met by the same loop, so
+ * it ends when all chains reach the apex. Neighbours in a file mostly have one parent: the last one
+ * is tried first.
+ */
+function linkParents(nodes: ZoneNodes, index: ZoneIndex, extras: Extras, apexSize: number): void {
+  let last = nodes.apex;
+  for (let node = 0; node < nodes.count; node += 1) {
+    if (node === nodes.apex) {
+      nodes.parent[node] = -1;
+      continue;
+    }
+    const number = node < nodes.owners ? 0 : nodes.poolNumber[node - nodes.owners]!;
+    const pool = nodes.pools[number]!;
+    const at = nodes.at[node]!;
+    const label = pool[at]!;
+    const size = nodes.size[node]! - label - 1;
+    assert(size >= apexSize, "owners lie at or below the apex");
+    if (size === apexSize) last = nodes.apex;
+    else if (!hasName(nodes, last, pool, at + label + 1, size)) {
+      last = ensureNode(nodes, index, extras, number, at + label + 1, size);
+    }
+    nodes.parent[node] = last;
+    // A lone `*` as the leftmost label makes the parent a source of synthesis (RFC 4592 §2.1.1).
+    if (label === 1 && pool[at + 1] === 0x2a) nodes.flags[last]! |= NODE_FLAG_WILDCARD_CHILD;
+  }
+}
+
+function markTypes(nodes: ZoneNodes, zone: ZoneValue, index: ZoneIndex): void {
+  nodes.flags[nodes.apex]! |= NODE_FLAG_APEX;
+  for (let owner = 0; owner < nodes.owners; owner += 1) {
+    let flags = 0;
+    for (let i = index.start[owner]!, end = index.start[owner + 1]!; i < end; i += 1) {
+      const type = recordType(zone, index.order[i]!);
+      if (type === Type.CNAME) flags |= NODE_FLAG_ALIAS;
+      else if (type === Type.DNAME) flags |= NODE_FLAG_DNAME;
+      else if (type === Type.NS && owner !== nodes.apex) flags |= NODE_FLAG_CUT;
+    }
+    nodes.flags[owner]! |= flags;
+  }
+  const isAlias = nodes.steeredKinds.map((types) => types.some(({ type }) => type === Type.CNAME));
+  for (let node = 0; node < nodes.steered.length; node += 1) {
+    if (isAlias[nodes.steered[node]!]) nodes.flags[node]! |= NODE_FLAG_ALIAS;
+  }
+}
+
+/** What lies below a cut or a DNAME is never an answer. Each chain is walked up to what is known. */
+function markOccluded(nodes: ZoneNodes): void {
+  let closed = 0;
+  for (let node = 0; node < nodes.count; node += 1) closed |= nodes.flags[node]!;
+  if ((closed & (NODE_FLAG_CUT | NODE_FLAG_DNAME)) === 0) return;
+  const known = new Uint8Array(nodes.count);
+  known[nodes.apex] = 1;
+  const chain: number[] = [];
+  for (let node = 0; node < nodes.count; node += 1) {
+    let up = node;
+    while (known[up] === 0) {
+      chain.push(up);
+      up = nodes.parent[up]!;
+    }
+    while (chain.length > 0) {
+      const below = chain.pop()!;
+      const above = nodes.flags[nodes.parent[below]!]!;
+      if ((above & (NODE_FLAG_CUT | NODE_FLAG_DNAME | NODE_FLAG_OCCLUDED)) !== 0) {
+        nodes.flags[below]! |= NODE_FLAG_OCCLUDED;
+      }
+      known[below] = 1;
+    }
+  }
+}

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds entries in the cache of forwarded zones, for the kernel and for the writer
+ * (src/serving/forward/ring.ts).
+ *
+ * Readers take no lock and never make the writer wait. They copy what they need, and then check
+ * that the entry was not overwritten meanwhile.
+ *
+ * Invariants
+ *   C1  A way names only a whole entry, and an entry does not change.
+ *   C2  `oldest` passes an entry before any of its octets is overwritten.
+ *   C3  Whatever is read as the head of an entry, its name and data lie in the memory.
+ *
+ * Twin: part of native/src/kernel/cached.cc.
+ */
+import { hashLabel, mixHash } from "../../base/common/hash.ts";
+import {
+  FORWARD_ENTRY_DATA_SIZE,
+  FORWARD_ENTRY_NAME_SIZE,
+  FORWARD_ENTRY_QUESTION,
+  FORWARD_ENTRY_SIZE,
+  FORWARD_ENTRY_VARIANT,
+  FORWARD_RING_NEXT,
+  FORWARD_RING_OLDEST,
+  FORWARD_RING_SEED,
+  FORWARD_RING_SIZE,
+  FORWARD_WAY_PLACE,
+  FORWARD_WAY_SIZE,
+  FORWARD_WAY_TAG,
+  FORWARD_WAY_USED,
+} from "../../base/layout/gen/forward.ts";
+import {
+  FORWARD_OCTETS,
+  FORWARD_SETS,
+  FORWARD_WAYS,
+  NAME_SIZE_MAX,
+} from "../../base/layout/limits.ts";
+import type { TableViews } from "./reader.ts";
+
+export const SET_SIZE = FORWARD_WAYS * FORWARD_WAY_SIZE;
+export const WAYS_AT = FORWARD_RING_SIZE;
+export const ENTRIES_AT = WAYS_AT + FORWARD_SETS * SET_SIZE;
+export const DATA_SIZE_MAX = 0xffff;
+/** An entry that begins near the end of the ring goes on behind it, so each is in one piece (C3). */
+export const FORWARD_MEMORY_SIZE =
+  ENTRIES_AT + FORWARD_OCTETS + entrySize(NAME_SIZE_MAX, DATA_SIZE_MAX);
+
+/** As in a ForwardEntry. The name is `name[from, to)`, in lower case. */
+export interface EntryKey {
+  readonly name: Uint8Array;
+  from: number;
+  to: number;
+  question: number;
+  variant: number;
+}
+
+export function entrySize(nameSize: number, dataSize: number): number {
+  return (FORWARD_ENTRY_SIZE + nameSize + dataSize + 3) & ~3;
+}
+
+/** Offset in the memory of the entry at a position or a place. */
+export function entryAt(place: number): number {
+  return ENTRIES_AT + (place & (FORWARD_OCTETS - 4));
+}
+
+export function dataAt({ u8 }: TableViews, entry: number): number {
+  return entry + FORWARD_ENTRY_SIZE + u8[entry + FORWARD_ENTRY_NAME_SIZE]!;
+}
+
+export function dataSizeOf({ u16 }: TableViews, entry: number): number {
+  return u16[(entry + FORWARD_ENTRY_DATA_SIZE) >> 1]!;
+}
+
+/** The seed keeps clients from choosing names that evict a certain entry. */
+export function hashOf({ i32 }: TableViews, key: EntryKey): number {
+  const seed = i32[FORWARD_RING_SEED >> 2]!;
+  const ofName = hashLabel(seed, key.name, key.from, key.to - key.from);
+  return mixHash(mixHash(ofName ^ key.question) ^ key.variant) | 0;
+}
+
+/** Offset of the first way of the set for a hash. */
+export function setAt(hash: number): number {
+  return WAYS_AT + (hash & (FORWARD_SETS - 1)) * SET_SIZE;
+}
+
+/** The place of the entry, which is marked as used; 0 if there is none. */
+export function findEntry(memory: TableViews, key: EntryKey): number {
+  const { u8, u16, i32 } = memory;
+  const hash = hashOf(memory, key);
+  const set = setAt(hash);
+  for (let way = set; way < set + SET_SIZE; way += FORWARD_WAY_SIZE) {
+    if (u16[(way + FORWARD_WAY_TAG) >> 1] !== hash >>> 16) continue;
+    const place = Atomics.load(i32, (way + FORWARD_WAY_PLACE) >> 2);
+    if (place === 0 || !hasKey(memory, entryAt(place), key)) continue;
+    // A store for each query would move the line from processor to processor.
+    if (u8[way + FORWARD_WAY_USED] === 0) u8[way + FORWARD_WAY_USED] = 1;
+    return place;
+  }
+  return 0;
+}
+
+function hasKey({ u8, i32 }: TableViews, entry: number, key: EntryKey): boolean {
+  const size = key.to - key.from;
+  if (i32[(entry + FORWARD_ENTRY_QUESTION) >> 2] !== key.question) return false;
+  if (i32[(entry + FORWARD_ENTRY_VARIANT) >> 2] !== key.variant) return false;
+  if (u8[entry + FORWARD_ENTRY_NAME_SIZE] !== size) return false;
+  for (let i = 0; i < size; i += 1) {
+    if (u8[entry + FORWARD_ENTRY_SIZE + i] !== key.name[key.from + i]) return false;
+  }
+  return true;
+}
+
+const fence = new Int32Array(new SharedArrayBuffer(4));
+
+/** Whether all that was read of an entry since findEntry is valid (C2). */
+export function isIntact({ i32 }: TableViews, place: number): boolean {
+  // JavaScript has no fence. On arm64 earlier reads may pass an atomic load, but not this pair.
+  Atomics.store(fence, 0, 0);
+  return ((place - Atomics.load(i32, FORWARD_RING_OLDEST >> 2)) | 0) > 0;
+}
+
+/** For the writer, or for the main thread when the writer has ended. An empty cache is not touched. */
+export function clearEntries({ i32 }: TableViews): void {
+  const next = i32[FORWARD_RING_NEXT >> 2]!;
+  if (i32[FORWARD_RING_OLDEST >> 2] === next) return;
+  i32.fill(0, WAYS_AT >> 2, ENTRIES_AT >> 2);
+  setOldest(i32, next);
+}
+
+export function setOldest(i32: Int32Array, position: number): void {
+  Atomics.store(i32, FORWARD_RING_OLDEST >> 2, position);
+  // As in isIntact: later writes cannot pass the pair.
+  Atomics.load(i32, FORWARD_RING_OLDEST >> 2);
+}

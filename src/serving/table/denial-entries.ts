@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the entries of denial segments back, and finds them by their keys. It trusts the segments. */
+import { compareOctets } from "../../base/common/octets.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import { hashOfLabel } from "../../dns/protocol/hash-label.ts";
+import { equalName } from "../../dns/protocol/names.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { ownerOfHash } from "../../dns/zone/signed.ts";
+import { segmentLength, signaturesAt, type TableViews } from "./reader.ts";
+import { readRRset } from "./shard-nodes.ts";
+
+export function entryCount({ u32 }: TableViews, ref: number): number {
+  return u32[(ref + layout.SEGMENT_SIZE + layout.DENIAL_ENTRY_COUNT) >> 2]!;
+}
+
+export function entryAt(ref: number, i: number): number {
+  return ref + layout.SEGMENT_SIZE + layout.DENIAL_SIZE + i * layout.DENIAL_ENTRY_SIZE;
+}
+
+export function entryKey({ u8, u16, u32 }: TableViews, ref: number, i: number): Uint8Array {
+  const at = entryAt(ref, i);
+  const key = ref + u32[(at + layout.DENIAL_ENTRY_KEY) >> 2]!;
+  return u8.subarray(key, key + u16[(at + layout.DENIAL_ENTRY_KEY_SIZE) >> 1]!);
+}
+
+/**
+ * Where the body of entry `i` begins, from the start of its segment: its key and its data, which are
+ * valid at any place. Each ends where the next begins, also for `i` behind the last entry.
+ */
+export function bodyAt(views: TableViews, ref: number, i: number): number {
+  if (i === entryCount(views, ref)) return segmentLength(views, ref);
+  return views.u32[(entryAt(ref, i) + layout.DENIAL_ENTRY_KEY) >> 2]!;
+}
+
+/** The NSEC3 of entry `i` with its signatures; nothing in a chain of NSEC. */
+export function entryRRsets(views: TableViews, ref: number, i: number, apex: Uint8Array): RRset[] {
+  const at = entryAt(ref, i);
+  const data = views.u32[(at + layout.DENIAL_ENTRY_DATA) >> 2]!;
+  if (data === 0) return [];
+  const owner = ownerOfHash(views.u8, ref + views.u32[(at + layout.DENIAL_ENTRY_KEY) >> 2]!, apex);
+  const nsec3 = readRRset(views, ref + data, owner, apex);
+  if (views.u16[(at + layout.DENIAL_ENTRY_FLAGS) >> 1] === 0) return [nsec3];
+  return [nsec3, readRRset(views, signaturesAt(views, ref + data), owner, apex)];
+}
+
+/** The same of all entries of the Denial at `ref`. */
+export function* readDenial(views: TableViews, ref: number, apex: Uint8Array): Generator<RRset> {
+  for (let i = 0; i < entryCount(views, ref); i += 1) yield* entryRRsets(views, ref, i, apex);
+}
+
+/** Negative if the key of entry `i` stands before `key`. */
+function compareEntry(
+  { u8, u16, u32 }: TableViews,
+  ref: number,
+  i: number,
+  key: Uint8Array,
+): number {
+  const at = entryAt(ref, i);
+  const own = ref + u32[(at + layout.DENIAL_ENTRY_KEY) >> 2]!;
+  return compareOctets(u8, own, u16[(at + layout.DENIAL_ENTRY_KEY_SIZE) >> 1]!, key, 0, key.length);
+}
+
+/** How many of `count` ascending keys stand before the wanted one. */
+function countBelow(count: number, compare: (i: number) => number): number {
+  let [low, high] = [0, count];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (compare(middle) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Where a key is in a chain, or would be: then `entry` may be behind the last of its segment. */
+export interface KeyPlace {
+  readonly segment: number;
+  readonly entry: number;
+  readonly isThere: boolean;
+}
+
+/** `refs` has at least one segment. */
+export function placeOfKey(views: TableViews, refs: Uint32Array, key: Uint8Array): KeyPlace {
+  const compareFirst = (i: number): number => compareEntry(views, refs[i]!, 0, key);
+  const next = countBelow(refs.length, compareFirst);
+  if (next < refs.length && compareFirst(next) === 0) {
+    return { segment: next, entry: 0, isThere: true };
+  }
+  const segment = Math.max(0, next - 1);
+  const ref = refs[segment]!;
+  const count = entryCount(views, ref);
+  const entry = countBelow(count, (i) => compareEntry(views, ref, i, key));
+  return { segment, entry, isThere: entry < count && compareEntry(views, ref, entry, key) === 0 };
+}
+
+/** The NSEC3 that a chain has at an owner in lower case, with its signatures. */
+export function nsec3At(
+  views: TableViews,
+  { apex, denialRefs }: { readonly apex: Uint8Array; readonly denialRefs: Uint32Array },
+  owner: Uint8Array,
+): RRset[] {
+  const hash = denialRefs.length === 0 ? null : hashOfLabel(owner, 0);
+  if (hash === null || !equalName(owner.subarray(1 + owner[0]!), apex)) return [];
+  const { segment, entry, isThere } = placeOfKey(views, denialRefs, hash);
+  return isThere ? entryRRsets(views, denialRefs[segment]!, entry, apex) : [];
+}
+
+/** The NSEC3 with signatures that the segments `refs` have, and the segments `others` have not. */
+export function* nsec3NotIn(
+  views: TableViews,
+  apex: Uint8Array,
+  refs: Uint32Array,
+  others: Uint32Array,
+): Generator<RRset> {
+  for (const ref of refs) {
+    if (views.u32[(entryAt(ref, 0) + layout.DENIAL_ENTRY_DATA) >> 2] === 0) return;
+    for (let i = 0; i < entryCount(views, ref); ) {
+      const place = others.length === 0 ? null : placeOfKey(views, others, entryKey(views, ref, i));
+      const same = place?.isThere
+        ? countSame(views, ref, i, others[place.segment]!, place.entry)
+        : 0;
+      if (same === 0) yield* entryRRsets(views, ref, i, apex);
+      i += Math.max(1, same);
+    }
+  }
+}
+
+/** How many entries from `i` of one segment on equal those from `k` of another. */
+function countSame(views: TableViews, a: number, i: number, b: number, k: number): number {
+  const { u32 } = views;
+  const count = Math.min(entryCount(views, a) - i, entryCount(views, b) - k);
+  const [aFrom, bFrom] = [bodyAt(views, a, i), bodyAt(views, b, k)];
+  const size = Math.min(segmentLength(views, a) - aFrom, segmentLength(views, b) - bFrom);
+  let equal = 0;
+  while (equal < size && u32[(a + aFrom + equal) >> 2] === u32[(b + bFrom + equal) >> 2])
+    equal += 4;
+  let same = 0;
+  for (; same < count; same += 1) {
+    const end = bodyAt(views, a, i + same + 1) - aFrom;
+    if (end > equal || end !== bodyAt(views, b, k + same + 1) - bFrom) break;
+  }
+  return same;
+}

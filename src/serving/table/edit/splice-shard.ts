@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Replaces some nodes of a zone shard, and copies the others as they are.
+ *
+ * A node is followed by its RRsets and variants, and only its own refs point to them. So it can move
+ * as one piece, which is many times quicker than reading its records and writing them again.
+ *
+ * Invariant
+ *   P1  The result has the octets that build-shard.ts writes for the same nodes.
+ */
+import { mixHash } from "../../../base/common/hash.ts";
+import { RRSET_FLAG_STEERED, SEGMENT_KIND_ZONE_SHARD } from "../../../base/layout/gen/enums.ts";
+import * as layout from "../../../base/layout/gen/table.ts";
+import {
+  type BuiltSegment,
+  beginSegment,
+  createWriter,
+  endSegment,
+  put32,
+  sealLeaf,
+  skip,
+  type Writer,
+} from "../build/writer.ts";
+import type { Digest } from "../digest.ts";
+import { readOverflow } from "../overflow.ts";
+import { segmentLength, type TableViews, viewsOf } from "../reader.ts";
+import { findNode } from "../shard-nodes.ts";
+import { placeEntries } from "../slots.ts";
+
+export interface SpliceInput {
+  readonly views: TableViews;
+  /** Of the shard in force. */
+  readonly ref: number;
+  readonly apex: Uint8Array;
+  /** The names whose nodes go, if it has them. */
+  readonly dropped: readonly Uint8Array[];
+  /** A shard of the nodes that come; each is among `dropped`. */
+  readonly added: Uint8Array;
+  readonly digest: Digest;
+}
+
+/** A node with its RRsets. */
+interface Piece {
+  readonly views: TableViews;
+  /** Of its shard. */
+  readonly ref: number;
+  /** From the start of its shard. */
+  readonly from: number;
+  readonly size: number;
+  readonly hash: number;
+  readonly mixed: number;
+}
+
+/** Null if the shard has to be built from its records: it has an overflow, or names with equal hashes. */
+export function spliceShard(input: SpliceInput): BuiltSegment | null {
+  const { views, ref, apex } = input;
+  const added = viewsOf(input.added);
+  if (readOverflow(views, ref, apex).length + readOverflow(added, 0, apex).length > 0) return null;
+  const gone = new Set(input.dropped.map((name) => findNode(views, ref, apex, name) - ref));
+  const kept = piecesOf(views, ref).filter(({ from }) => !gone.has(from));
+  const pieces = [...kept, ...piecesOf(added, 0)].sort((a, b) => a.mixed - b.mixed);
+  const mixed = new Uint32Array(pieces.length);
+  for (const [i, piece] of pieces.entries()) {
+    if (i > 0 && mixed[i - 1] === piece.mixed && pieces[i - 1]!.views !== piece.views) return null;
+    mixed[i] = piece.mixed;
+  }
+  const placement = placeEntries(mixed, 0, pieces.length);
+  if (placement === null) return null;
+  const { slotCount, probeMax, entries } = placement;
+  const w = createWriter(segmentLength(views, ref) + input.added.length);
+  const head =
+    beginSegment(w, SEGMENT_KIND_ZONE_SHARD, layout.ZONE_SHARD_SIZE) + layout.SEGMENT_SIZE;
+  put32(w, head + layout.ZONE_SHARD_SLOT_COUNT, slotCount);
+  put32(w, head + layout.ZONE_SHARD_PROBE_MAX, probeMax);
+  put32(w, head + layout.ZONE_SHARD_NODE_COUNT, pieces.length);
+  const slots = skip(w, slotCount * layout.SLOT_SIZE);
+  const targets = pieces.map((piece) => putPiece(w, piece));
+  for (let slot = 0; slot < slotCount; slot += 1) {
+    const i = entries[slot]!;
+    if (i < 0) continue;
+    put32(w, slots + slot * layout.SLOT_SIZE + layout.SLOT_HASH, pieces[i]!.hash);
+    put32(w, slots + slot * layout.SLOT_SIZE + layout.SLOT_TARGET, targets[i]!);
+  }
+  endSegment(w, 0);
+  return sealLeaf(w, input.digest);
+}
+
+/** Where those nodes of the shard at `ref` lie that the one at `other` lacks, or has in another form. */
+export function nodesNotIn(views: TableViews, ref: number, other: number): number[] {
+  const [own, others] = [nodeBounds(views, ref), nodeBounds(views, other)];
+  const found: number[] = [];
+  // Both have their nodes in the same order, so the next equal one is mostly the next one.
+  for (let i = 0, next = 0; i + 1 < own.length; i += 1) {
+    const size = own[i + 1]! - own[i]!;
+    let k = next;
+    for (; k + 1 < others.length; k += 1) {
+      if (others[k + 1]! - others[k]! !== size) continue;
+      if (isSameNode(views, ref + own[i]!, other + others[k]!, size)) break;
+    }
+    if (k + 1 < others.length) next = k + 1;
+    else found.push(ref + own[i]!);
+  }
+  return found;
+}
+
+/** Equal, but for the offsets of their RRsets in their shards. */
+function isSameNode({ u8, u16, u32 }: TableViews, a: number, b: number, size: number): boolean {
+  const refsEnd = layout.NODE_SIZE + u8[a + layout.NODE_RRSET_COUNT]! * layout.RRSET_REF_SIZE;
+  for (let at = 0; at < size; at += 4) {
+    if (u32[(a + at) >> 2] === u32[(b + at) >> 2]) continue;
+    const field = (at - layout.NODE_SIZE) % layout.RRSET_REF_SIZE;
+    if (at >= refsEnd || field !== layout.RRSET_REF_DATA) return false;
+    // There it is the number of a policy.
+    const flags = u16[(a + at - field + layout.RRSET_REF_FLAGS) >> 1]!;
+    if ((flags & RRSET_FLAG_STEERED) !== 0) return false;
+  }
+  return true;
+}
+
+/** Where each node of a shard begins, ascending, and where the last one ends. */
+function nodeBounds(views: TableViews, ref: number): Uint32Array {
+  const { u32 } = views;
+  const head = ref + layout.SEGMENT_SIZE;
+  const count = u32[(head + layout.ZONE_SHARD_NODE_COUNT) >> 2]!;
+  const bounds = new Uint32Array(count + 1);
+  for (let slot = head + layout.ZONE_SHARD_SIZE, i = 0; i < count; slot += layout.SLOT_SIZE) {
+    const target = u32[(slot + layout.SLOT_TARGET) >> 2]!;
+    if (target !== 0) bounds[i++] = target;
+  }
+  bounds[count] = segmentLength(views, ref);
+  return bounds.sort();
+}
+
+/** In the order in which they were written. */
+function piecesOf(views: TableViews, ref: number): Piece[] {
+  const { u32 } = views;
+  const head = ref + layout.SEGMENT_SIZE;
+  const slotCount = u32[(head + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
+  const wordOf = (slot: number, field: number): number =>
+    u32[(head + layout.ZONE_SHARD_SIZE + slot * layout.SLOT_SIZE + field) >> 2]!;
+  // Target and slot in one number, since numbers are sorted without a call for each comparison.
+  const keys = new Float64Array(u32[(head + layout.ZONE_SHARD_NODE_COUNT) >> 2]!);
+  for (let slot = 0, count = 0; slot < slotCount; slot += 1) {
+    const target = wordOf(slot, layout.SLOT_TARGET);
+    if (target !== 0) keys[count++] = target * slotCount + slot;
+  }
+  const pieces: Piece[] = [];
+  let end = segmentLength(views, ref);
+  for (const key of keys.sort().reverse()) {
+    const from = Math.floor(key / slotCount);
+    const hash = wordOf(key - from * slotCount, layout.SLOT_HASH) | 0;
+    pieces.push({ views, ref, from, size: end - from, hash, mixed: mixHash(hash) });
+    end = from;
+  }
+  return pieces.reverse();
+}
+
+/** Gives its new offset. */
+function putPiece(w: Writer, { views: { u8, u16, u32 }, ref, from, size }: Piece): number {
+  const node = ref + from;
+  const here = skip(w, size);
+  // Unsigned nodes are so short that a call of `set` would cost more.
+  if (size > 128) w.octets.set(u8.subarray(node, node + size), here);
+  else for (let i = 0; i < size; i += 4) put32(w, here + i, u32[(node + i) >> 2]!);
+  for (let i = 0; i < u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
+    const at = layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
+    if ((u16[(node + at + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0) continue;
+    const data = at + layout.RRSET_REF_DATA;
+    put32(w, here + data, u32[(node + data) >> 2]! - from + here);
+  }
+  return here;
+}

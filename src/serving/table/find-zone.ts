@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the index of zones in the table of a given root. No thread keeps a copy of that index.
+ *
+ * The kernel has a search of its own, for names in packets.
+ */
+import { mixHash, nameHash } from "../../base/common/hash.ts";
+import { ZONE_FLAG_SIGNED, ZONE_FLAG_SOURCE } from "../../base/layout/gen/enums.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import type { TableViews } from "./reader.ts";
+import { shardOf } from "./slots.ts";
+
+/** The ref of the header of the zone `apex`, in lower case; 0 if the table of `root` has none. */
+export function findZoneHeader(views: TableViews, root: number, apex: Uint8Array): number {
+  if (root === 0) return 0;
+  const { u32 } = views;
+  const directory = root + layout.SEGMENT_SIZE;
+  const hash = nameHash(apex, 0, apex.length);
+  const list = (root + u32[(directory + layout.DIRECTORY_INDEX_SHARDS) >> 2]!) >> 2;
+  const shard = shardOf(mixHash(hash), u32[(directory + layout.DIRECTORY_INDEX_BITS) >> 2]!);
+  const head = u32[list + shard]! + layout.SEGMENT_SIZE;
+  const slotCount = u32[(head + layout.INDEX_SHARD_SLOT_COUNT) >> 2]!;
+  const probeMax = u32[(head + layout.INDEX_SHARD_PROBE_MAX) >> 2]!;
+  const slots = head + layout.INDEX_SHARD_SIZE;
+  for (let i = 0; i < probeMax; i += 1) {
+    const slot = slots + ((mixHash(hash) + i) & (slotCount - 1)) * layout.SLOT_SIZE;
+    const zone = u32[(slot + layout.SLOT_TARGET) >> 2]!;
+    if (zone === 0) return 0;
+    if (u32[(slot + layout.SLOT_HASH) >> 2]! >>> 0 !== hash >>> 0) continue;
+    if (hasApex(views, zone, apex)) return zone;
+  }
+  return 0;
+}
+
+/**
+ * Apexes of the zones of root `now` that root `before` lacks, or has in another version. Parts of the
+ * index that both roots share are not read. The apexes are views of the table.
+ */
+export function changedZones(views: TableViews, before: number, now: number): Uint8Array[] {
+  const [old, present] = [indexShards(views, before), indexShards(views, now)];
+  const headersOnlyIn = (own: Uint32Array, other: Uint32Array): number[] =>
+    [...own].flatMap((shard, i) => (shard === other[i] ? [] : headersIn(views, shard)));
+  const known = new Set(headersOnlyIn(old, present));
+  const fresh = headersOnlyIn(present, old).filter((zone) => !known.has(zone));
+  return fresh.map((zone) => apexAt(views, zone));
+}
+
+/** The apexes of the zones that have signatures of Azimuth, as views of the table. */
+export function signedZones(views: TableViews, root: number): Uint8Array[] {
+  const isSigned = (zone: number): boolean =>
+    sourceAt(views, zone) !== 0 &&
+    (views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]! & ZONE_FLAG_SIGNED) !== 0;
+  return [...indexShards(views, root)]
+    .flatMap((shard) => headersIn(views, shard).filter(isSigned))
+    .map((zone) => apexAt(views, zone));
+}
+
+/** The refs of the headers of the zones that have signatures of another signer. */
+export function zonesSignedElsewhere(views: TableViews, root: number): number[] {
+  const found: number[] = [];
+  const visit = (zone: number): void => {
+    const flags = views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]!;
+    if ((flags & (ZONE_FLAG_SIGNED | ZONE_FLAG_SOURCE)) === ZONE_FLAG_SIGNED) found.push(zone);
+  };
+  for (const shard of indexShards(views, root)) forEachSlot(views, shard, visit);
+  return found;
+}
+
+/** Their refs; none for root 0. */
+function indexShards({ u32 }: TableViews, root: number): Uint32Array {
+  if (root === 0) return u32.subarray(0, 0);
+  const directory = root + layout.SEGMENT_SIZE;
+  const bits = u32[(directory + layout.DIRECTORY_INDEX_BITS) >> 2]!;
+  const list = (root + u32[(directory + layout.DIRECTORY_INDEX_SHARDS) >> 2]!) >> 2;
+  return u32.subarray(list, list + 2 ** bits);
+}
+
+/** The refs of the headers of all zones in the index shard at `shard`. */
+export function headersIn(views: TableViews, shard: number): number[] {
+  const headers: number[] = [];
+  forEachSlot(views, shard, (zone) => headers.push(zone));
+  return headers;
+}
+
+/** Calls `visit` with the header and the hash of the apex of each zone in the index shard at `shard`. */
+export function forEachSlot(
+  { u32, i32 }: TableViews,
+  shard: number,
+  visit: (zone: number, hash: number) => void,
+): void {
+  const head = shard + layout.SEGMENT_SIZE;
+  const first = head + layout.INDEX_SHARD_SIZE;
+  const end = first + u32[(head + layout.INDEX_SHARD_SLOT_COUNT) >> 2]! * layout.SLOT_SIZE;
+  for (let slot = first; slot < end; slot += layout.SLOT_SIZE) {
+    const zone = u32[(slot + layout.SLOT_TARGET) >> 2]!;
+    if (zone !== 0) visit(zone, i32[(slot + layout.SLOT_HASH) >> 2]!);
+  }
+}
+
+/** A word in the header at `zone`, such as ZONE_SERIAL. */
+export function headerWord({ u32 }: TableViews, zone: number, field: number): number {
+  return u32[(zone + layout.SEGMENT_SIZE + field) >> 2]!;
+}
+
+/** False for a placeholder. */
+export function hasData(views: TableViews, zone: number): boolean {
+  return headerWord(views, zone, layout.ZONE_NEGATIVE_SOA) !== 0;
+}
+
+/** A view of the table. */
+export function apexAt(views: TableViews, zone: number): Uint8Array {
+  const at = zone + headerWord(views, zone, layout.ZONE_APEX);
+  return views.u8.subarray(at, at + views.u8[zone + layout.SEGMENT_SIZE + layout.ZONE_APEX_SIZE]!);
+}
+
+export function hasApex(views: TableViews, zone: number, apex: Uint8Array): boolean {
+  const { u8 } = views;
+  if (u8[zone + layout.SEGMENT_SIZE + layout.ZONE_APEX_SIZE] !== apex.length) return false;
+  const at = zone + headerWord(views, zone, layout.ZONE_APEX);
+  for (let i = 0; i < apex.length; i += 1) if (u8[at + i] !== apex[i]) return false;
+  return true;
+}
+
+/** Where the Signing of a header stands, from the start of its segment. */
+export const SIGNING_AT = layout.SEGMENT_SIZE + layout.ZONE_SIZE;
+
+/** The header of the source of the zone at `zone`; 0 unless Azimuth has signed it. */
+export function sourceAt({ u16, u32 }: TableViews, zone: number): number {
+  const flags = u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]!;
+  return flags & ZONE_FLAG_SOURCE ? u32[(zone + SIGNING_AT + layout.SIGNING_SOURCE) >> 2]! : 0;
+}
+
+/** Calls `visit` with the index in `u32` of each number of a policy in the header at `zone`. */
+export function forEachPolicy(
+  views: TableViews,
+  zone: number,
+  visit: (word: number) => void,
+): void {
+  const first = (zone + headerWord(views, zone, layout.ZONE_POLICIES)) >> 2;
+  const count = headerWord(views, zone, layout.ZONE_POLICY_COUNT);
+  for (let i = 0; i < count; i += 1) visit(first + i);
+}
+
+/** Calls `visit` with the index in `u32` of each absolute ref in the header at `zone`, and in its source. */
+export function forEachChild(views: TableViews, zone: number, visit: (word: number) => void): void {
+  const shards = (zone + headerWord(views, zone, layout.ZONE_SHARDS)) >> 2;
+  const count = 1 << views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_SHARD_BITS) >> 1]!;
+  for (let i = 0; i < count; i += 1) visit(shards + i);
+  const denials = (zone + headerWord(views, zone, layout.ZONE_DENIALS)) >> 2;
+  const denialCount = headerWord(views, zone, layout.ZONE_DENIAL_COUNT);
+  for (let i = 0; i < denialCount; i += 1) visit(denials + i);
+  const source = sourceAt(views, zone);
+  if (source === 0) return;
+  visit((zone + SIGNING_AT + layout.SIGNING_SOURCE) >> 2);
+  forEachChild(views, source, visit);
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a transfer has in the place of a steered or hinted RRset of a zone that Azimuth signs: one RRset,
+ * and its signatures. They stand at the end of its block of variants, where no kernel reads.
+ *
+ *   u32 TTL │ for each record: u16 type, u16 size, RDATA │ zeros up to a multiple of 4
+ *
+ * So a transfer needs nothing but the table: its records, their signatures, the chain and the serial are
+ * of one publication, and two versions have a difference.
+ */
+
+import { RRSET_FLAG_VARIANTS } from "../../base/layout/gen/enums.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { TableViews } from "./reader.ts";
+import { readNode, type ShardNode } from "./shard-nodes.ts";
+import type { ZoneHeader } from "./table-image.ts";
+
+export interface FlattenedRRset extends Pick<RRset, "ttl" | "rdatas"> {
+  /** RDATA of its RRSIGs. */
+  readonly signatures: readonly Uint8Array[];
+}
+
+const TTL_SIZE = 4;
+const HEAD_SIZE = 4;
+
+const viewOf = (octets: Uint8Array) =>
+  new DataView(octets.buffer, octets.byteOffset, octets.length);
+
+/** A block of `buildVariants` with the flattened RRset of `type`. */
+export function withFlattened(block: Uint8Array, type: number, flat: FlattenedRRset): Uint8Array {
+  const records = [
+    ...flat.rdatas.map((rdata) => ({ type, rdata })),
+    ...flat.signatures.map((rdata) => ({ type: Type.RRSIG, rdata })),
+  ];
+  const size = records.reduce((sum, { rdata }) => sum + HEAD_SIZE + rdata.length, TTL_SIZE);
+  const octets = new Uint8Array((block.length + size + 3) & ~3);
+  const view = viewOf(octets);
+  octets.set(block);
+  view.setUint32(layout.VARIANTS_LENGTH, octets.length, true);
+  view.setUint32(layout.VARIANTS_FLATTENED, block.length, true);
+  view.setUint32(block.length, flat.ttl, true);
+  let at = block.length + TTL_SIZE;
+  for (const { type, rdata } of records) {
+    view.setUint16(at, type, true);
+    view.setUint16(at + 2, rdata.length, true);
+    octets.set(rdata, at + HEAD_SIZE);
+    at += HEAD_SIZE + rdata.length;
+  }
+  return octets;
+}
+
+/** Null if the block has none. The octets are copies, and are never taken from beyond the block. */
+export function readFlattened(block: Uint8Array): FlattenedRRset | null {
+  const view = viewOf(block);
+  const start = view.getUint32(layout.VARIANTS_FLATTENED, true);
+  if (start === 0) return null;
+  const rdatas: Uint8Array[] = [];
+  const signatures: Uint8Array[] = [];
+  for (let at = start + TTL_SIZE; at + HEAD_SIZE <= block.length; ) {
+    const end = at + HEAD_SIZE + view.getUint16(at + 2, true);
+    const list = view.getUint16(at, true) === Type.RRSIG ? signatures : rdatas;
+    list.push(block.slice(at + HEAD_SIZE, end));
+    at = end;
+  }
+  return { ttl: view.getUint32(start, true), rdatas, signatures };
+}
+
+type Header = Pick<ZoneHeader, "signing" | "policies" | "hinted">;
+
+/** Azimuth has signed it, and `dnssec: off` has not removed the signatures. */
+export function hasOwnSignatures({ signing }: Header): boolean {
+  return (signing?.facts.windows.length ?? 0) > 0;
+}
+
+/** Whether the table has all records of a transfer, so that two versions have a difference. */
+export function isWholeInTable(header: Header): boolean {
+  const isSteered = header.policies.length > 0;
+  if (!hasOwnSignatures(header)) return !isSteered && !header.hinted;
+  return !isSteered || header.signing!.facts.flattened !== undefined;
+}
+
+/** All RRsets that a transfer has of a node, with their signatures. */
+export function transferredOf(node: ShardNode): RRset[] {
+  const { rrsets, signatures, steered, hinted } = node;
+  if (steered.length === 0 && hinted === undefined) return [...rrsets.values(), ...signatures];
+  const plain = rrsets.values().filter(({ type }) => !hinted?.some((one) => one.type === type));
+  return [...plain, ...signatures, ...flattenedOf(node)];
+}
+
+/** The flattened RRsets of a node, each followed by its signatures. */
+export function flattenedOf({ name: owner, steered, hinted = [] }: ShardNode): RRset[] {
+  return [...steered, ...hinted].flatMap(({ type, signed }) => {
+    const flat = signed === undefined ? null : readFlattened(signed);
+    if (flat === null) return [];
+    const { ttl, rdatas, signatures } = flat;
+    return [
+      { owner, type, ttl, rdatas },
+      { owner, type: Type.RRSIG, ttl, rdatas: signatures },
+    ];
+  });
+}
+
+/** The nodes of the ZoneShard at `ref` that have blocks of variants. */
+export function nodesWithVariants(
+  views: TableViews,
+  ref: number,
+  apex: Uint8Array,
+): Generator<ShardNode> {
+  return nodesWithFlag(views, ref, apex, RRSET_FLAG_VARIANTS);
+}
+
+/** Those that have an RRset with one of rrsetFlags. Others are not unpacked. */
+export function nodesWithFlag(
+  views: TableViews,
+  ref: number,
+  apex: Uint8Array,
+  flag: number,
+): Generator<ShardNode> {
+  const hasFlag = (at: number) => (views.u16[(at + layout.RRSET_REF_FLAGS) >> 1]! & flag) !== 0;
+  return findNodes(views, ref, apex, hasFlag);
+}
+
+/** The same for those that have an RRset of a type. */
+export function nodesWithType(
+  views: TableViews,
+  ref: number,
+  apex: Uint8Array,
+  type: number,
+): Generator<ShardNode> {
+  return findNodes(views, ref, apex, (at) => views.u16[(at + layout.RRSET_REF_TYPE) >> 1] === type);
+}
+
+/** `isWanted` gets the offset of each reference to an RRset. */
+function* findNodes(
+  views: TableViews,
+  ref: number,
+  apex: Uint8Array,
+  isWanted: (at: number) => boolean,
+): Generator<ShardNode> {
+  const { u8, u32 } = views;
+  const slotCount = u32[(ref + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
+  const slots = ref + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
+  for (let i = 0; i < slotCount; i += 1) {
+    const target = u32[(slots + i * layout.SLOT_SIZE + layout.SLOT_TARGET) >> 2]!;
+    if (target === 0) continue;
+    const node = ref + target;
+    let isFound = false;
+    for (let n = 0; n < u8[node + layout.NODE_RRSET_COUNT]!; n += 1)
+      isFound ||= isWanted(node + layout.NODE_SIZE + n * layout.RRSET_REF_SIZE);
+    if (isFound) yield readNode(views, ref, node, apex);
+  }
+}

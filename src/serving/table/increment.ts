@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * An increment of the saved table: the parts of both memories that were written since the last save.
+ * Increments follow the image in its file (image.ts), so an edit does not save the other zones again.
+ *
+ *   size, ~size, root, used, planRows, time (2 words) │ previous digest │ ranges │ digest
+ *   range: memory (0 table, 1 plans), offset, size │ its octets
+ *
+ * Invariants
+ *   G1  The image with its first n increments is a table that was in force, for any n.
+ *   G2  An increment contains the digest of the one before it, or of the image, and fits nowhere else.
+ *   G3  Each increment is on the disk before the next is begun. So only the last one can be
+ *       unfinished, and it is ignored. Any other difference is damage.
+ *   G4  The outline only grows, so the last one covers all that was read.
+ */
+import type { Ref } from "../../base/common/units.ts";
+import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
+import { DIGEST_SIZE, type Digest, equalDigests } from "./digest.ts";
+import { type ImageHeader, type ImageOutline, planOctets } from "./image.ts";
+
+/** Octets from which `incrementSize` reads the size. */
+export const INCREMENT_HEAD_SIZE = 8;
+/** A larger change saves the whole table. An increment is copied and hashed at once, in some milliseconds. */
+export const INCREMENT_SIZE_MAX = 4 * 1024 * 1024;
+
+const PREVIOUS = 28;
+const RANGES = PREVIOUS + DIGEST_SIZE;
+const RANGE_HEAD_SIZE = 12;
+const SIZE_MIN = RANGES + DIGEST_SIZE;
+
+/** Table memory and plan memory. */
+export type Memories = readonly [table: Uint8Array, plans: Uint8Array];
+
+export interface Range {
+  /** Index into Memories. */
+  readonly memory: number;
+  readonly at: number;
+  readonly size: number;
+}
+
+export interface Increment extends ImageOutline {
+  /** UNIX time in seconds, since when this table was in force. */
+  readonly savedAtSecs: number;
+  readonly ranges: readonly Range[];
+}
+
+export function sizeOfIncrement(ranges: readonly Range[]): number {
+  return ranges.reduce((sum, { size }) => sum + RANGE_HEAD_SIZE + size, SIZE_MIN);
+}
+
+/** Copies the ranges out of `memories`. The last DIGEST_SIZE octets are the `previous` of the next one. */
+export function buildIncrement(
+  { root, used, planRows, savedAtSecs, ranges }: Increment,
+  memories: Memories,
+  previous: Uint8Array,
+  digest: Digest,
+): Uint8Array {
+  const octets = new Uint8Array(sizeOfIncrement(ranges));
+  const view = new DataView(octets.buffer);
+  const put = (at: number, words: readonly number[]): void => {
+    for (const [i, word] of words.entries()) view.setUint32(at + 4 * i, word, true);
+  };
+  const time = [savedAtSecs, Math.floor(savedAtSecs / 2 ** 32)];
+  put(0, [octets.length, ~octets.length, root, used, planRows, ...time]);
+  octets.set(previous, PREVIOUS);
+  let end = RANGES;
+  for (const { memory, at, size } of ranges) {
+    put(end, [memory, at, size]);
+    octets.set(memories[memory]!.subarray(at, at + size), end + RANGE_HEAD_SIZE);
+    end += RANGE_HEAD_SIZE + size;
+  }
+  octets.set(digest(octets.subarray(0, end)).subarray(0, DIGEST_SIZE), end);
+  return octets;
+}
+
+/**
+ * The size of the increment that begins with `head`, with `left` octets from there to the end of the
+ * file. After a power failure, a file system may show zeros for what was not written yet.
+ */
+export function incrementSize(head: Uint8Array, left: number): number | "unfinished" | "damaged" {
+  if (left < INCREMENT_HEAD_SIZE) return "unfinished";
+  const [size = 0, inverse = 0] = wordsAt(head, 0, 2);
+  if (size === 0 && inverse === 0 && left <= INCREMENT_SIZE_MAX) return "unfinished";
+  if (size !== ~inverse >>> 0 || size < SIZE_MIN || size > INCREMENT_SIZE_MAX) return "damaged";
+  return size > left ? "unfinished" : size;
+}
+
+/** The header of the table after the increment; null unless that is whole and follows `before` (G2). */
+export function headerAfter(
+  octets: Uint8Array,
+  before: ImageHeader,
+  digest: Digest,
+): ImageHeader | null {
+  const end = octets.length - DIGEST_SIZE;
+  const isSound =
+    equalDigests(octets, PREVIOUS, before.digest, 0) &&
+    equalDigests(octets, end, digest(octets.subarray(0, end)), 0);
+  const [root = 0, used = 0, planRows = 0, low = 0, high = 0] = wordsAt(octets, 8, 5);
+  if (!isSound || used % 4 !== 0 || root % SEGMENT_ALIGN !== 0) return null;
+  if (used < before.used || planRows < before.planRows) return null;
+  const savedAtSecs = low + high * 2 ** 32;
+  return { ...before, root: root as Ref, used, planRows, savedAtSecs, digest: octets.slice(end) };
+}
+
+/**
+ * Writes the ranges into memories that `after` fits into (imageFits). False if a range is outside of the
+ * table; some may have been written then.
+ */
+export function applyIncrement(
+  octets: Uint8Array,
+  after: ImageHeader,
+  memories: Memories,
+): boolean {
+  const ends = [after.used, planOctets(after)];
+  const last = octets.length - DIGEST_SIZE;
+  for (let from = RANGES; from < last; ) {
+    const [memory = 0, at = 0, size = 0] = wordsAt(octets, from, 3);
+    from += RANGE_HEAD_SIZE + size;
+    if (from > last || at + size > (ends[memory] ?? -1)) return false;
+    memories[memory]!.set(octets.subarray(from - size, from), at);
+  }
+  return true;
+}
+
+function wordsAt(octets: Uint8Array, at: number, length: number): number[] {
+  const view = new DataView(octets.buffer, octets.byteOffset + at);
+  return Array.from({ length }, (_, i) => view.getUint32(4 * i, true));
+}

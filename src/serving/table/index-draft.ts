@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The index of zones while a change of the table is made: the index in force, and the zones that differ.
+ */
+import { mixHash } from "../../base/common/hash.ts";
+import { SEGMENT_SIZE, ZONE_APEX_LABELS } from "../../base/layout/gen/table.ts";
+import { INDEX_ZONES_MAX } from "../../base/layout/limits.ts";
+import type { IndexZones } from "./build/build-directory.ts";
+import { bitsFor } from "./build/writer.ts";
+import { forEachSlot, hasApex } from "./find-zone.ts";
+import { shardOf } from "./slots.ts";
+import { headerOf, nameHashOf, type TableImage } from "./table-image.ts";
+
+export interface IndexDraft {
+  readonly image: TableImage;
+  /** Headers that have come, and the hashes of their apexes. */
+  readonly added: IndexZones;
+  /** By hash: the headers of `added`. */
+  readonly byHash: Map<number, number | number[]>;
+  /** By header, in force or added: the hash of a zone that was replaced or removed. */
+  readonly dropped: Map<number, number>;
+  readonly depths: Uint32Array;
+  zoneCount: number;
+}
+
+export function createIndexDraft(image: TableImage): IndexDraft {
+  const { depths, zoneCount } = image;
+  const added = { hashes: [], headers: [] };
+  return { image, added, byHash: new Map(), dropped: new Map(), depths: depths.slice(), zoneCount };
+}
+
+/** The ref of a zone's header as the draft has it so far; 0 for none. */
+export function draftHeader(draft: IndexDraft, apex: Uint8Array, hash = nameHashOf(apex)): number {
+  const { image, byHash, dropped } = draft;
+  const inForce = headerOf(image, apex);
+  if (inForce !== 0 && !dropped.has(inForce)) return inForce;
+  const added = byHash.get(hash);
+  if (added === undefined) return 0;
+  const isIt = (zone: number): boolean => !dropped.has(zone) && hasApex(image.views, zone, apex);
+  return [added].flat().find(isIt) ?? 0;
+}
+
+/** `zone`: the ref of a header whose apex the draft does not have. */
+export function addHeader(draft: IndexDraft, zone: number, hash: number): void {
+  const others = draft.byHash.get(hash);
+  draft.byHash.set(hash, others === undefined ? zone : [others, zone].flat());
+  draft.added.hashes.push(hash);
+  draft.added.headers.push(zone);
+  count(draft, zone, 1);
+}
+
+export function dropHeader(draft: IndexDraft, zone: number, hash: number): void {
+  draft.dropped.set(zone, hash);
+  count(draft, zone, -1);
+}
+
+function count(draft: IndexDraft, zone: number, more: number): void {
+  draft.depths[draft.image.views.u8[zone + SEGMENT_SIZE + ZONE_APEX_LABELS]!]! += more;
+  draft.zoneCount += more;
+}
+
+/** For each shard of the new index its zones; undefined if it is the one in force. */
+export function changedShards(draft: IndexDraft): readonly (IndexZones | undefined)[] {
+  const { image, added, dropped } = draft;
+  const bits = bitsFor(draft.zoneCount, INDEX_ZONES_MAX);
+  const shards = new Array<IndexZones | undefined>(2 ** bits).fill(undefined);
+  const isResized = shards.length !== image.index.length;
+  const touch = (shard: number): IndexZones => (shards[shard] ??= { hashes: [], headers: [] });
+  const put = (zone: number, hash: number): void => {
+    const { hashes, headers } = touch(shardOf(mixHash(hash), bits));
+    if (dropped.has(zone)) return;
+    hashes.push(hash);
+    headers.push(zone);
+  };
+  if (isResized) for (const shard of shards.keys()) touch(shard);
+  for (const hash of dropped.values()) touch(shardOf(mixHash(hash), bits));
+  for (let i = 0; i < added.headers.length; i += 1) put(added.headers[i]!, added.hashes[i]!);
+  for (const [i, { ref }] of image.index.entries()) {
+    if (isResized || shards[i] !== undefined) forEachSlot(image.views, ref, put);
+  }
+  return shards;
+}
+
+/** Bit n: some apex has n labels. */
+export function depthBits({ depths }: IndexDraft): Uint32Array {
+  const bits = new Uint32Array(4);
+  depths.forEach((zones, depth) => {
+    if (zones > 0) bits[depth >> 5]! |= 1 << (depth & 31);
+  });
+  return bits;
+}

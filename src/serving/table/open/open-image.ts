@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Verifies a table that was read from the disk, beyond what its digest can prove (image.ts F2).
+ *
+ * This is a separate file because it imports all verification code, which is not needed until the
+ * table is already being served.
+ */
+import type { Fault } from "../../../base/common/faults.ts";
+import type { ImageHeader } from "../image.ts";
+import type { TableViews } from "../reader.ts";
+import { openTable } from "./open.ts";
+import { openPlans } from "./open-plans.ts";
+
+/**
+ * Opens what lies in both memories as a table (image.ts F2). No faults mean that pictures of it may be
+ * restored (restoreImage, createPlans with liveRows). `header` must fit (imageFits).
+ */
+export function verifyImage(
+  header: ImageHeader,
+  views: TableViews,
+  plans: Int32Array,
+): readonly Fault[] {
+  const used: TableViews = {
+    u8: views.u8.subarray(0, header.used),
+    u16: views.u16.subarray(0, header.used / 2),
+    u32: views.u32.subarray(0, header.used / 4),
+    i32: views.i32.subarray(0, header.used / 4),
+  };
+  const faults = openTable(used, header.root, { planRowCount: header.planRows });
+  if (faults.length > 0) return faults;
+  const wrong = openPlans(used, header.root, plans);
+  return wrong === null ? [] : [wrong];
+}

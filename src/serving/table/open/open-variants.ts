@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Verifies a block of variants (layout/table.ts T10): all of it lies in the shard, and each variant
+ * is where a lookup goes. Its NODATA record is verified like other RRsets, in open-zone.ts.
+ *
+ * Twin: native/src/image/image_variants.cc.
+ */
+import type { Fault } from "../../../base/common/faults.ts";
+import { RRSET_FLAG_HINTS, RRSET_FLAG_STEERED } from "../../../base/layout/gen/enums.ts";
+import * as layout from "../../../base/layout/gen/table.ts";
+import { VARIANT_KEYS_MAX } from "../../../base/layout/limits.ts";
+import { variantListAt, variantsAt } from "../reader.ts";
+import { entriesAt, pilotsAt, placeOf } from "../variant-key.ts";
+import { found, half, holds, octet, type Part, word } from "./part.ts";
+
+/** Verifies the block of the RRsetRef at `ref`. Refs and owner of the node lie in the part. */
+export function checkVariants(part: Part, node: number, ref: number): Fault | null {
+  const { views, ref: base } = part;
+  const flags = half(part, ref + layout.RRSET_REF_FLAGS);
+  const list = variantListAt(views, base + node) - base;
+  if ((flags & (RRSET_FLAG_STEERED | RRSET_FLAG_HINTS)) === 0) {
+    return found("TABLE_NODE", part, ref, "a static RRset has no variants");
+  }
+  if (!holds(part, list, octet(part, node + layout.NODE_RRSET_COUNT), 4)) {
+    return found("TABLE_NODE", part, ref, "the list of variants is cut off");
+  }
+  const block = variantsAt(views, base + node, base + ref) - base;
+  const bad = (detail: string): Fault => found("TABLE_RRSET", part, ref, detail);
+  if (!holds(part, block, 1, layout.VARIANTS_SIZE)) return bad("the variants are cut off");
+  const length = word(part, block + layout.VARIANTS_LENGTH);
+  if (length % 4 !== 0 || !holds(part, block, length, 1)) return bad("the variants are cut off");
+  const keyCount = half(part, block + layout.VARIANTS_KEY_COUNT);
+  if (keyCount === 0 || keyCount > VARIANT_KEYS_MAX) return bad(`variants of ${keyCount} keys`);
+  const mask = word(part, block + layout.VARIANTS_BUCKET_MASK);
+  if ((mask & (mask + 1)) !== 0) return bad("the pilots are no power of two");
+  const count = word(part, block + layout.VARIANTS_COUNT);
+  const stride = half(part, block + layout.VARIANTS_STRIDE);
+  const end = entriesAt(views, base + block) - base - block + count * stride;
+  const nodata = word(part, block + layout.VARIANTS_NODATA);
+  const isSteered = (flags & RRSET_FLAG_STEERED) !== 0;
+  const flattened = word(part, block + layout.VARIANTS_FLATTENED);
+  if (flattened % 4 !== 0 || flattened >= length) return bad("the flattened RRset is cut off");
+  const answered = flattened === 0 ? length : flattened;
+  if (isSteered ? nodata !== end || end >= answered : nodata !== 0 || end !== answered) {
+    return bad("the variants do not fill their block");
+  }
+  if (!keysFit(part, block, half(part, ref + layout.RRSET_REF_TYPE))) {
+    return bad("the keys do not fit the variants");
+  }
+  return allAreFound(part, block) ? null : bad("a variant is not found");
+}
+
+/** They cover `type`, and their signatures fill an entry. */
+function keysFit(part: Part, block: number, type: number): boolean {
+  let size = layout.VARIANT_ENTRY_SIZE;
+  for (let i = 0; i < half(part, block + layout.VARIANTS_KEY_COUNT); i += 1) {
+    const key = block + layout.VARIANTS_SIZE + i * layout.VARIANT_KEY_SIZE;
+    const fields = key + layout.VARIANT_KEY_FIELDS;
+    if (((octet(part, fields) << 8) | octet(part, fields + 1)) !== type) return false;
+    size += half(part, key + layout.VARIANT_KEY_SIGNATURE_SIZE);
+  }
+  return ((size + 3) & ~3) === half(part, block + layout.VARIANTS_STRIDE);
+}
+
+function allAreFound(part: Part, block: number): boolean {
+  const { i32 } = part.views;
+  const count = word(part, block + layout.VARIANTS_COUNT);
+  const mask = word(part, block + layout.VARIANTS_BUCKET_MASK);
+  const stride = half(part, block + layout.VARIANTS_STRIDE);
+  const pilots = pilotsAt(part.views, part.ref + block) >> 2;
+  let entry = entriesAt(part.views, part.ref + block);
+  for (let place = 0; place < count; place += 1, entry += stride) {
+    const pilot = i32[pilots + (i32[(entry + layout.VARIANT_ENTRY_HIGH) >> 2]! & mask)]!;
+    if (placeOf(i32[(entry + layout.VARIANT_ENTRY_LOW) >> 2]!, pilot, count) !== place)
+      return false;
+  }
+  return true;
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Publication: how a new root reaches the readers, and how the writer learns that an old one is free.
+ *
+ * It uses quiescent states and not reference counts: a reader reports once per batch which epoch it
+ * is in. This costs two loads and one store for any number of segments. A sleeping reader delays
+ * nothing.
+ *
+ *        control                          reader, between batches
+ *        root  = new                      e        = epoch
+ *        epoch = epoch + 1                observed = e
+ *        …                                take root
+ *        free what was retired at ≤ min(observed)
+ *
+ * Invariants
+ *   P1  `root` is stored before `epoch`, so a reader that sees an epoch sees its root, or a later
+ *       one.
+ *   P2  A reader reports its epoch before it reads the root. In the other order, the control thread
+ *       could find the reader offline, and rightly free the memory that the reader is about to use.
+ *   P3  Segments that a publication makes unreachable are retired at its epoch. They are reused
+ *       when every reader that is awake has observed at least that epoch.
+ *   P4  A reader that is offline touches no table; it calls observeRoot before it reads again.
+ *   P5  Epochs never wrap, but their words in the block do: after 12 days at 1,000 changes a second.
+ *       Readers only copy words. This file alone turns them into epochs.
+ *
+ * The block is an Int32Array over CONTROL_BLOCK_SIZE + WORKERS_MAX × READER_SIZE octets.
+ */
+import { assert } from "../../base/common/assert.ts";
+import type { Epoch, Ref } from "../../base/common/units.ts";
+import * as at from "../../base/layout/gen/control.ts";
+import { EPOCH_MAX, WORKERS_MAX } from "../../base/layout/limits.ts";
+
+/** Octets of the control block with the words of all readers. */
+export const CONTROL_MEMORY_SIZE = at.CONTROL_BLOCK_SIZE + WORKERS_MAX * at.READER_SIZE;
+
+const EPOCH = at.CONTROL_BLOCK_EPOCH >> 2;
+const ERA = at.CONTROL_BLOCK_ERA >> 2;
+const ROOT = at.CONTROL_BLOCK_ROOT >> 2;
+const READERS = at.CONTROL_BLOCK_SIZE >> 2;
+const READER = at.READER_SIZE >> 2;
+const OBSERVED = READERS + (at.READER_OBSERVED >> 2);
+
+/** Stands for the epoch of a reader that holds nothing back. */
+export const OFFLINE = Number.POSITIVE_INFINITY as Epoch;
+
+const WORD_MASK = 2 ** 30 - 1;
+/** An eighth of a lap of the word, so an era that is read a moment too early or too late does as well. */
+const ERA_EPOCHS = 2 ** 27;
+/** The first wrap comes at once, so that every test and drill passes one. */
+const FIRST_WRAP = 4;
+
+export const encodeEpoch = (epoch: number): number => (epoch - FIRST_WRAP) & WORD_MASK;
+
+/** The epoch with this word that is nearest to the start of the era. */
+function decodeEpoch(block: Int32Array, word: number): Epoch {
+  const start = block[ERA]! * ERA_EPOCHS;
+  const distance = ((word - encodeEpoch(start)) << 2) >> 2;
+  return (start + distance) as Epoch;
+}
+
+function storeEpoch(block: Int32Array, epoch: number): void {
+  block[ERA] = Math.floor(epoch / ERA_EPOCHS);
+  Atomics.store(block, EPOCH, encodeEpoch(epoch));
+}
+
+/** Puts the block into its first state: no root, every reader absent. Before any reader. */
+export function initControl(block: Int32Array, epoch = 0): void {
+  assert(block.length >= CONTROL_MEMORY_SIZE >> 2, "the control block has room for all readers");
+  block.fill(0);
+  storeEpoch(block, epoch);
+  for (let worker = 0; worker < WORKERS_MAX; worker += 1) goOffline(block, worker);
+}
+
+/** Makes `root` the root in force. Control thread only. Returns the epoch to retire the old parts at. */
+export function publishRoot(block: Int32Array, root: Ref): Epoch {
+  const epoch = currentEpoch(block) + 1;
+  Atomics.store(block, ROOT, root);
+  storeEpoch(block, epoch);
+  // Readers need not be told, but for one that speaks for others (src/runtime/dataplane/xdp/reader.ts).
+  Atomics.notify(block, EPOCH);
+  return epoch as Epoch;
+}
+
+/** Takes the root for one batch, and announces its epoch. Reader `worker` only, between batches. */
+export function observeRoot(block: Int32Array, worker: number): Ref {
+  const word = Atomics.load(block, EPOCH);
+  Atomics.store(block, OBSERVED + worker * READER, word);
+  return Atomics.load(block, ROOT) as Ref;
+}
+
+/**
+ * Says that the reader is in `epoch`, which it read before the root that it goes on with: for one
+ * that stays in an epoch while it looks at what was published since. Reader `worker` only.
+ */
+export function observeEpoch(block: Int32Array, worker: number, epoch: Epoch): void {
+  Atomics.store(block, OBSERVED + worker * READER, encodeEpoch(epoch));
+}
+
+/** Announces that the reader holds nothing: before it sleeps, or on its behalf when it has died (P4). */
+export function goOffline(block: Int32Array, worker: number): void {
+  Atomics.store(block, OBSERVED + worker * READER, EPOCH_MAX);
+}
+
+/** The oldest epoch that a reader may still be in; OFFLINE if all of them sleep. Control thread. */
+export function minObserved(block: Int32Array): Epoch {
+  let least = OFFLINE;
+  for (let worker = 0; worker < WORKERS_MAX; worker += 1) {
+    const observed = observedBy(block, worker);
+    if (observed < least) least = observed;
+  }
+  return least;
+}
+
+/** The epoch that one reader is in; OFFLINE while it is offline. */
+export function observedBy(block: Int32Array, worker: number): Epoch {
+  const word = Atomics.load(block, OBSERVED + worker * READER);
+  return word === EPOCH_MAX ? OFFLINE : decodeEpoch(block, word);
+}
+
+/** The last publication's epoch; 0 before the first. */
+export function currentEpoch(block: Int32Array): Epoch {
+  return decodeEpoch(block, Atomics.load(block, EPOCH));
+}
+
+/** The root in force; null (0) before the first publication. For the control thread and for people. */
+export function currentRoot(block: Int32Array): Ref {
+  return Atomics.load(block, ROOT) as Ref;
+}

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Estimates whether a change fits into the table, so that it can be refused before it is stored.
+ *
+ * A publication writes new segments beside those that they replace. So a change needs room for its copies for a moment,
+ * and for its growth for good. Growth may not take the reserve: in a table without any room, no zone could change a
+ * record or an endpoint any more.
+ */
+
+import { ZONE_OWNER_COUNT } from "../../base/layout/gen/table.ts";
+import { SHARD_OWNERS_MAX } from "../../base/layout/limits.ts";
+import { nameToText, parentName } from "../../dns/protocol/names.ts";
+import type { ZoneDiff } from "../../dns/zone/diff.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { Region } from "../../steering/geo/types.ts";
+import { arenaUse } from "./arena.ts";
+import { type BuiltMap, MAP_BUCKETS } from "./build/build-map.ts";
+import { equalDigests } from "./digest.ts";
+import { findZoneHeader, forEachChild, headerWord, sourceAt } from "./find-zone.ts";
+import { regionsOf } from "./map-regions.ts";
+import { segmentLength, type TableViews } from "./reader.ts";
+import type { MapEntry, TableImage } from "./table-image.ts";
+
+/** Octets. */
+export interface Room {
+  readonly total: number;
+  /** With the segments that are only waiting for their last reader. */
+  readonly free: number;
+}
+
+/** Octets. */
+export interface Need {
+  readonly growth: number;
+  /** What is written again, and freed after the publication. */
+  readonly copies: number;
+  /** The part of the reserve that must stay free. Default: all. */
+  readonly reserveShare?: number;
+}
+
+/** With the default size of the table, it holds two maps of the built-in database. */
+const RESERVE_RATIO = 1 / 32;
+
+/** A map without a database: the index of both families, and a little for its networks. */
+export const BARE_MAP_SIZE = 2 * 4 * MAP_BUCKETS + 16_384;
+
+export function measureRoom({ arena }: Pick<TableImage, "arena">): Room {
+  const { total, free, retired } = arenaUse(arena);
+  return { total, free: free + retired };
+}
+
+/** Why the change does not fit; null if it does. */
+export function describeShortage({ total, free }: Room, need: Need): string | null {
+  const { growth, copies, reserveShare = 1 } = need;
+  const reserve = growth > 0 ? total * RESERVE_RATIO * reserveShare : 0;
+  if (growth + Math.max(copies, reserve) <= free) return null;
+
+  const [needed, available] = copies > reserve ? [growth + copies, free] : [growth, free - reserve];
+  return `the change needs about ${sizeText(needed)} of the table, but only ${sizeText(available)} are free for it: remove something, or raise node.limits.tableMiB`;
+}
+
+function sizeText(octets: number): string {
+  const kib = Math.ceil(Math.max(0, octets) / 1024);
+  return kib < 1024 ? `${kib} KiB` : `${(kib / 1024).toFixed(1)} MiB`;
+}
+
+/** Measured: what the table has beside the name or the data. An owner takes less while its shard has few free slots. */
+const OVERHEAD = { owner: 28, rrset: 16, record: 12 };
+/** An RRSIG with ECDSA, without the name of the signer. */
+const SIGNATURE_SIZE = OVERHEAD.rrset + OVERHEAD.record + 18 + 64;
+/** An NSEC record with its entry in the chain, without its signature. */
+const DENIAL_SIZE = 80;
+/** The header and the only shard of a zone without records. */
+const EMPTY_ZONE_SIZE = 512;
+
+function estimateRecords(sets: readonly RRset[], apex: Uint8Array, isSigned: boolean): number {
+  const owners = new Set<string>();
+  let size = 0;
+  for (const { owner, rdatas } of sets) {
+    size += rdatas.reduce((sum, { length }) => sum + OVERHEAD.record + length, OVERHEAD.rrset);
+
+    // The names between an owner and the apex exist too.
+    for (let name = owner; name.length > apex.length; name = parentName(name)!) {
+      const text = nameToText(name);
+      if (owners.has(text)) break;
+      owners.add(text);
+      size += OVERHEAD.owner + name.length - apex.length;
+    }
+  }
+  return isSigned ? size + estimateSigned(size, sets.length, owners.size, apex) : size;
+}
+
+/** The signed version of a zone, which the table has beside the unsigned one. */
+function estimateSigned(size: number, rrsets: number, owners: number, apex: Uint8Array): number {
+  return size + (rrsets + owners) * (SIGNATURE_SIZE + apex.length) + owners * DENIAL_SIZE;
+}
+
+export function estimateNewZone(sets: readonly RRset[], apex: Uint8Array, isSigned: boolean): Need {
+  return { growth: EMPTY_ZONE_SIZE + estimateRecords(sets, apex, isSigned), copies: 0 };
+}
+
+/** For the first signing of the zone whose header is at `zone`. */
+export function estimateSigning(views: TableViews, zone: number, apex: Uint8Array): Need {
+  const owners = headerWord(views, zone, ZONE_OWNER_COUNT);
+  return { growth: estimateSigned(measureZone(views, zone), owners, owners, apex), copies: 0 };
+}
+
+/**
+ * For the changes of one transaction: each gets what the earlier ones have left. The result tells why a difference does
+ * not fit, or is null.
+ */
+export function createRoomTaker(
+  views: TableViews,
+  root: number,
+  apex: Uint8Array,
+  room: Room | undefined,
+): (diff: ZoneDiff, isKept: boolean) => string | null {
+  let taken = 0;
+  return (diff, isKept) => {
+    if (room === undefined) return null;
+
+    const need = estimateEdit(views, findZoneHeader(views, root, apex), apex, diff);
+    const shortage = describeShortage({ ...room, free: room.free - taken }, need);
+    if (shortage === null && isKept) taken += Math.max(0, need.growth);
+    return shortage;
+  };
+}
+
+function estimateEdit(
+  views: TableViews,
+  zone: number,
+  apex: Uint8Array,
+  { added, removed }: ZoneDiff,
+): Need {
+  const isSigned = sourceAt(views, zone) !== 0;
+  const growth = estimateRecords(added, apex, isSigned) - estimateRecords(removed, apex, isSigned);
+  // A change that adds nothing always passes, since it may be what makes room.
+  if (growth <= 0) return { growth, copies: 0 };
+
+  // Each changed owner has its shard written again. When the number of shards doubles, all of them are.
+  const owners = headerWord(views, zone, ZONE_OWNER_COUNT);
+  const shards = countShards(owners);
+  const isSplit = countShards(owners + added.length) > shards;
+  const share = isSplit ? 1 : Math.min(1, added.length / shards);
+  return { growth, copies: share * measureZone(views, zone) };
+}
+
+const countShards = (owners: number): number =>
+  2 ** Math.ceil(Math.log2(Math.max(1, owners / SHARD_OWNERS_MAX)));
+
+function measureZone(views: TableViews, zone: number): number {
+  let size = 0;
+  forEachChild(views, zone, (word) => {
+    size += segmentLength(views, views.u32[word]!);
+  });
+  return size;
+}
+
+/** A compiled map for which the table has no room. */
+export interface UnfitMap {
+  readonly id: string;
+  readonly reason: string;
+  /** The version that the table has, without its octets; null if there is none. */
+  readonly served: { readonly built: BuiltMap; readonly regions: readonly Region[] } | null;
+}
+
+/** Of the maps that the table lacks, the smallest get the room. Enough is left to serve the others bare. */
+export function listUnfitMaps(image: TableImage, maps: readonly BuiltMap[]): UnfitMap[] {
+  const placed = new Map(image.maps.map((map) => [map.id, map]));
+  const lacking = maps.filter(({ id, digest }) => {
+    const present = placed.get(id);
+    return present === undefined || !equalDigests(present.digest, 0, digest, 0);
+  });
+
+  const { total, free } = measureRoom(image);
+  let left = free - lacking.length * BARE_MAP_SIZE;
+  const unfit: UnfitMap[] = [];
+  for (const { id, octets } of lacking.toSorted((a, b) => a.octets.length - b.octets.length)) {
+    const growth = Math.max(0, octets.length - BARE_MAP_SIZE);
+    const reason = describeShortage({ total, free: left }, { growth, copies: 0 });
+    if (reason === null) left -= growth;
+    else unfit.push({ id, reason, served: readServedMap(image, placed.get(id)) });
+  }
+  return unfit;
+}
+
+function readServedMap({ views }: TableImage, entry: MapEntry | undefined): UnfitMap["served"] {
+  const regions = entry && regionsOf(views, entry.ref);
+  if (!regions) return null;
+
+  const { id, digest, regionCount } = entry;
+  return { built: { id, digest, regionCount, octets: new Uint8Array(0) }, regions };
+}

@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * RRset templates: wire form that a kernel copies into an answer, complete except for some
+ * pointers.
+ *
+ *   RRset │ RR RR … │ pad 2 │ fix-ups: u16 offsets, counted from the first RR │ pad 4
+ *   RR = C0 0C │ type │ class IN │ TTL │ RDLENGTH │ RDATA
+ *
+ * Why names in RDATA are shortened: most names in a zone end in the apex or the owner, which have
+ * known positions in the question of an answer. Others end like an earlier name. A pointer to these
+ * places costs the kernel one store. Searching for them in each answer would need a table.
+ *
+ * Invariants
+ *   T4a  Only names that may be compressed are shortened (RFC 3597 §4).
+ *   T4b The TTL is the lowest of the RRset; one above 2^31 − 1 counts as 0 (RFC 2181 §5.2, §8).
+ *   T4c  A fix-up is the position of two octets, the last two of a shortened name: C0 00 for the
+ *        apex, C0 01 for the owner, else C000 plus the distance from the first RR to the rest of
+ *        the name. The owner of a wildcard is never used, because the answer has another name
+ *        there.
+ */
+
+import { RRSET_FLAG_ADDITIONAL, RRSET_FLAG_HINTS } from "../../base/layout/gen/enums.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import {
+  NAME_SIZE_MAX,
+  PLACE_APEX,
+  PLACE_OWNER,
+  RRSET_SIZE_MAX,
+  rrsetSizeMax,
+} from "../../base/layout/limits.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { equalSpan, nameSize } from "../../dns/protocol/names.ts";
+import { rdataNames, rdataTarget } from "../../dns/protocol/rdata.ts";
+import { hasAutoHint } from "../../dns/protocol/svcb.ts";
+import {
+  recordOwnerAt,
+  recordOwnerSize,
+  recordRdata,
+  recordRdataAt,
+  recordRdataSize,
+  recordTtl,
+  recordType,
+} from "../../dns/zone/records.ts";
+import type { ZoneValue } from "../../dns/zone/value.ts";
+import { createNameEnds, placeOfEnd, rememberEnd } from "./build/name-ends.ts";
+import { align, put16, putOctets, reserve, skip, type Writer } from "./build/writer.ts";
+
+/** Octets of an RR in a template in front of its RDATA: pointer, type, class, TTL, RDLENGTH. */
+export const RR_FIXED_SIZE = 12;
+
+/** What the templates of one type have in common. */
+interface TypeTraits {
+  /** Offset of the followed name in every RDATA; 0 where none is followed. */
+  readonly targetAt: number;
+  /** rrsetFlags of a static RRset. */
+  readonly flags: number;
+  /** Some names may be cut (T4a). */
+  readonly cuts: boolean;
+  /** Every RDATA ends in its only name, which begins here; −1 for other forms. */
+  readonly lastNameAt: number;
+}
+
+/** A zone whose RRsets are written, and what was learned of its types on the way. */
+export interface RRsetSource {
+  readonly zone: ZoneValue;
+  readonly traits: Map<number, TypeTraits>;
+  /** The type asked for last, and its traits. */
+  lastType: number;
+  last: TypeTraits | null;
+}
+
+export function createSource(zone: ZoneValue): RRsetSource {
+  return { zone, traits: new Map(), lastType: -1, last: null };
+}
+
+/** The rrsetFlags of the static RRset whose first record is `record`. */
+export function rrsetFlagsOf(source: RRsetSource, record: number): number {
+  return traitsOf(source, record).flags;
+}
+
+/** RRSET_FLAG_HINTS if one of the records [from, to), all of one RRset, has a hint to fill in; else 0. */
+export function hintsFlagOf({ zone }: RRsetSource, from: number, to: number): number {
+  const type = recordType(zone, from);
+  if (type !== Type.SVCB && type !== Type.HTTPS) return 0;
+  for (let record = from; record < to; record += 1) {
+    if (hasAutoHint(recordRdata(zone, record))) return RRSET_FLAG_HINTS;
+  }
+  return 0;
+}
+
+/**
+ * Asks the table of RR types once per type and not once per record. What the first RDATA shows
+ * holds for all: in front of a followed name, and of the last name in the types of RFC 1035, there
+ * are only numbers of fixed size.
+ */
+function traitsOf(source: RRsetSource, record: number): TypeTraits {
+  const { zone, traits } = source;
+  const type = recordType(zone, record);
+  if (type === source.lastType) return source.last!;
+  const known = traits.get(type);
+  source.lastType = type;
+  source.last = known ?? null;
+  if (known !== undefined) return known;
+  const rdata = recordRdata(zone, record);
+  const names = rdataNames(type, rdata);
+  const [first] = names;
+  const target = rdataTarget(type, rdata);
+  const ends = names.length === 1 && first!.at + first!.size === rdata.length;
+  const found = {
+    targetAt: target?.at ?? 0,
+    flags: target === null ? 0 : RRSET_FLAG_ADDITIONAL,
+    cuts: names.some((name) => name.compressible),
+    lastNameAt: ends ? first!.at : -1,
+  };
+  traits.set(type, found);
+  source.last = found;
+  return found;
+}
+
+const fixups = new Uint16Array(RRSET_SIZE_MAX);
+const ends = createNameEnds();
+
+/**
+ * Appends the RRset of records `order[from, to)`, which are of one type and sorted. `ttlCap` lowers
+ * the TTL further (the negative SOA, RFC 2308 §3). Gives the offset of the RRset, or −1 if it is
+ * larger than rrsetSizeMax of its owner.
+ */
+export function putRRset(
+  w: Writer,
+  source: RRsetSource,
+  order: Uint32Array,
+  from: number,
+  to: number,
+  ttlCap = 0x7fffffff,
+): number {
+  let ttl = ttlCap;
+  for (let i = from; i < to; i += 1) ttl = Math.min(ttl, recordTtl(source.zone, order[i]!));
+  return putTemplate(w, source, order, from, to, ttl);
+}
+
+/**
+ * The same with the RRSIGs `order[signed, signedTo)` that cover it right behind (layout/table.ts
+ * T5); they have its TTL, whatever the text says (RFC 4034 §3). Without any it is putRRset.
+ */
+export function putSigned(
+  w: Writer,
+  source: RRsetSource,
+  order: Uint32Array,
+  [from, to]: readonly [number, number],
+  [signed, signedTo]: readonly [number, number],
+  ttlCap = 0x7fffffff,
+): number {
+  const here = putRRset(w, source, order, from, to, ttlCap);
+  if (here < 0 || signed === signedTo) return here;
+  const ttl = w.view.getUint32(here + layout.RRSET_SIZE + 6);
+  return putTemplate(w, source, order, signed, signedTo, ttl) < 0 ? -1 : here;
+}
+
+/** Appends an RRset whose names are not shortened, so that it suits any owner. Gives its offset. */
+export function putWholeRRset(
+  w: Writer,
+  type: number,
+  ttl: number,
+  rdatas: readonly Uint8Array[],
+): number {
+  const here = skip(w, layout.RRSET_SIZE);
+  for (const rdata of rdatas) {
+    const rr = skip(w, RR_FIXED_SIZE);
+    putFixed(w, rr, type, ttl);
+    w.view.setUint16(rr + RR_FIXED_SIZE - 2, rdata.length);
+    putOctets(w, rdata);
+  }
+  put16(w, here + layout.RRSET_COUNT, rdatas.length);
+  put16(w, here + layout.RRSET_LENGTH, w.at - here - layout.RRSET_SIZE);
+  align(w, 4);
+  return here;
+}
+
+function putTemplate(
+  w: Writer,
+  source: RRsetSource,
+  order: Uint32Array,
+  from: number,
+  to: number,
+  ttl: number,
+): number {
+  const { zone } = source;
+  const here = skip(w, layout.RRSET_SIZE);
+  const first = w.at;
+  const type = recordType(zone, order[from]!);
+  const traits = traitsOf(source, order[from]!);
+  let fixupCount = 0;
+  ends.count = 0;
+  for (let i = from; i < to; i += 1) {
+    const record = order[i]!;
+    const size = recordRdataSize(zone, record);
+    if (w.at - first > RRSET_SIZE_MAX) return -1;
+    reserve(w, RR_FIXED_SIZE + size);
+    const rr = w.at;
+    w.at += RR_FIXED_SIZE;
+    putFixed(w, rr, type, ttl);
+    if (traits.cuts) fixupCount = putCutRdata(w, zone, traits, record, first, fixupCount);
+    else copyOctets(w, zone.octets, recordRdataAt(zone, record), size);
+    const rdlength = w.at - rr - RR_FIXED_SIZE;
+    w.octets[rr + 10] = rdlength >> 8;
+    w.octets[rr + 11] = rdlength & 0xff;
+  }
+  const length = w.at - first;
+  // The owner is measured only where it can matter.
+  if (length > rrsetSizeMax(NAME_SIZE_MAX) && length > sizeMaxOf(zone, order[from]!)) return -1;
+  put16(w, here + layout.RRSET_COUNT, to - from);
+  put16(w, here + layout.RRSET_LENGTH, length);
+  put16(w, here + layout.RRSET_FIXUP_COUNT, fixupCount);
+  put16(w, here + layout.RRSET_TARGET_AT, traits.targetAt);
+  align(w, 2);
+  const list = skip(w, fixupCount * 2);
+  for (let i = 0; i < fixupCount; i += 1) put16(w, list + i * 2, fixups[i]!);
+  align(w, 4);
+  return here;
+}
+
+function sizeMaxOf(zone: ZoneValue, record: number): number {
+  return rrsetSizeMax(nameSize(zone.octets, recordOwnerAt(zone, record), zone.octets.length));
+}
+
+function putFixed(w: Writer, rr: number, type: number, ttl: number): void {
+  const { octets } = w;
+  octets[rr] = 0xc0;
+  octets[rr + 1] = 0x0c;
+  octets[rr + 2] = type >> 8;
+  octets[rr + 3] = type & 0xff;
+  octets[rr + 4] = 0;
+  octets[rr + 5] = 1;
+  octets[rr + 6] = ttl >>> 24;
+  octets[rr + 7] = (ttl >>> 16) & 0xff;
+  octets[rr + 8] = (ttl >>> 8) & 0xff;
+  octets[rr + 9] = ttl & 0xff;
+  octets[rr + 10] = 0;
+  octets[rr + 11] = 0;
+}
+
+/** Copies short RDATA by hand: a call of `set` costs more than four octets do. Room is reserved. */
+function copyOctets(w: Writer, octets: Uint8Array, at: number, size: number): void {
+  const to = w.at;
+  if (size > 48) w.octets.set(octets.subarray(at, at + size), to);
+  else for (let i = 0; i < size; i += 1) w.octets[to + i] = octets[at + i]!;
+  w.at = to + size;
+}
+
+/** Writes RDATA with its names cut (T4c); gives the new number of fix-ups. Room is reserved. */
+function putCutRdata(
+  w: Writer,
+  zone: ZoneValue,
+  traits: TypeTraits,
+  record: number,
+  first: number,
+  fixupCount: number,
+): number {
+  const { octets } = zone;
+  const at = recordRdataAt(zone, record);
+  const end = at + recordRdataSize(zone, record);
+  let from = at;
+  let count = fixupCount;
+  const cutName = (nameAt: number, nameEnd: number): void => {
+    let tailAt = nameAt;
+    let place = -1;
+    while (octets[tailAt] !== 0) {
+      place = ownPlace(zone, record, tailAt, nameEnd);
+      if (place >= 0) break;
+      tailAt += 1 + octets[tailAt]!;
+    }
+    const tail = place < 0 ? 0 : nameEnd - tailAt;
+    let cut = nameAt;
+    while (cut < tailAt) {
+      const before = placeOfEnd(ends, octets, cut, nameEnd - cut, tail);
+      if (before >= 0) {
+        place = before;
+        break;
+      }
+      rememberEnd(ends, cut, nameEnd - cut, tail, w.at - first + cut - from);
+      cut += 1 + octets[cut]!;
+    }
+    if (place < 0) return;
+    copyOctets(w, octets, from, cut - from);
+    fixups[count] = w.at - first;
+    count += 1;
+    w.octets[w.at] = 0xc0 | (place >> 8);
+    w.octets[w.at + 1] = place;
+    w.at += 2;
+    from = nameEnd;
+  };
+  // NS, CNAME, PTR and MX end in their only name: no list of names for the millions of them.
+  if (traits.lastNameAt >= 0) cutName(at + traits.lastNameAt, end);
+  else {
+    for (const name of rdataNames(recordType(zone, record), octets.subarray(at, end))) {
+      if (name.compressible) cutName(at + name.at, at + name.at + name.size);
+    }
+  }
+  copyOctets(w, octets, from, end - from);
+  return count;
+}
+
+/** PLACE_APEX or PLACE_OWNER if octets[at, end) is that name, else −1. */
+function ownPlace(zone: ZoneValue, record: number, at: number, end: number): number {
+  const { octets, apex } = zone;
+  const size = end - at;
+  if (size === apex.length && equalSpan(octets, at, apex, 0, size)) return PLACE_APEX;
+  const owner = recordOwnerAt(zone, record);
+  if (size === recordOwnerSize(zone, record) && equalSpan(octets, at, octets, owner, size)) {
+    const isWildcard = octets[owner] === 1 && octets[owner + 1] === 0x2a;
+    if (!isWildcard) return PLACE_OWNER;
+  }
+  return -1;
+}

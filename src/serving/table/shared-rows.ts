@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Plan rows that the policies of a large configuration share. A million policies × regions have only some
+ * thousand different plans. So a policy has an index, with the number of a row for each region.
+ *
+ *   indices of all policies │ header row │ rows in use │ spare rows
+ *
+ * Invariants
+ *   append-only  A shared row never changes. A new plan takes a spare row, and then indices point to it.
+ *       When half of the spare rows are taken, the publisher replaces the whole run.
+ *   copied-upwards  The writer stores the row, then the header, then the index. A save copies them in the
+ *       opposite order, so it has every row that its indices name.
+ */
+import { ALL_DOWN_SERVFAIL, PLAN_STATE_ALL_DOWN } from "../../base/layout/gen/enums.ts";
+import { PLAN_INDEX_BASE } from "../../base/layout/limits.ts";
+import { type EncodedPlan, encodePlan, PLAN_ROW_WORDS, type RowRun, storePlan } from "./plans.ts";
+
+export interface SharedRows extends RowRun {
+  /** The header row. */
+  readonly header: number;
+}
+
+/** Words of the header. Each holds the number of a row. */
+const NEXT = 0;
+const RENEW_AT = 1;
+const END = 2;
+
+/** Enough for every plan to change several times, also while the control thread is busy. */
+const SPARE_FACTOR = 3;
+const SPARE_MIN = 16_384;
+const SPARE_MAX = 262_144;
+
+/** A new run for `cells` policies × regions with so many different `plans`; null without room. */
+export function createSharedRows(
+  words: Int32Array,
+  cells: number,
+  plans: number,
+  takeRows: (count: number, filled: number) => number | null,
+): SharedRows | null {
+  const indexRows = Math.ceil(cells / PLAN_ROW_WORDS);
+  const spare = Math.min(SPARE_MIN + SPARE_FACTOR * plans, SPARE_MAX);
+  const count = indexRows + plans + spare;
+  const row = takeRows(count, indexRows);
+  if (row === null) return null;
+
+  const run = { row, count, header: row + indexRows };
+  const base = run.header * PLAN_ROW_WORDS;
+  words[base + NEXT] = run.header + 1;
+  words[base + RENEW_AT] = row + count - (spare >> 1);
+  words[base + END] = row + count;
+
+  // An index is valid from the start, even if its plan should find no row.
+  const rule = { picker: 0, answers: 1, allDown: ALL_DOWN_SERVFAIL };
+  const failure = encodePlan(rule, { ttlSecs: 0, state: PLAN_STATE_ALL_DOWN, entries: [] });
+  words.fill(appendRow(words, run, failure, 0)!, row * PLAN_ROW_WORDS, base);
+  return run;
+}
+
+/** The number of a new row with this plan; null if no spare one is left. */
+export function appendRow(
+  words: Int32Array,
+  { header }: SharedRows,
+  plan: EncodedPlan,
+  tally: number,
+): number | null {
+  const base = header * PLAN_ROW_WORDS;
+  const row = words[base + NEXT]!;
+  if (row >= words[base + END]!) return null;
+
+  // A saved table may have a part of a row here.
+  words.fill(0, row * PLAN_ROW_WORDS, (row + 1) * PLAN_ROW_WORDS);
+  storePlan(words, row, plan, tally);
+  Atomics.store(words, base + NEXT, row + 1);
+  // The load keeps the caller's plain stores to indices behind the stores above.
+  return Atomics.load(words, base + NEXT) - 1;
+}
+
+export function needsRenewal(words: Int32Array, { header }: SharedRows): boolean {
+  const base = header * PLAN_ROW_WORDS;
+  return Atomics.load(words, base + NEXT) >= words[base + RENEW_AT]!;
+}
+
+export function findRowsInUse(words: Int32Array, { header }: SharedRows): RowRun {
+  return { row: header + 1, count: words[header * PLAN_ROW_WORDS + NEXT]! - header - 1 };
+}
+
+/** `first`: what the directory has for a policy. */
+export function isIndex(first: number): boolean {
+  return first >= PLAN_INDEX_BASE;
+}
+
+export function findRow(words: Int32Array, first: number, region: number): number {
+  return first < PLAN_INDEX_BASE ? first + region : words[first - PLAN_INDEX_BASE + region]!;
+}
+
+/** The row behind the rows or the index of a policy. */
+export function findEnd({ row, count }: RowRun): number {
+  return isIndex(row) ? Math.ceil((row - PLAN_INDEX_BASE + count) / PLAN_ROW_WORDS) : row + count;
+}
+
+/** The run that the indices among these policies belong to; null if there are none. */
+export function findSharedRows(words: Int32Array, policies: readonly RowRun[]): SharedRows | null {
+  const indices = policies.filter(({ row }) => isIndex(row)).sort((a, b) => a.row - b.row);
+  if (indices.length === 0) return null;
+
+  const row = Math.floor((indices[0]!.row - PLAN_INDEX_BASE) / PLAN_ROW_WORDS);
+  const header = findEnd(indices.at(-1)!);
+  return { row, count: words[header * PLAN_ROW_WORDS + END]! - row, header };
+}

@@ -1,0 +1,378 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The control side's index of the current table: its segments, their positions and their digests.
+ *
+ * It keeps nothing for a single zone: that is read from the table when it is needed. With a million
+ * zones, an object for each would be larger than the table, and could differ from it.
+ *
+ * Invariants
+ *   P1  The index is a function of the memory and the root: restoreImage gives the same index as
+ *       the changes that led there. So a loaded table can be patched like one that was built.
+ *   P2  Every segment is reached by one path only, so a replaced segment can be retired at once.
+ */
+import { nameHash } from "../../base/common/hash.ts";
+import type { Ref } from "../../base/common/units.ts";
+import {
+  ZONE_FLAG_HINTS,
+  ZONE_FLAG_NSEC,
+  ZONE_FLAG_NSEC3,
+  ZONE_FLAG_SIGNED,
+} from "../../base/layout/gen/enums.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import { type Arena, createArena, type Extent } from "./arena.ts";
+import type { Nsec3Form, PlacedSegment } from "./build/build-directory.ts";
+import { DIGEST_SIZE, digestText } from "./digest.ts";
+import {
+  apexAt,
+  findZoneHeader,
+  forEachChild,
+  forEachSlot,
+  headersIn,
+  headerWord,
+  SIGNING_AT,
+  sourceAt,
+} from "./find-zone.ts";
+import { groupRuns, type RowRun } from "./plans.ts";
+import { readText, segmentDigestAt, segmentLength, type TableViews, viewsOf } from "./reader.ts";
+import { findRowsInUse, findSharedRows, isIndex } from "./shared-rows.ts";
+import { decodeFacts, type SignedFacts } from "./signed-facts.ts";
+
+/** A zone as it was found in the table. */
+export interface ZoneEntry {
+  readonly apex: Uint8Array;
+  /** Ids of its policies in its own order. */
+  readonly policies: readonly string[];
+  readonly header: PlacedSegment;
+}
+
+export interface MapEntry extends PlacedSegment {
+  readonly id: string;
+  readonly regionCount: number;
+}
+
+export interface SteeringEntry extends PlacedSegment {
+  /** Policy id → index into Steering.policies. */
+  readonly policyIndex: ReadonlyMap<string, number>;
+  readonly policyIds: readonly string[];
+  /** Plan rows of each policy, by index. */
+  readonly policyRows: readonly number[];
+}
+
+/** Changed by applyChange (patch.ts) alone. */
+export interface TableImage {
+  readonly arena: Arena;
+  readonly views: TableViews;
+  zoneCount: number;
+  index: readonly PlacedSegment[];
+  /** Zones by the number of labels of their apex. */
+  depths: Uint32Array;
+  maps: readonly MapEntry[];
+  steering: SteeringEntry | null;
+  /** First plan row of each policy. */
+  planRows: readonly number[];
+  revision: number;
+  /** Null before the first change. */
+  directory: PlacedSegment | null;
+}
+
+/** Label counts of names: 0..127. */
+export const DEPTHS = 128;
+
+/** The picture of a table that holds nothing yet. */
+export function createImage(arena: Arena): TableImage {
+  return {
+    arena,
+    views: viewsOf(arena.memory),
+    zoneCount: 0,
+    index: [],
+    depths: new Uint32Array(DEPTHS),
+    maps: [],
+    steering: null,
+    planRows: [],
+    revision: 0,
+    directory: null,
+  };
+}
+
+/** An apex as a key of maps: its octets as characters. */
+export function apexKey(apex: Uint8Array): string {
+  let key = "";
+  for (const octet of apex) key += String.fromCharCode(octet);
+  return key;
+}
+
+/** A zone of the picture; null if it is not served. */
+export function findZone(image: TableImage, apex: Uint8Array): ZoneEntry | null {
+  const zone = headerOf(image, apex);
+  return zone === 0 ? null : zoneEntry(image, zone);
+}
+
+/** The ref of a zone's header; 0 if it is not served. */
+export function headerOf({ views, directory }: TableImage, apex: Uint8Array): number {
+  return findZoneHeader(views, directory?.ref ?? 0, apex);
+}
+
+/** The refs of the headers of all zones. */
+export function* allHeaders({ views, index }: TableImage): Generator<number> {
+  for (const { ref } of index) yield* headersIn(views, ref);
+}
+
+export function zoneEntry(image: TableImage, zone: number): ZoneEntry {
+  const { views } = image;
+  const apex = apexAt(views, zone).slice();
+  return { apex, policies: policiesAt(image, zone), header: placedAt(views, zone) };
+}
+
+/** Ids of the policies of the zone whose header is at `zone`. */
+export function policiesAt({ views, steering }: TableImage, zone: number): string[] {
+  const first = (zone + headerWord(views, zone, layout.ZONE_POLICIES)) >> 2;
+  const numbers = views.u32.subarray(
+    first,
+    first + headerWord(views, zone, layout.ZONE_POLICY_COUNT),
+  );
+  return Array.from(numbers, (number) => steering!.policyIds[number]!);
+}
+
+export function nameHashOf(apex: Uint8Array): number {
+  return nameHash(apex, 0, apex.length);
+}
+
+/** The place and digest of the segment at `ref`. */
+export function placedAt(views: TableViews, ref: number): PlacedSegment {
+  return {
+    ref: ref as Ref,
+    size: segmentLength(views, ref),
+    digest: segmentDigestAt(views, ref),
+  };
+}
+
+/** The fields of a zone header, read from the table. */
+export interface ZoneHeader {
+  readonly serial: number;
+  readonly ownerCount: number;
+  readonly shardBits: number;
+  /** Which counter its answers go to. */
+  readonly tally: number;
+  readonly shardRefs: Uint32Array;
+  /** DIGEST_SIZE octets per shard. */
+  readonly shardDigests: Uint8Array;
+  /** Empty if the zone has no data. */
+  readonly negativeSoa: Uint8Array;
+  readonly signed: boolean;
+  readonly hinted: boolean;
+  /** ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 or 0. */
+  readonly denialFlag: number;
+  readonly denialRefs: Uint32Array;
+  readonly denialDigests: Uint8Array;
+  readonly nsec3: Nsec3Form;
+  readonly policies: Uint32Array;
+  readonly apex: Uint8Array;
+  /** Only if Azimuth has signed it. */
+  readonly signing?: { readonly source: ZoneHeader; readonly facts: SignedFacts } | undefined;
+}
+
+/** The zone as its file, its primary and the store give it: what edits are made against. */
+export const sourceOf = (header: ZoneHeader): ZoneHeader => header.signing?.source ?? header;
+
+/** Null unless Azimuth has signed the zone whose header is at `zone`. */
+export function factsAt(views: TableViews, zone: number): SignedFacts | null {
+  if (sourceAt(views, zone) === 0) return null;
+  const at = zone + SIGNING_AT + layout.SIGNING_SIZE;
+  const size = views.u32[(zone + SIGNING_AT + layout.SIGNING_FACTS_SIZE) >> 2]!;
+  return decodeFacts(views.u8.subarray(at, at + size));
+}
+
+export function readZoneHeader(views: TableViews, ref: number): ZoneHeader {
+  const head = ref + layout.SEGMENT_SIZE;
+  const word = (field: number): number => views.u32[(head + field) >> 2]!;
+  const list = (at: number, count: number): Uint32Array =>
+    at === 0 ? new Uint32Array(0) : views.u32.slice((ref + at) >> 2, ((ref + at) >> 2) + count);
+  const shardBits = views.u16[(head + layout.ZONE_SHARD_BITS) >> 1]!;
+  const shardRefs = list(word(layout.ZONE_SHARDS), 2 ** shardBits);
+  const denialRefs = list(word(layout.ZONE_DENIALS), word(layout.ZONE_DENIAL_COUNT));
+  const flags = views.u16[(head + layout.ZONE_FLAGS) >> 1]!;
+  const saltAt = ref + word(layout.ZONE_NSEC3_SALT);
+  const apexAt = ref + word(layout.ZONE_APEX);
+  const soaAt = word(layout.ZONE_NEGATIVE_SOA);
+  const facts = factsAt(views, ref);
+  return {
+    ...(facts && { signing: { source: readZoneHeader(views, sourceAt(views, ref)), facts } }),
+    serial: word(layout.ZONE_SERIAL),
+    ownerCount: word(layout.ZONE_OWNER_COUNT),
+    shardBits,
+    tally: views.u16[(head + layout.ZONE_TALLY) >> 1]!,
+    shardRefs,
+    shardDigests: childDigests(views, ref, "shards", shardRefs),
+    signed: (flags & ZONE_FLAG_SIGNED) !== 0,
+    hinted: (flags & ZONE_FLAG_HINTS) !== 0,
+    denialFlag: flags & (ZONE_FLAG_NSEC | ZONE_FLAG_NSEC3),
+    denialRefs,
+    denialDigests: childDigests(views, ref, "denials", denialRefs),
+    nsec3: {
+      iterations: views.u16[(head + layout.ZONE_NSEC3_ITERATIONS) >> 1]!,
+      salt: views.u8.slice(saltAt, saltAt + views.u16[(head + layout.ZONE_NSEC3_SALT_SIZE) >> 1]!),
+    },
+    // The SOA is the last part of the segment.
+    negativeSoa:
+      soaAt === 0
+        ? new Uint8Array(0)
+        : views.u8.slice(ref + soaAt, ref + segmentLength(views, ref)),
+    policies: list(word(layout.ZONE_POLICIES), word(layout.ZONE_POLICY_COUNT)),
+    apex: views.u8.slice(apexAt, apexAt + views.u8[head + layout.ZONE_APEX_SIZE]!),
+  };
+}
+
+/** The refs of a zone's segments below its header. */
+export function segmentRefs(header: Pick<ZoneHeader, "shardRefs" | "denialRefs">): number[] {
+  return [...header.shardRefs, ...header.denialRefs];
+}
+
+/** By the digest of their header, which covers them. */
+const recentDigests = new Map<string, Uint8Array>();
+const RECENT_LISTS_MAX = 8;
+const RECENT_REFS_MIN = 512;
+
+/** Each is a read of main memory. A large zone has thousands, and an edit asks for them several times. */
+function childDigests(
+  views: TableViews,
+  zone: number,
+  list: string,
+  refs: Uint32Array,
+): Uint8Array {
+  if (refs.length < RECENT_REFS_MIN) return digestsAt(views, refs);
+  const key = `${list} ${digestText(segmentDigestAt(views, zone))}`;
+  const digests = recentDigests.get(key) ?? digestsAt(views, refs);
+  recentDigests.set(key, digests);
+  if (recentDigests.size > RECENT_LISTS_MAX)
+    recentDigests.delete(recentDigests.keys().next().value!);
+  return digests.slice();
+}
+
+function digestsAt(views: TableViews, refs: Uint32Array): Uint8Array {
+  const words = new Uint32Array((refs.length * DIGEST_SIZE) / 4);
+  for (let i = 0; i < refs.length; i += 1) {
+    const from = (refs[i]! + layout.SEGMENT_DIGEST) >> 2;
+    for (let k = 0; k < DIGEST_SIZE / 4; k += 1) {
+      words[i * (DIGEST_SIZE / 4) + k] = views.u32[from + k]!;
+    }
+  }
+  return new Uint8Array(words.buffer);
+}
+
+/** The record of a table that open.ts has verified; `root` is its Directory. */
+export function restoreImage(
+  memory: Uint8Array,
+  root: Ref,
+  options: { poison?: boolean } = {},
+): TableImage {
+  const views = viewsOf(memory);
+  const directory = placedAt(views, root);
+  const head = root + layout.SEGMENT_SIZE;
+  const word = (field: number): number => views.u32[(head + field) >> 2]!;
+  const list = (field: number, count: number): number[] =>
+    Array.from({ length: count }, (_, i) => views.u32[((root + word(field)) >> 2) + i]!);
+  const steeringRef = word(layout.DIRECTORY_STEERING);
+  const steering = steeringRef === 0 ? null : steeringAt(views, steeringRef);
+  const depths = new Uint32Array(DEPTHS);
+  const index = list(layout.DIRECTORY_INDEX_SHARDS, 2 ** word(layout.DIRECTORY_INDEX_BITS)).map(
+    (ref) => placedAt(views, ref),
+  );
+  const countDepth = (zone: number): void => {
+    depths[views.u8[zone + layout.SEGMENT_SIZE + layout.ZONE_APEX_LABELS]!]! += 1;
+  };
+  for (const { ref } of index) forEachSlot(views, ref, countDepth);
+  const image: TableImage = {
+    ...createImage(createArena(new Uint8Array(0))),
+    views,
+    zoneCount: word(layout.DIRECTORY_ZONE_COUNT),
+    index,
+    depths,
+    maps: list(layout.DIRECTORY_MAPS, word(layout.DIRECTORY_MAP_COUNT)).map((ref) =>
+      mapAt(views, ref),
+    ),
+    steering,
+    planRows: list(layout.DIRECTORY_PLAN_ROWS, word(layout.DIRECTORY_POLICY_COUNT)),
+    revision: word(layout.DIRECTORY_REVISION_LOW) + word(layout.DIRECTORY_REVISION_HIGH) * 2 ** 32,
+    directory,
+  };
+  return { ...image, arena: createArena(memory, { ...options, live: liveExtents(image) }) };
+}
+
+/** The places of all segments that the root reaches, in ascending order. */
+export function* liveExtents(image: TableImage): Generator<Extent> {
+  const { views } = image;
+  const refs: number[] = ownExtents(image).map(({ ref }) => ref);
+  for (const { ref } of image.index) forEachSegment(views, ref, (one) => refs.push(one));
+  for (const ref of new Uint32Array(refs).sort()) {
+    yield { ref: ref as Ref, size: segmentLength(views, ref) };
+  }
+}
+
+/** By shard of the index: where the last of its segments ends. A change makes a new shard. */
+const shardEnds = new WeakMap<PlacedSegment, number>();
+
+/** Where the last of `liveExtents` ends. Only zones of shards that are new since the last call are read. */
+export function liveEnd(image: TableImage): number {
+  const { views } = image;
+  const endOf = (shard: PlacedSegment): number => {
+    let last = 0;
+    forEachSegment(views, shard.ref, (ref) => {
+      last = Math.max(last, ref);
+    });
+    const end = last + segmentLength(views, last);
+    shardEnds.set(shard, end);
+    return end;
+  };
+  const ends = ownExtents(image).map(({ ref, size }) => ref + size);
+  const own = Math.max(0, ...ends);
+  return image.index.reduce((most, one) => Math.max(most, shardEnds.get(one) ?? endOf(one)), own);
+}
+
+function ownExtents({ maps, directory, steering }: TableImage): Extent[] {
+  return [...maps, directory, steering].filter((one) => one !== null);
+}
+
+/** Calls `visit` with the index shard at `shard`, and with all that it reaches. */
+function forEachSegment(views: TableViews, shard: number, visit: (ref: number) => void): void {
+  const visitChild = (word: number): void => visit(views.u32[word]!);
+  visit(shard);
+  forEachSlot(views, shard, (zone) => {
+    visit(zone);
+    forEachChild(views, zone, visitChild);
+  });
+}
+
+/** The rows that the directory names, and the groups that these name: what plan memory must keep. */
+export function liveRows(image: TableImage, plans: Int32Array): RowRun[] {
+  const counts = image.steering?.policyRows ?? [];
+  const runs = image.planRows
+    .map((row, i) => ({ row, count: counts[i] ?? 0 }))
+    .filter((run) => run.count > 0);
+  const own = runs.filter(({ row }) => !isIndex(row));
+  const shared = findSharedRows(plans, runs);
+  if (shared === null) return [...own, ...groupRuns(plans, own)];
+  return [...own, shared, ...groupRuns(plans, [...own, findRowsInUse(plans, shared)])];
+}
+
+function mapAt(views: TableViews, ref: number): MapEntry {
+  const head = ref + layout.SEGMENT_SIZE;
+  return {
+    ...placedAt(views, ref),
+    id: readText(views, ref + views.u32[(head + layout.MAP_NAME) >> 2]!),
+    regionCount: views.u32[(head + layout.MAP_REGION_COUNT) >> 2]!,
+  };
+}
+
+function steeringAt(views: TableViews, ref: number): SteeringEntry {
+  const head = ref + layout.SEGMENT_SIZE;
+  const count = views.u32[(head + layout.STEERING_POLICY_COUNT) >> 2]!;
+  const policies = ref + views.u32[(head + layout.STEERING_POLICIES) >> 2]!;
+  const policyIndex = new Map<string, number>();
+  const policyRows: number[] = [];
+  for (let i = 0; i < count; i += 1) {
+    const at = policies + i * layout.POLICY_SIZE;
+    policyIndex.set(readText(views, ref + views.u32[(at + layout.POLICY_NAME) >> 2]!), i);
+    policyRows.push(views.u32[(at + layout.POLICY_REGION_COUNT) >> 2]!);
+  }
+  return { ...placedAt(views, ref), policyIndex, policyIds: [...policyIndex.keys()], policyRows };
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A signed zone as one server passes it to another: an outline, and pieces that it names by their digests.
+ * The pieces are the shards and denial segments of the zone and of its source, as the table has them.
+ */
+import { nameHash } from "../../base/common/hash.ts";
+import { SEGMENT_KIND_DENIAL, SEGMENT_KIND_ZONE_SHARD } from "../../base/layout/gen/enums.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import type { BuiltZone } from "./build/build-zone.ts";
+import { DIGEST_SIZE, type Digest, equalDigests, leafDigest } from "./digest.ts";
+import { checkShard } from "./open/open-zone.ts";
+import { viewsOf } from "./reader.ts";
+import { decodeFacts, encodeFacts } from "./signed-facts.ts";
+import { segmentRefs, sourceOf, type ZoneHeader } from "./table-image.ts";
+
+/**
+ * Unlike the fingerprint of the table, it changes only if an earlier version would misread a piece. Later
+ * versions must go on reading all earlier formats (docs/internals/decisions/0034-zones-without-keys.md).
+ */
+export const PIECES_FORMAT = 1;
+
+type Parts = Omit<ZoneHeader, "tally" | "shardRefs" | "denialRefs" | "policies" | "signing">;
+
+export interface Outline {
+  readonly zone: Parts;
+  readonly source: Parts;
+  /** Ids of its policies, in its own order. */
+  readonly policies: readonly string[];
+  /** As in the header. */
+  readonly facts: Uint8Array;
+}
+
+export interface Piece {
+  readonly digest: Uint8Array;
+  /** Its number; -1 for a denial segment. */
+  readonly shard: number;
+}
+
+/** By `pieceKey`. */
+export type Pieces = ReadonlyMap<string, Uint8Array>;
+
+const NO_OCTETS = new Uint8Array(0);
+
+export function pieceKey(digests: Uint8Array, at = 0): string {
+  return Reflect.apply(String.fromCharCode, null, digests.subarray(at, at + DIGEST_SIZE));
+}
+
+/** Null unless Azimuth has signed the zone. */
+export function outlineOf(header: ZoneHeader, policies: readonly string[]): Outline | null {
+  if (header.signing === undefined) return null;
+  const { source, facts } = header.signing;
+  return { zone: partsOf(header), source: partsOf(source), policies, facts: encodeFacts(facts) };
+}
+
+function partsOf(header: ZoneHeader): Parts {
+  const { tally, shardRefs, denialRefs, policies, signing, ...parts } = header;
+  return parts;
+}
+
+export function pieceRefs(header: ZoneHeader): number[] {
+  return header.signing ? [...segmentRefs(header), ...segmentRefs(header.signing.source)] : [];
+}
+
+/** The pieces that a publication would not find in the zone `inForce` (patch.ts), by key. */
+export function lackingPieces(outline: Outline, inForce: ZoneHeader | null): Map<string, Piece> {
+  const lacking = new Map<string, Piece>();
+  const add = (digests: Uint8Array, at: number, shard: number): void =>
+    void lacking.set(pieceKey(digests, at), { digest: digests.slice(at, at + DIGEST_SIZE), shard });
+  const compare = ({ shardBits, shardDigests, denialDigests }: Parts, old: Parts | null): void => {
+    const known = old?.shardBits === shardBits ? old.shardDigests : null;
+    for (let at = 0; at < shardDigests.length; at += DIGEST_SIZE) {
+      if (!known || !equalDigests(known, at, shardDigests, at))
+        add(shardDigests, at, at / DIGEST_SIZE);
+    }
+    for (const at of newDigests(denialDigests, old?.denialDigests ?? NO_OCTETS))
+      add(denialDigests, at, -1);
+  };
+  compare(outline.zone, inForce?.signing ? inForce : null);
+  compare(outline.source, inForce && sourceOf(inForce));
+  return lacking;
+}
+
+/** Where `digests` has those that `old` has not. Most are at their old places. */
+function newDigests(digests: Uint8Array, old: Uint8Array): number[] {
+  const moved = (own: Uint8Array, other: Uint8Array): number[] => {
+    const places: number[] = [];
+    for (let at = 0; at < own.length; at += DIGEST_SIZE)
+      if (!equalDigests(own, at, other, at)) places.push(at);
+    return places;
+  };
+  const known = new Set(moved(old, digests).map((at) => pieceKey(old, at)));
+  return moved(digests, old).filter((at) => !known.has(pieceKey(digests, at)));
+}
+
+/** The size of the piece that begins with these octets; 0 if they are too few. */
+export function pieceSize(first: Uint8Array): number {
+  if (first.length < layout.SEGMENT_SIZE) return 0;
+  return new DataView(first.buffer, first.byteOffset).getUint32(layout.SEGMENT_LENGTH, true);
+}
+
+/** Whether the octets are those that the digest stands for. */
+export function isPiece({ digest: wanted }: Piece, octets: Uint8Array, digest: Digest): boolean {
+  if (!equalDigests(octets, layout.SEGMENT_DIGEST, wanted, 0)) return false;
+  return equalDigests(leafDigest(octets, digest), 0, wanted, 0);
+}
+
+/** Why a kernel must not read the piece; "" if it may. */
+export function pieceTrouble(outline: Outline, { shard }: Piece, octets: Uint8Array): string {
+  const views = viewsOf(octets);
+  const kind = shard < 0 ? SEGMENT_KIND_DENIAL : SEGMENT_KIND_ZONE_SHARD;
+  const { length } = octets;
+  const isWhole = length % 4 === 0 && length === pieceSize(octets) && length > layout.SEGMENT_SIZE;
+  if (!isWhole || views.u32[layout.SEGMENT_KIND >> 2] !== kind) return "a piece is malformed";
+  // The publication verifies denial segments.
+  if (shard < 0) return "";
+  const { apex, shardBits } = outline.zone;
+  const apexHash = nameHash(apex, 0, apex.length);
+  const zone = { apexHash, apexSize: apex.length, policyCount: outline.policies.length };
+  return checkShard({ views, ref: 0, length }, { ...zone, shard, shardBits })?.detail ?? "";
+}
+
+/** The zone for a publication. `pieces` have passed `pieceTrouble`; the others must be in the table. */
+export function joinPieces(outline: Outline, pieces: Pieces): BuiltZone {
+  // An edit has few of them, and a key for each digest of a large zone would take milliseconds.
+  const starts = new Set(pieces.keys().map((key) => key.charCodeAt(0) | (key.charCodeAt(1) << 8)));
+  const octetsOf = (digest: Uint8Array): Uint8Array =>
+    (starts.has(digest[0]! | (digest[1]! << 8)) && pieces.get(pieceKey(digest))) || NO_OCTETS;
+  const join = (own: Parts): BuiltZone => {
+    const { shardDigests: digests, denialDigests, denialFlag: flag, nsec3, ...rest } = own;
+    const all = (list: Uint8Array) =>
+      Array.from({ length: list.length / DIGEST_SIZE }, (_, i) => {
+        const digest = list.subarray(i * DIGEST_SIZE, (i + 1) * DIGEST_SIZE);
+        return { digest, octets: octetsOf(digest) };
+      });
+    const parts = all(digests).map(({ octets }) => octets);
+    const at = new Uint32Array(parts.length + 1);
+    for (const [i, part] of parts.entries()) at[i + 1] = at[i]! + part.length;
+    const shards = { parts, at, digests, verified: true };
+    const denial = { flag, segments: all(denialDigests), ...nsec3 };
+    return { ...rest, shards, denial, policies: outline.policies };
+  };
+  const signing = { source: join(outline.source), facts: decodeFacts(outline.facts) };
+  return { ...join(outline.zone), signing };
+}

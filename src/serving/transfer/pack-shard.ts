@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Copies the static records of one shard of a zone from the templates of the table into the
+ * messages of a transfer.
+ *
+ * A template is wire form whose owner is a pointer to octet 12 (layout/table.ts T4). In every
+ * message of a transfer the apex is at that position (pack.ts). So a record consists of the labels
+ * before the apex and the template. There may be a million records, so one call fills a message,
+ * and native/src/kernel/transfer.cc does the same in a tenth of the time.
+ *
+ * Invariants
+ *   S1  Both implementations write the same octets.
+ *   S2  The record at which packing stops is not packed: `place` tells where to continue.
+ *   S3  A record that proves too long is written beyond the limit and ignored: the memory of the
+ *       message has room for it (MESSAGE_SLACK).
+ *
+ * RFC 5936 §2.2.
+ */
+
+import * as enums from "../../base/layout/gen/enums.ts";
+import * as layout from "../../base/layout/gen/table.ts";
+import {
+  PACK_PLACE_AT,
+  PACK_PLACE_FIXUP,
+  PACK_PLACE_HALF,
+  PACK_PLACE_LIMIT,
+  PACK_PLACE_OWNER_AT,
+  PACK_PLACE_RECORDS,
+  PACK_PLACE_RR,
+  PACK_PLACE_SHARD,
+  PACK_PLACE_SLOT,
+} from "../../base/layout/gen/transfer.ts";
+import { HEADER_SIZE, NAME_SIZE_MAX, TCP_SIZE_MAX } from "../../base/layout/limits.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import { copyEnd } from "../table/build/name-ends.ts";
+import { signaturesAt, type TableViews } from "../table/reader.ts";
+import { RR_FIXED_SIZE } from "../table/rrset.ts";
+
+export const AT = PACK_PLACE_AT >> 2;
+export const RECORDS = PACK_PLACE_RECORDS >> 2;
+export const LIMIT = PACK_PLACE_LIMIT >> 2;
+export const OWNER_AT = PACK_PLACE_OWNER_AT >> 2;
+export const SHARD = PACK_PLACE_SHARD >> 2;
+const SLOT = PACK_PLACE_SLOT >> 2;
+const HALF = PACK_PLACE_HALF >> 2;
+const RR = PACK_PLACE_RR >> 2;
+const FIXUP = PACK_PLACE_FIXUP >> 2;
+
+/** S3. Octets that an owner and a record take at most. */
+export const MESSAGE_SLACK = NAME_SIZE_MAX + RR_FIXED_SIZE + TCP_SIZE_MAX;
+/** A pointer has 14 bits. */
+export const POINTER_MAX = 0x3fff;
+/** Where the apex stands in every message of a transfer. */
+const APEX_POINTER = new Uint8Array([0xc0, HEADER_SIZE]);
+
+/** Packs what fits of the shard at `place`; gives why it stopped, one of packStops. */
+export type PackShard = (views: TableViews, message: Uint8Array, place: Uint32Array) => number;
+
+export const packShard: PackShard = (views, message, place) => {
+  const { u8, u32 } = views;
+  const shard = place[SHARD]!;
+  const slotCount = u32[(shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
+  const slots = shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
+  for (; place[SLOT]! < slotCount; place[SLOT]! += 1) {
+    const target = u32[(slots + place[SLOT]! * layout.SLOT_SIZE + layout.SLOT_TARGET) >> 2]!;
+    if (target === 0) continue;
+    const halves = 2 * u8[shard + target + layout.NODE_RRSET_COUNT]!;
+    for (; place[HALF]! < halves; place[HALF]! += 1) {
+      const stop = packHalf(views, shard + target, message, place);
+      if (stop !== enums.PACK_STOP_DONE) return stop;
+    }
+    place[HALF] = 0;
+    place[OWNER_AT] = 0;
+  }
+  return enums.PACK_STOP_DONE;
+};
+
+/** Turns to the shard at `ref`. */
+export function beginShard(place: Uint32Array, ref: number): void {
+  place.fill(0, OWNER_AT);
+  place[SHARD] = ref;
+}
+
+/** Where the ref of the RRset lies that stopped the packing, and the labels of its owner. */
+export function stoppedAt({ u8, u32 }: TableViews, place: Uint32Array) {
+  const shard = place[SHARD]!;
+  const slots = shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
+  const slot = slots + place[SLOT]! * layout.SLOT_SIZE;
+  const node = shard + u32[(slot + layout.SLOT_TARGET) >> 2]!;
+  const labels = labelsAt(u8, node);
+  return {
+    rrset: shard + u32[(refAt(node, place) + layout.RRSET_REF_DATA) >> 2]!,
+    labels: u8.subarray(labels, labels + u8[node + layout.NODE_OWNER_SIZE]!),
+  };
+}
+
+/** Leaves out the RRset that stopped the packing. */
+export function passHints(place: Uint32Array): void {
+  place[HALF]! += 2;
+  place[OWNER_AT] = 0;
+}
+
+function refAt(node: number, place: Uint32Array): number {
+  return node + layout.NODE_SIZE + (place[HALF]! >> 1) * layout.RRSET_REF_SIZE;
+}
+
+function labelsAt(u8: Uint8Array, node: number): number {
+  return node + layout.NODE_SIZE + u8[node + layout.NODE_RRSET_COUNT]! * layout.RRSET_REF_SIZE;
+}
+
+/** Packs an RRset of a node, or its signatures. */
+function packHalf(
+  views: TableViews,
+  node: number,
+  message: Uint8Array,
+  place: Uint32Array,
+): number {
+  const { u16, u32 } = views;
+  const ref = refAt(node, place);
+  const flags = u16[(ref + layout.RRSET_REF_FLAGS) >> 1]!;
+  if ((flags & enums.RRSET_FLAG_STEERED) !== 0) return enums.PACK_STOP_DONE;
+  const rrset = place[SHARD]! + u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
+  if ((place[HALF]! & 1) === 1) {
+    if ((flags & enums.RRSET_FLAG_SIGNED) === 0) return enums.PACK_STOP_DONE;
+    return packSet(views, node, signaturesAt(views, rrset), message, place);
+  }
+  if ((flags & enums.RRSET_FLAG_HINTS) !== 0) return enums.PACK_STOP_HINTS;
+  // It begins and ends the transfer.
+  if (u16[(ref + layout.RRSET_REF_TYPE) >> 1] === Type.SOA) return enums.PACK_STOP_DONE;
+  return packSet(views, node, rrset, message, place);
+}
+
+/** Packs the records of an RRset that are not packed yet. */
+function packSet(
+  views: TableViews,
+  node: number,
+  rrset: number,
+  message: Uint8Array,
+  place: Uint32Array,
+): number {
+  const { u8, u16 } = views;
+  const length = u16[(rrset + layout.RRSET_LENGTH) >> 1]!;
+  const fixupCount = u16[(rrset + layout.RRSET_FIXUP_COUNT) >> 1]!;
+  const first = rrset + layout.RRSET_SIZE;
+  const list = (first + length + (length & 1)) >> 1;
+  while (place[RR]! < length) {
+    const rr = first + place[RR]!;
+    const end = rr + RR_FIXED_SIZE + ((u8[rr + 10]! << 8) | u8[rr + 11]!);
+    const at = place[AT]!;
+    const ownerAt = place[OWNER_AT]!;
+    let to = ownerAt === 0 ? putOwner(u8, node, message, at) : putPointer(message, at, ownerAt);
+    const head = to;
+    let from = rr + 2;
+    let fixup = place[FIXUP]!;
+    for (; fixup < fixupCount && first + u16[list + fixup]! < end; fixup += 1) {
+      const cut = first + u16[list + fixup]!;
+      to = copy(u8, from, cut, message, to);
+      to = putEnd(u8, first, cut, node, message, to);
+      from = cut + 2;
+    }
+    to = copy(u8, from, end, message, to);
+    if (to > place[LIMIT]!) return enums.PACK_STOP_FULL;
+    const size = to - head - (RR_FIXED_SIZE - 2);
+    message[head + 8] = size >> 8;
+    message[head + 9] = size;
+    place[RR] = end - first;
+    place[FIXUP] = fixup;
+    place[RECORDS]! += 1;
+    place[AT] = to;
+    if (ownerAt === 0 && at <= POINTER_MAX) place[OWNER_AT] = at;
+  }
+  place[RR] = 0;
+  place[FIXUP] = 0;
+  return enums.PACK_STOP_DONE;
+}
+
+function putOwner(u8: Uint8Array, node: number, message: Uint8Array, at: number): number {
+  const labels = labelsAt(u8, node);
+  const end = labels + u8[node + layout.NODE_OWNER_SIZE]!;
+  return putPointer(message, copy(u8, labels, end, message, at), HEADER_SIZE);
+}
+
+function putPointer(message: Uint8Array, at: number, target: number): number {
+  message[at] = 0xc0 | (target >> 8);
+  message[at + 1] = target;
+  return at + 2;
+}
+
+/** Writes how a name goes on at the pointer `cut`, up to the apex: other records may stand elsewhere. */
+function putEnd(
+  u8: Uint8Array,
+  first: number,
+  cut: number,
+  node: number,
+  message: Uint8Array,
+  to: number,
+): number {
+  const labels = labelsAt(u8, node);
+  const owner = u8.subarray(labels, labels + u8[node + layout.NODE_OWNER_SIZE]!);
+  return copyEnd(u8, first, cut, owner, APEX_POINTER, message, to);
+}
+
+/** Copies octets [from, end); short ones sooner one by one. */
+function copy(u8: Uint8Array, from: number, end: number, message: Uint8Array, to: number): number {
+  if (end - from > 48) message.set(u8.subarray(from, end), to);
+  else for (let i = from; i < end; i += 1) message[to + i - from] = u8[i]!;
+  return to + end - from;
+}

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Packs the messages of an outgoing transfer: as many records into each as fit, with compressed
+ * names.
+ *
+ * Every message repeats the question (RFC 5936 §2.2.1 allows it). So the apex is at octet 12 of
+ * each, and a pointer to it shortens nearly every name for the price of a comparison. A general
+ * search for common suffixes would save little more, and cost several times as much as all other
+ * work here. Records of one RRset point at the owner of the first of them.
+ *
+ * Invariants
+ *   K1  No message exceeds its size limit, and none is without a record.
+ *   K2  Names are compressed only in types that allow it (RFC 3597 §4).
+ *
+ * RFC 5936 §2.2 messages, §3.4 compression.
+ */
+
+import { assert } from "../../base/common/assert.ts";
+import { sameOctets } from "../../base/common/octets.ts";
+import { PACK_PLACE_SIZE } from "../../base/layout/gen/transfer.ts";
+import { Class } from "../../dns/protocol/iana.ts";
+import { HEADER_SIZE } from "../../dns/protocol/message.ts";
+import { lowerName } from "../../dns/protocol/names.ts";
+import { rdataNames } from "../../dns/protocol/rdata.ts";
+import { AT, LIMIT, MESSAGE_SLACK, OWNER_AT, POINTER_MAX, RECORDS } from "./pack-shard.ts";
+
+export interface Packer {
+  /** Adds a record: an owner in lower case. Gives the message that is full without it, or null. */
+  add(owner: Uint8Array, type: number, ttl: number, rdata: Uint8Array): Uint8Array | null;
+  /**
+   * The message under way, for who writes records by itself, as pack-shard.ts does. What stands in it
+   * is in `place`.
+   */
+  open(): { readonly message: Uint8Array; readonly place: Uint32Array };
+  /** Begins another message; gives the one that is full. */
+  next(): Uint8Array;
+  /** Records so far. */
+  records(): number;
+  /** The last message; null if there is none under way. */
+  end(): Uint8Array | null;
+}
+
+export interface PackerOptions {
+  readonly id: number;
+  /** RD as in the request (RFC 5936 §2.2.1). */
+  readonly rd: boolean;
+  /** As it was asked; the question's case is kept. */
+  readonly apex: Uint8Array;
+  readonly type: number;
+  /** Octets of a message. */
+  readonly room: number;
+  /** An OPT record for the first message (RFC 5936 §2.2.5); empty for none. */
+  readonly opt?: Uint8Array;
+}
+
+const APEX_POINTER = 0xc000 | HEADER_SIZE;
+
+export function createPacker(options: PackerOptions): Packer {
+  const { id, rd, apex, type, room } = options;
+  let opt = options.opt ?? new Uint8Array(0);
+  const octets = new Uint8Array(room + MESSAGE_SLACK);
+  const place = new Uint32Array(PACK_PLACE_SIZE >> 2);
+  const lower = lowerName(apex);
+  const shortens = new Map<number, boolean>();
+  let total = 0;
+  /** The owner that stands at place[OWNER_AT], if `add` has written it. */
+  let lastOwner: Uint8Array | null = null;
+
+  const put16 = (value: number): void => {
+    const at = place[AT]!;
+    octets[at] = value >>> 8;
+    octets[at + 1] = value;
+    place[AT] = at + 2;
+  };
+  const put = (some: Uint8Array): void => {
+    octets.set(some, place[AT]!);
+    place[AT]! += some.length;
+  };
+
+  const begin = (): void => {
+    place[AT] = 0;
+    put16(id);
+    // QR, AA.
+    put16(0x8400 | (rd ? 0x0100 : 0));
+    put16(1);
+    place[AT] = HEADER_SIZE;
+    put(apex);
+    put16(type);
+    put16(Class.IN);
+    octets.fill(0, 6, HEADER_SIZE);
+    total += place[RECORDS]!;
+    place[RECORDS] = 0;
+    place[OWNER_AT] = 0;
+    place[LIMIT] = room - opt.length;
+    lastOwner = null;
+  };
+
+  const finish = (): Uint8Array => {
+    const count = place[RECORDS]!;
+    octets[6] = count >>> 8;
+    octets[7] = count;
+    if (opt.length > 0) {
+      put(opt);
+      octets[11] = 1;
+      opt = opt.subarray(0, 0);
+    }
+    return octets.slice(0, place[AT]);
+  };
+
+  const next = (): Uint8Array => {
+    assert(place[RECORDS]! > 0, "a record fits a message of its own");
+    const full = finish();
+    begin();
+    return full;
+  };
+
+  /** Has a message under way with room for `size` octets; the one that was full before, or null. */
+  const makeRoom = (size: number): Uint8Array | null => {
+    if (place[AT] === 0) begin();
+    if (place[AT]! + size <= place[LIMIT]!) return null;
+    const full = next();
+    assert(place[AT]! + size <= room, "a record fits a message of its own");
+    return full;
+  };
+
+  const putName = (name: Uint8Array): void => {
+    const labels = name.length - lower.length;
+    const isShort = endsIn(name, labels, lower);
+    put(isShort ? name.subarray(0, labels) : name);
+    if (isShort) put16(APEX_POINTER);
+  };
+
+  const putRdata = (ofType: number, rdata: Uint8Array): void => {
+    let may = shortens.get(ofType);
+    if (may === undefined) {
+      may = lower.length > 1 && rdataNames(ofType, rdata).some(({ compressible }) => compressible);
+      shortens.set(ofType, may);
+    }
+    let from = 0;
+    for (const name of may ? rdataNames(ofType, rdata) : []) {
+      if (!name.compressible) continue;
+      put(rdata.subarray(from, name.at));
+      from = name.at + name.size;
+      putName(rdata.subarray(name.at, from));
+    }
+    put(rdata.subarray(from));
+  };
+
+  return {
+    add(owner, ofType, ttl, rdata) {
+      // What it takes at most; a few octets of a message are not worth a second look.
+      const full = makeRoom(owner.length + 10 + rdata.length);
+      const ownerAt = place[OWNER_AT]!;
+      if (lastOwner !== null && ownerAt <= POINTER_MAX && sameOctets(owner, lastOwner)) {
+        put16(0xc000 | ownerAt);
+      } else {
+        place[OWNER_AT] = place[AT]!;
+        lastOwner = owner;
+        putName(owner);
+      }
+      put16(ofType);
+      put16(Class.IN);
+      put16(ttl >>> 16);
+      put16(ttl & 0xffff);
+      const sizeAt = place[AT]!;
+      place[AT]! += 2;
+      putRdata(ofType, rdata);
+      const size = place[AT]! - sizeAt - 2;
+      octets[sizeAt] = size >>> 8;
+      octets[sizeAt + 1] = size;
+      place[RECORDS]! += 1;
+      return full;
+    },
+    open() {
+      if (place[AT] === 0) begin();
+      lastOwner = null;
+      return { message: octets, place };
+    },
+    next,
+    records: () => total + place[RECORDS]!,
+    end: () => {
+      if (place[RECORDS] === 0) return null;
+      const last = finish();
+      total += place[RECORDS]!;
+      place[RECORDS] = 0;
+      place[AT] = 0;
+      return last;
+    },
+  };
+}
+
+/** Whether a name has `labels` octets of labels and then the apex, letter for letter. */
+function endsIn(name: Uint8Array, labels: number, apex: Uint8Array): boolean {
+  if (labels < 0 || apex.length === 1) return false;
+  let label = 0;
+  while (label < labels) label += 1 + name[label]!;
+  if (label !== labels) return false;
+  for (let i = 0; i < apex.length; i += 1) if (name[labels + i] !== apex[i]) return false;
+  return true;
+}

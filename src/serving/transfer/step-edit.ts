@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Puts the difference of an incremental transfer straight into the zone in the table
+ * (src/serving/table/edit/edit-zone.ts), with work that depends on the difference and not on the zone.
+ *
+ * Null is not an error: the new version is then written, checked and compiled as a whole. That is
+ * also the way of a difference that changes the findings of the zone, so only one check reports them.
+ */
+import { Type } from "../../dns/protocol/iana.ts";
+import { isSubdomain } from "../../dns/protocol/names.ts";
+import { keepsChain, keepsFindings, type OwnerChange } from "../../dns/zone/check-edit.ts";
+import type { ZoneDiff } from "../../dns/zone/diff.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import type { Steered } from "../../dns/zone/steered.ts";
+import type { BuiltZone } from "../table/build/build-zone.ts";
+import type { Digest } from "../table/digest.ts";
+import { denialFormOf } from "../table/edit/edit-denial.ts";
+import type { Children } from "../table/edit/edit-tree.ts";
+import { editZone, withVerifiedShards } from "../table/edit/edit-zone.ts";
+import type { TableViews } from "../table/reader.ts";
+import { apexKey, type ZoneHeader } from "../table/table-image.ts";
+import { ownerRRsets } from "../table/zone-records.ts";
+import { patchRRsets } from "./steps.ts";
+
+export interface StepEditInput {
+  readonly views: TableViews;
+  readonly header: ZoneHeader;
+  readonly diff: ZoneDiff;
+  readonly steered: Steered;
+  /** Of the zone in force; brought up to the edited zone if there is a result. */
+  readonly children: Children;
+  readonly digest: Digest;
+}
+
+export interface StepEdit {
+  /** Without the ids of its policies, which the table does not have. */
+  readonly built: BuiltZone;
+  readonly changes: readonly OwnerChange[];
+}
+
+/** An edit of a larger part of the owners takes longer than to compile them all. */
+const OWNERS_SHARE_MAX = 1 / 16;
+/** So many owners are edited sooner than a compiler thread starts. */
+const OWNERS_FEW = 256;
+
+export function editByDiff(input: StepEditInput): StepEdit | null {
+  const { views, header, diff, steered } = input;
+  const { apex } = header;
+  const byOwner = diffsByOwner(diff);
+  if (byOwner.length > Math.max(OWNERS_FEW, header.ownerCount * OWNERS_SHARE_MAX)) return null;
+  if (!byOwner.every(({ owner }) => isSubdomain(owner, apex))) return null;
+  if (header.denialFlag !== 0 && !keepsChain(apex, denialFormOf(header), diff)) return null;
+  const rrsetsAt = (owner: Uint8Array): RRset[] => ownerRRsets(views, header, owner);
+  const changes = byOwner.map(({ owner, ...own }) => {
+    const before = rrsetsAt(owner);
+    return { owner, before, after: [...patchRRsets(before, own)] };
+  });
+  // The check of an excerpt does not have the warning about an ALIAS on a secondary.
+  if (changes.some(({ before, after }) => isBareAlias(before) !== isBareAlias(after))) return null;
+  if (!keepsFindings({ apex, steered, rrsetsAt }, changes)) return null;
+  const built = editZone({ ...input, ...diff, policies: [], fixed: new Set() });
+  return built === null ? null : { built: withVerifiedShards(built), changes };
+}
+
+function isBareAlias(rrsets: readonly RRset[]): boolean {
+  const has = (wanted: number): boolean => rrsets.some(({ type }) => type === wanted);
+  return has(Type.ALIAS) && !has(Type.A) && !has(Type.AAAA);
+}
+
+interface OwnerDiff {
+  readonly owner: Uint8Array;
+  readonly removed: RRset[];
+  readonly added: RRset[];
+}
+
+function diffsByOwner(diff: ZoneDiff): OwnerDiff[] {
+  const diffs = new Map<string, OwnerDiff>();
+  for (const side of ["removed", "added"] as const) {
+    for (const rrset of diff[side]) {
+      const key = apexKey(rrset.owner);
+      if (!diffs.has(key)) diffs.set(key, { owner: rrset.owner, removed: [], added: [] });
+      diffs.get(key)![side].push(rrset);
+    }
+  }
+  return [...diffs.values()];
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Packs a whole zone into messages: its shards from their templates (pack-shard.ts), the rest
+ * record by record.
+ *
+ * RFC 5936 §2.2.
+ */
+
+import { entriesOf } from "../../base/common/packed-map.ts";
+import { PACK_STOP_DONE, PACK_STOP_FULL } from "../../base/layout/gen/enums.ts";
+import { concat } from "../../dns/protocol/message.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import type { RRset } from "../../dns/zone/records.ts";
+import { flattenedOf, nodesWithVariants } from "../table/flattened.ts";
+import { readOverflow } from "../table/overflow.ts";
+import type { TableViews } from "../table/reader.ts";
+import { readRRset } from "../table/shard-nodes.ts";
+import { type ZonePlace, zoneRRsets } from "../table/zone-records.ts";
+import { type Flattened, filledRRset } from "./hints.ts";
+import { packed, recordsOf } from "./outgoing.ts";
+import type { Packer } from "./pack.ts";
+import { beginShard, type PackShard, packShard, passHints, stoppedAt } from "./pack-shard.ts";
+import type { TransferRecord } from "./receive.ts";
+
+const NO_REFS = new Uint32Array(0);
+
+/** A zone that is sent. */
+export interface WholeZone {
+  readonly views: TableViews;
+  readonly zone: ZonePlace;
+  readonly soa: TransferRecord;
+  /** Stands for steered names; null in a zone that Azimuth has signed, which has that in the table. */
+  readonly flattened: Flattened | null;
+}
+
+/** The messages of an AXFR but the last, which `packer.end()` gives. `pack` is packShard or its twin. */
+export function* axfrMessages(
+  whole: WholeZone,
+  packer: Packer,
+  pack: PackShard = packShard,
+): Generator<Uint8Array> {
+  const { views, zone, soa, flattened } = whole;
+  yield* packed([soa], packer);
+  for (const shard of zone.shardRefs) {
+    yield* shardMessages(whole, shard, packer, pack);
+    yield* packed(recordsOf(readOverflow(views, shard, zone.apex)), packer);
+    if (flattened !== null) continue;
+    for (const node of nodesWithVariants(views, shard, zone.apex)) {
+      yield* packed(recordsOf(flattenedOf(node)), packer);
+    }
+  }
+  // NSEC3 stands beside the shards, and is rare enough to be read.
+  yield* packed(recordsOf(zoneRRsets(views, { ...zone, shardRefs: NO_REFS })), packer);
+  yield* packed(recordsOf(flattenedRRsets(flattened ?? [])), packer);
+  yield* packed([soa], packer);
+}
+
+function* flattenedRRsets(flattened: Flattened): Generator<RRset> {
+  for (const [name, rrsets] of entriesOf(flattened)) {
+    const owner = nameFromText(name)!;
+    for (const rrset of rrsets) yield { ...rrset, owner };
+  }
+}
+
+function* shardMessages(
+  { views, zone, flattened }: WholeZone,
+  shard: number,
+  packer: Packer,
+  pack: PackShard,
+): Generator<Uint8Array> {
+  const { message, place } = packer.open();
+  beginShard(place, shard);
+  for (;;) {
+    const stop = pack(views, message, place);
+    if (stop === PACK_STOP_DONE) return;
+    if (stop === PACK_STOP_FULL) yield packer.next();
+    else if (flattened === null) passHints(place);
+    else {
+      const { rrset, labels } = stoppedAt(views, place);
+      const read = readRRset(views, rrset, concat([labels, zone.apex]), zone.apex);
+      yield* packed(recordsOf([filledRRset(views, zone, read, flattened)]), packer);
+      packer.open();
+      passHints(place);
+    }
+  }
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Chooses the files that a checkout or a revision may read (src/state/config/file-bounds.ts).
+ *
+ * | The files of | Outside their folder |
+ * |---|---|
+ * | the operator, on a single server | are read and quoted |
+ * | a checkout | are not read |
+ * | a revision | are read, since a server may have its own includes and lists, but not quoted. Secrets are not read |
+ */
+
+import { dirname, join, resolve } from "node:path";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { findCredentialSource, KEYS_FOLDER } from "../../base/system/credentials.ts";
+import type { PlainState } from "../../steering/resource/types.ts";
+import { SHARED_FOLDER } from "../revision/revision.ts";
+import { isCheckoutFile } from "./checkout.ts";
+import { credentialFiles } from "./credential-files.ts";
+import { type FileBounds, findRealPath } from "./file-bounds.ts";
+import type { NodeConfig } from "./node.ts";
+
+/** What a command knows of a configuration from its options and environment, which a pull request cannot change. */
+export interface Distrust {
+  /** False if it may also be the configuration of a single server, whose zones can be anywhere. */
+  readonly isCheckout: boolean;
+  /** The token of the command; "" for none. */
+  readonly tokenFile: string;
+}
+
+/** Undefined for the operator's own files. */
+export function findCheckoutBounds(config: string, distrust?: Distrust): FileBounds | undefined {
+  const isCheckout = distrust?.isCheckout || isCheckoutFile(config);
+  if (!isCheckout && distrust === undefined) return undefined;
+
+  return {
+    folder: dirname(resolve(config)),
+    kind: "checkout",
+    readsOutside: !isCheckout,
+    secrets: distrust?.tokenFile ? [findRealPath(distrust.tokenFile)] : [],
+  };
+}
+
+interface ServerFiles {
+  readonly node: NodeConfig;
+  readonly state: Parameters<typeof listKeyFiles>[0]["state"];
+}
+
+/** Each zone job asks for them. */
+const boundsInForce = new WeakMap<object, FileBounds>();
+
+/** Of the configuration that a server has loaded; undefined if that is no revision. */
+export function findRevisionBounds(
+  loaded: ServerFiles & { readonly revision?: number },
+): FileBounds | undefined {
+  if (loaded.revision === undefined) return undefined;
+
+  if (!boundsInForce.has(loaded)) boundsInForce.set(loaded, createRevisionBounds(loaded));
+  return boundsInForce.get(loaded);
+}
+
+/** For the revision in force. A review replaces `folder` with that of its copy. */
+export function createRevisionBounds(server: ServerFiles): FileBounds {
+  const { stateFolder } = server.node;
+  const folders = [stateFolder, KEYS_FOLDER, "/run/credentials"].map(findRealPath);
+  return {
+    folder: join(stateFolder, SHARED_FOLDER),
+    kind: "revision",
+    readsOutside: true,
+    secrets: [...folders, ...listKeyFiles(server)],
+  };
+}
+
+/** The real paths of all secrets and certificates that a configuration names. */
+export function listKeyFiles(server: {
+  readonly node: NodeConfig;
+  readonly state: Pick<PlainState, "keys" | "probes" | "loads" | "remotes" | "sources">;
+}): string[] {
+  const ofSources = (server.state.sources ?? []).flatMap(({ lookup }) =>
+    Object.entries(lookup).flatMap(([key, file]) => (SOURCE_KEY_FILES.has(key) && file) || []),
+  );
+  return withRealPaths([...credentialFiles(server), ...ofSources]);
+}
+
+const SOURCE_KEY_FILES = new Set(["tokenFile", "keyFile", "kubeconfig"]);
+
+/**
+ * Returns a function that says whether a path leads to a secret of section `node`. A revision must not name one:
+ * as the `tokenFile` of a probe it would be sent to any endpoint. Bearer tokens and PEM files may be shared on purpose.
+ */
+export function createNodeSecretTest(node: NodeConfig): (file: string) => boolean {
+  const secrets = new Set(
+    withRealPaths([
+      node.signing?.secretFile ?? "",
+      node.edns.cookies.secretFile,
+      node.apiAccess?.oidc?.secretFile ?? "",
+      node.cluster && "etcd" in node.cluster ? node.cluster.etcd.passwordFile : "",
+      ...(node.webhooks ?? []).map(({ secretFile }) => secretFile),
+      ...(node.databases ?? []).map(({ secretFile }) => secretFile),
+    ]),
+  );
+  return (file) => secrets.size > 0 && secrets.has(findRealPath(file));
+}
+
+export function nodeSecretFault(file: string): Fault {
+  const detail = "a revision cannot use a secret file of the section node: name another file";
+  return fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, detail);
+}
+
+/** A credential of systemd is a copy, so its source counts too. */
+function withRealPaths(files: readonly string[]): string[] {
+  return files
+    .filter((file) => file !== "")
+    .flatMap((file) => [file, findCredentialSource(file) ?? file])
+    .map(findRealPath);
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The status of a zone. */
+import * as z from "zod";
+import { deferLooseObject } from "../../base/common/deferred-object.ts";
+import { aliasShape } from "./schema-aliases.ts";
+
+const text = z.string();
+const count = z.int().nonnegative();
+const time = z.string().describe("ISO 8601 in UTC.");
+const texts = z.array(text);
+
+export const zoneShape = deferLooseObject(() => ({
+  zone: text,
+  /** Of the version that serves; 0 if none does. A newer one may be compiled and wait. */
+  serial: count,
+  owners: count,
+  file: text,
+  /** file: an operator's. secondary: received. dynamic: open to UPDATE, or made by API. */
+  source: z.enum(["file", "secondary", "dynamic", "forward"]),
+  origin: z.enum(["file", "api", "catalog"]).optional().describe("Where its settings come from."),
+  /** The state of a secondary; null for other zones. */
+  secondary: z
+    .looseObject({
+      primary: text,
+      busy: z.enum(["nothing", "soa", "steps", "whole"]),
+      confirmedAt: time.nullable(),
+      nextAt: time.nullable(),
+      expiresAt: time.nullable(),
+      error: text.nullable(),
+    })
+    .nullable(),
+  member: z
+    .looseObject({ catalog: text, groups: texts, group: text.nullable() })
+    .nullable()
+    .describe("The catalog that lists the zone, and the `group` whose settings apply to it."),
+  catalog: z
+    .looseObject({
+      members: count,
+      withoutPrimaries: count,
+      broken: text.nullable(),
+      clashes: z.array(z.looseObject({ zone: text, owner: text })),
+    })
+    .nullable()
+    .describe("Status of a catalog zone; null for other zones."),
+  aliases: z.array(aliasShape).optional().describe("The targets of its ALIAS records, by family."),
+  /** loaded: as in the file. stale: the file is faulty, an older version is served. failed: none is. */
+  state: z.enum(["loaded", "stale", "failed", "loading", "expired"]),
+  faults: texts.describe("Faults of the last load: `file:line:column severity CODE detail`."),
+  loadedAt: time.nullable(),
+  answers: count
+    .nullable()
+    .optional()
+    .describe(
+      "Answers since the server started, or since the zone was added. Null if they are counted only together with those of other zones.",
+    ),
+  steered: z
+    .array(z.looseObject({ owner: text, types: texts, policy: text }))
+    .describe(
+      "Names that are answered by policies; master files have no records of them. Of more than 10,000 only the first ones: the list of resources has all.",
+    ),
+  steeredCount: count.optional().describe("Number of all steered names, if `steered` lacks some."),
+  dnssec: z
+    .looseObject({ phase: text, condition: text, expiresAt: time.nullable() })
+    .optional()
+    .describe("Only for a zone that Azimuth signs. Its route `dnssec` has the details."),
+  access: z
+    .enum(["read", "write", "manage"])
+    .optional()
+    .describe(
+      "Only when one zone is asked for: what the caller may do. `write`: change records, as far as its rights go. `manage`: all records, the settings and the keys.",
+    ),
+  unicode: text.optional().describe("Only when one zone is asked for: its international name."),
+}));

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Remembers from which files the zones of the saved table were compiled. So a start compiles only
+ * zones that have changed since then.
+ *
+ * Invariants
+ *   K1  A row is valid if the table has the zone's digest, its files have the recorded stamps, and
+ *       the same program would compile it. So it does not matter whether this file or the table is
+ *       newer.
+ *       For the same reason a changed zone is only appended, and rows can be used as they are read.
+ *   K2  It is a cache: reading ends where the file is damaged, and the other zones are compiled.
+ */
+import { closeSync, readSync } from "node:fs";
+import { appendFile, constants } from "node:fs/promises";
+import { join } from "node:path";
+import type { Fault } from "../../base/common/faults.ts";
+import { openRegular } from "../../base/system/file.ts";
+import { replaceFile } from "./write-file.ts";
+
+export const KNOWN_ZONES_NAME = "zones.known";
+
+/** Form of the file. */
+const FORMAT = 2;
+/** Octets that are read at once: some thousand rows. */
+const READ_SIZE = 256 * 1024;
+/** Of one row: a zone may have 4,096 files, and a thousand warnings. */
+const ROW_SIZE_MAX = 64 * 1024 * 1024;
+/** Rows that are written at once: some milliseconds of the thread. */
+const SLICE_ROWS = 2000;
+
+/** A file as it was when it was read. */
+interface Stamp {
+  readonly file: string;
+  readonly stamp: string;
+  readonly endsLine?: boolean | undefined;
+}
+
+export interface KnownZone {
+  readonly apex: string;
+  /** 53 bits of that of its header in the table, and so of all that is below it. */
+  readonly digest: number;
+  /** The other inputs of its compilation: its options, and how it is steered. */
+  readonly settings: string;
+  /** The zone's own file has the name "". */
+  readonly files: readonly Stamp[];
+  readonly owners: number;
+  readonly faults: readonly Fault[];
+}
+
+/** Writes the rows without blocking the thread. Rejects with errors of the file system. */
+export async function writeKnownZones(
+  stateFolder: string,
+  program: string,
+  zones: Iterable<KnownZone>,
+): Promise<void> {
+  // Not forced to the disk: what a power cut leaves of it is no row (K2).
+  await replaceFile(join(stateFolder, KNOWN_ZONES_NAME), 0o600, async (handle) => {
+    let lines = [JSON.stringify({ format: FORMAT, program })];
+    for (const zone of zones) {
+      lines.push(lineOf(zone));
+      if (lines.length < SLICE_ROWS) continue;
+      await handle.appendFile(`${lines.join("\n")}\n`);
+      lines = [];
+    }
+    if (lines.length > 0) await handle.appendFile(`${lines.join("\n")}\n`);
+  });
+}
+
+/** Adds rows to a file that `writeKnownZones` has written; false if that fails. */
+export async function appendKnownZones(
+  stateFolder: string,
+  zones: readonly KnownZone[],
+): Promise<boolean> {
+  const text = zones.map((zone) => `${lineOf(zone)}\n`).join("");
+  const flag = constants.O_WRONLY | constants.O_APPEND;
+  return appendFile(join(stateFolder, KNOWN_ZONES_NAME), text, { flag }).then(
+    () => true,
+    () => false,
+  );
+}
+
+/** Lists and not objects: the names of the fields would double the file. */
+type Row = [
+  apex: string,
+  digest: number,
+  settings: string,
+  owners: number,
+  faults: readonly Fault[],
+  ...files: [file: string, stamp: string, endsLine: boolean | null][],
+];
+
+function lineOf({ apex, digest, settings, owners, faults, files }: KnownZone): string {
+  const row: Row = [apex, digest, settings, owners, faults];
+  for (const { file, stamp, endsLine = null } of files) row.push([file, stamp, endsLine]);
+  return JSON.stringify(row);
+}
+
+/** Throws if the line is no row. */
+function zoneOf(line: string): KnownZone {
+  const [apex, digest, settings, owners, faults, ...stamps]: Row = JSON.parse(line);
+  const files = stamps.map(([file, stamp, ends]) => ({ file, stamp, endsLine: ends ?? undefined }));
+  const isSound =
+    typeof apex === "string" &&
+    Number.isSafeInteger(owners) &&
+    Array.isArray(faults) &&
+    files.every(({ file }) => typeof file === "string");
+  if (!isSound) throw new Error("the file has a damaged row");
+  return { apex, digest, settings, owners, faults, files };
+}
+
+/** The rows that `program` has written, in portions of some milliseconds of work. */
+export function* readKnownZones(
+  stateFolder: string,
+  program: string,
+): Generator<readonly KnownZone[]> {
+  try {
+    let isFirst = true;
+    for (const lines of readLines(join(stateFolder, KNOWN_ZONES_NAME))) {
+      if (isFirst && lines.shift() !== JSON.stringify({ format: FORMAT, program })) return;
+      isFirst = false;
+      yield lines.map(zoneOf);
+    }
+  } catch {
+    // K2
+  }
+}
+
+/** Only complete lines. */
+function* readLines(file: string): Generator<string[]> {
+  const fd = openRegular(file);
+  try {
+    const decoder = new TextDecoder();
+    const octets = new Uint8Array(READ_SIZE);
+    let rest = "";
+    for (
+      let size = readSync(fd, octets);
+      size > 0 && rest.length < ROW_SIZE_MAX;
+      size = readSync(fd, octets)
+    ) {
+      const lines = decoder.decode(octets.subarray(0, size), { stream: true }).split("\n");
+      lines[0] = rest + lines[0];
+      rest = lines.pop()!;
+      if (lines.length > 0) yield lines;
+    }
+  } finally {
+    closeSync(fd);
+  }
+}

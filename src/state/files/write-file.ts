@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Replaces files atomically. A reader finds the old file or the new one, never a part: the new one
+ * is written under another name and then renamed.
+ *
+ * `writePieces` and `beginFile` block the thread, and survive a power failure once they return.
+ * `replaceFile` is for large or frequent writes that the thread must not wait for.
+ */
+import {
+  closeSync,
+  existsSync,
+  fchmodSync,
+  fchownSync,
+  fsyncSync,
+  openSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  writeSync,
+} from "node:fs";
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { makeFolder } from "../../base/system/folder.ts";
+
+/** The new version of a file while it is written. */
+export interface FileWriter {
+  /** Appends octets, or text that is ASCII, such as that of a master file. */
+  write(piece: string | Uint8Array): void;
+  /** Forces the content to disk, and returns the temporary name of the file. */
+  finish(): string;
+  /** Makes the content readable under the temporary name, which it returns. */
+  flush(): string;
+  /** For a caller that forces it to disk in the background, and calls nothing else meanwhile. */
+  readonly descriptor: number;
+  /** Gives it this mode, and this owner and group as far as the process may. */
+  takeRights(of: Pick<Stats, "mode" | "uid" | "gid">): void;
+  /** Forces it to disk, and replaces the old version. */
+  commit(): void;
+  /**
+   * Replaces the old version without waiting for the disk. A power failure may bring the old one back,
+   * and truncate the new one unless it was finished.
+   */
+  commitUnsynced(): void;
+  /** Removes it, unless it was committed. Never throws. */
+  discard(): void;
+}
+
+/** Octets that are gathered before they are written. */
+const BUFFER_SIZE = 256 * 1024;
+
+/** Begins a new version of `file`, aside. Throws errors of the file system. */
+export function beginFile(file: string, mode = 0o600, aside = `${file}.new`): FileWriter {
+  makeFolder(dirname(file), 0o700);
+  const temporary = freeName(aside);
+  const fd = openSync(temporary, "w", mode);
+  inUse.add(temporary);
+  // Octets and not a text that grows: to flatten one takes longer than to write it.
+  let waiting = Buffer.alloc(0);
+  let size = 0;
+  let isOpen = true;
+  const flush = (): void => {
+    for (let from = 0; from < size; ) from += writeSync(fd, waiting, from, size - from);
+    size = 0;
+  };
+  const close = (): void => {
+    if (!isOpen) return;
+    isOpen = false;
+    inUse.delete(temporary);
+    closeSync(fd);
+  };
+  const finish = (): string => {
+    flush();
+    fsyncSync(fd);
+    return temporary;
+  };
+  return {
+    write(piece) {
+      if (typeof piece !== "string") {
+        flush();
+        for (let from = 0; from < piece.length; ) from += writeSync(fd, piece, from);
+        return;
+      }
+      if (waiting.length === 0) waiting = Buffer.allocUnsafe(BUFFER_SIZE);
+      for (let from = 0; from < piece.length; ) {
+        if (size === BUFFER_SIZE) flush();
+        const part = from === 0 ? piece : piece.slice(from);
+        const written = waiting.write(part, size, BUFFER_SIZE - size, "latin1");
+        size += written;
+        from += written;
+      }
+    },
+    finish,
+    flush() {
+      flush();
+      return temporary;
+    },
+    descriptor: fd,
+    takeRights: (of) => setRights(fd, of),
+    commit() {
+      finish();
+      renameSync(temporary, file);
+      close();
+      syncFolder(dirname(file));
+    },
+    commitUnsynced() {
+      flush();
+      renameSync(temporary, file);
+      close();
+    },
+    discard() {
+      const isOurs = isOpen;
+      try {
+        close();
+        if (isOurs) rmSync(temporary, { force: true });
+      } catch {
+        // The next version overwrites what is left.
+      }
+    },
+  };
+}
+
+function setRights(fd: number, { mode, uid, gid }: Pick<Stats, "mode" | "uid" | "gid">): void {
+  fchmodSync(fd, mode & 0o777);
+  try {
+    // The group first: an ordinary user may set it, but not the owner.
+    fchownSync(fd, -1, gid);
+    fchownSync(fd, uid, -1);
+  } catch {
+    // The file belongs to the server's user then.
+  }
+}
+
+/** Files that are being written by this thread. */
+const inUse = new Set<string>();
+
+/** A cancelled transfer may still write when the next one begins. */
+function freeName(name: string): string {
+  for (let i = 1; ; i += 1) {
+    const one = i === 1 ? name : `${name}${i}`;
+    if (!inUse.has(one)) return one;
+  }
+}
+
+/** Puts a file of these pieces in the place of the old one. Throws errors of the file system. */
+export function writePieces(
+  file: string,
+  pieces: Iterable<string | Uint8Array>,
+  mode?: number,
+): void {
+  const writer = beginFile(file, mode);
+  try {
+    for (const piece of pieces) writer.write(piece);
+    writer.commit();
+  } finally {
+    writer.discard();
+  }
+}
+
+/**
+ * As `writePieces`, but a power failure may bring the old file back. That saves half of the waiting. The
+ * first version has nothing to destroy and does not wait at all, so a power failure may leave it empty.
+ */
+export function writeRevocably(file: string, content: Uint8Array): void {
+  const writer = beginFile(file);
+  try {
+    writer.write(content);
+    if (existsSync(file)) writer.finish();
+    writer.commitUnsynced();
+  } finally {
+    writer.discard();
+  }
+}
+
+export function syncFolder(folder: string): void {
+  const fd = openSync(folder, "r");
+  try {
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/**
+ * Replaces a file without blocking the thread: `write` fills the new version, and forces it to disk
+ * if it must. Only one call at a time for a file. If it rejects, the old file is unchanged.
+ */
+export async function replaceFile<T>(
+  file: string,
+  mode: number,
+  write: (handle: FileHandle) => Promise<T>,
+): Promise<T> {
+  // A fixed name, so that the leftovers of power cuts do not pile up.
+  const temporary = `${file}.tmp`;
+  try {
+    const handle = await open(temporary, "w", mode);
+    const result = await write(handle).finally(() => handle.close());
+    await rename(temporary, file);
+    return result;
+  } catch (error) {
+    // On a full disk the half that was written would keep it full.
+    await rm(temporary, { force: true });
+    throw error;
+  }
+}
+
+/** `replaceFile` for a file of the owner alone, whose content is forced to disk. */
+export function writeSynced(file: string, content: string | Uint8Array): Promise<void> {
+  return replaceFile(file, 0o600, async (handle) => {
+    await handle.writeFile(content);
+    await handle.sync();
+  });
+}
+
+/** As `syncFolder`, without blocking the thread. */
+export async function syncFolderAsync(folder: string): Promise<void> {
+  const handle = await open(folder, "r");
+  await handle.sync().finally(() => handle.close());
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The first line of a zone file that `azimuth export` has written. It says which changes the file has seen, so
+ * that later ones stay when it comes into force, and an edit of the others counts.
+ *
+ * Edits keep the line. So it counts only while the rows belong to a file that the export was made from.
+ */
+import { nameToText } from "../../../dns/protocol/names.ts";
+import type { RRset } from "../../../dns/zone/records.ts";
+import {
+  hasGapAfter,
+  isOwnPoint,
+  readHistory,
+  rrsetOf,
+  type StorePoint,
+  versionAt,
+} from "../../store/history-rows.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { apexOfScope, NO_FILE, RRSET_KEYS, readZoneHead } from "../../store/zone-rows.ts";
+
+export interface ZoneExport {
+  readonly point: StorePoint;
+  /** Short digests of the file that it replaces, and of those that earlier exports have replaced. */
+  readonly sources: readonly string[];
+}
+
+/** For zones without a file, and those whose file cannot keep its place. No zone folder may list it. */
+export const EXPORTED_FOLDER = "exported-zones";
+
+const LINE = /^; azimuth export of ([0-9a-z,]+) with the changes up to (\d[\d.a-f]{0,24}):/m;
+/** The line may stand below a title. Octets. */
+const HEAD_SIZE = 4096;
+const SOURCES_MAX = 4;
+
+export const shortDigest = (digest: string): string =>
+  digest === NO_FILE ? "api" : digest.slice(0, 12);
+
+/** An export leaves out the challenges of ACME. */
+export const isChallengeName = (owner: Uint8Array): boolean =>
+  nameToText(owner).startsWith("_acme-challenge.");
+
+/** Reads the export line of a zone file. */
+export function zoneExportOf(text: Uint8Array): ZoneExport | undefined {
+  const found = LINE.exec(Buffer.from(text.subarray(0, HEAD_SIZE)).toString("latin1"));
+  return found ? { sources: found[1]!.split(","), point: found[2]! } : undefined;
+}
+
+/** Empty for a zone without rows. `from`: the file that is exported, which the rows may not belong to yet. */
+export function zoneExportLine(
+  reader: StoreReader,
+  scope: string,
+  point: StorePoint,
+  from: { readonly digest: string | undefined; readonly earlier: ZoneExport | undefined },
+): string {
+  const { file } = readZoneHead(reader, scope);
+  if (file === null) return "";
+
+  const digests = new Set([from.digest ?? file.digest, file.digest].map(shortDigest));
+  const sources = [...digests, ...(from.earlier?.sources ?? [])].slice(0, SOURCES_MAX);
+  return `; azimuth export of ${sources} with the changes up to ${point}: keep this line.\n`;
+}
+
+/** How the rows of a zone relate to an export that comes into force. */
+export interface BesideExport {
+  /** By key: the RRsets that were changed or deleted after the export, as it had them; undefined if that is unknown. */
+  readonly later: ReadonlyMap<string, RRset | undefined>;
+  /** The export was written with all rows that are not in `later`, and has not been in force yet. */
+  readonly hasOthers: boolean;
+  /** The zone has changes after the export that `later` lacks. */
+  readonly isStale: boolean;
+  /** It is not known which rows the export was written with, so an editor may have removed a row that it lacks. */
+  readonly mayBeEdited?: boolean;
+  /** The version of the store that the file has seen, if it is known to be an export of this store. */
+  readonly version?: number | undefined;
+}
+
+export const NO_EXPORT: BesideExport = { later: new Map(), hasOthers: false, isStale: false };
+
+export const staleExportText = (what: string): string =>
+  `${what} cannot be merged exactly with the changes made at run time: items deleted since the export may return, and items that you removed from it may stay. Export again`;
+
+/** `applied`: the exports that have been in force, whose edits are like those of any file. */
+export function besideExport(
+  reader: StoreReader,
+  scope: string,
+  mark: ZoneExport | undefined,
+  applied: readonly StorePoint[],
+): BesideExport {
+  const { file, fileVersion } = readZoneHead(reader, scope);
+  if (!mark || !file) return NO_EXPORT;
+
+  const version = versionAt(mark.point);
+  if (applied.includes(mark.point)) return { ...NO_EXPORT, version };
+
+  const isOwn = isOwnPoint(reader, mark.point);
+  const seen = isOwn ? { version } : {};
+  // Another file has come into force since the export, so the rows no longer show what has changed after it.
+  if (!mark.sources.includes(shortDigest(file.digest))) {
+    const isChanged =
+      isOwn && readHistory(reader, version).some(({ apex }) => apex === apexOfScope(scope));
+    return { ...NO_EXPORT, ...seen, isStale: isChanged || hasGapAfter(reader, version) };
+  }
+
+  const keys = reader.keysBetween(scope, RRSET_KEYS, Math.max(version, fileVersion));
+  const later = new Map<string, RRset | undefined>(keys.map((key) => [key, undefined]));
+  const hasOthers = fileVersion <= version && isOwn;
+  // The oldest change comes last, and has replaced what the export had.
+  const history = hasOthers && keys.length > 0 ? readHistory(reader, version) : [];
+  for (const { apex, sets } of history) {
+    if (apex !== apexOfScope(scope)) continue;
+    for (const former of sets ?? []) {
+      const [key] = former;
+      if (later.has(key)) later.set(key, rrsetOf(former));
+    }
+  }
+
+  const isStale = keys.length > 0 && hasGapAfter(reader, version);
+  return { ...seen, later, hasOthers, isStale, mayBeEdited: !hasOthers };
+}

@@ -1,0 +1,352 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides what becomes of the changes of one RRset when the zone file changes. The remembered changes are split into
+ * those that the file has seen and the others. The others, and the row of the store, are merged with the file.
+ *
+ * Invariants
+ *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose author has
+ *       not seen it (seen.ts), and so has not removed it.
+ *   seen-is-no-edit  If a file that has seen it then comes again, its edits count again. Only what the API has
+ *       changed after the export is merged with it.
+ */
+
+import type { RRset } from "../../../dns/zone/records.ts";
+import { serialNewer } from "../../../dns/zone/serial.ts";
+import { baseOf, type RRsetRow, rowKey } from "../../store/zone-rows.ts";
+import { areUndone, type ZonePast } from "./past.ts";
+import { mergeRRset, squashRows, withoutTtlChange } from "./rrset.ts";
+import { assertLegalFlags, type FileOrigin, hasSeen, type Taken } from "./seen.ts";
+
+export interface Verdict {
+  /** The change. If it counts, it is merged with the file, which is its base now. */
+  readonly row: RRsetRow;
+  /** counts: the row is served. absorbed: the file has the change. overridden: the file wins. */
+  readonly fate: "counts" | "absorbed" | "overridden";
+  /** The TTL of the change, if the file has overridden only that. */
+  readonly lostTtl?: number | undefined;
+  /** A change that had no row because the last file agreed with it, and that this file overrides. */
+  readonly lostChange?: RRsetRow;
+  /** The row as the store has it. Missing for a change that a file had taken up. */
+  readonly stored?: RRsetRow | undefined;
+  /** The changes of this RRset that are to be remembered. */
+  readonly taken?: readonly Taken[];
+  /** The stored form of the changes that were remembered so far (past.ts). */
+  readonly takenText?: string | null;
+  /** `taken` is unchanged, so it need not be encoded again. */
+  readonly isUntouched?: true;
+}
+
+/** What is known of the changed file and of the past of its zone. */
+export interface MergeContext extends ZonePast, FileOrigin {}
+
+/** The changes of one RRset, in their order. */
+interface Changes {
+  /** Remembered changes that the changed file has seen. */
+  readonly seen: readonly Taken[];
+  readonly unseen: readonly Taken[];
+  /** What the API has done after all remembered changes. */
+  readonly own: RRsetRow | undefined;
+  /** `unseen` and `own` as one change, which is to be merged with the file. */
+  readonly sum: RRsetRow | undefined;
+}
+
+/** So many changes of one RRset are remembered separately. Older ones are joined. */
+const TAKEN_MAX = 8;
+/** Above this, changes that files have taken back are forgotten. Octets. */
+const UNDONE_SIZE_MAX = 1024 * 1024;
+
+/** False for a row that equals its base. */
+export const isChange = (row: RRsetRow): boolean => baseOf(row) !== row.base;
+
+/** Whether the file wins a conflict, if only about the TTL. */
+export function isOverride({ fate, lostTtl, lostChange }: Verdict): boolean {
+  return fate === "overridden" || lostTtl !== undefined || lostChange !== undefined;
+}
+
+export const withoutAhead = ({ taken = [] }: Verdict): Taken[] =>
+  taken.filter(({ isAhead }) => !isAhead);
+
+/** `inFile` has no records if the file lacks the RRset. */
+export function judgeRRset(
+  zoneContext: MergeContext,
+  key: string,
+  stored: RRsetRow | undefined,
+  remembered: readonly Taken[],
+  inFile: RRset,
+): Verdict {
+  if (stored === undefined && isUntouched(zoneContext, key, remembered, inFile)) {
+    const row = { ...inFile, base: baseOf(inFile) };
+    return { row, fate: "absorbed", taken: remembered, isUntouched: true };
+  }
+
+  const context = withTtls(zoneContext, remembered);
+  const changes = splitChanges(context, remembered, stored, inFile);
+  const verdict =
+    judgeAfterExport(context, key, changes, inFile) ?? judgeChanges(context, key, changes, inFile);
+  assertLegalFlags(verdict.taken ?? []);
+  if (verdict.fate !== "absorbed") return verdict;
+
+  const duringRollout = judgeRolloutChange(context, key, stored, inFile);
+  if (duringRollout?.fate === "counts") return { ...duringRollout, taken: withoutAhead(verdict) };
+
+  const isHidden = changes.sum === undefined && !context.later.has(key);
+  return isHidden ? { ...verdict, ...findHiddenLoss(context, changes.unseen, inFile) } : verdict;
+}
+
+/**
+ * Changes that are ahead have no row while the file in force agrees with them, so the usual merge sees no conflict.
+ * Example: the API deletes `www`, and a rollback leads to the zone without a file. The next file has another `www`.
+ *
+ * An edit of a file that agrees is no conflict, since its author has seen the value. A rollback is no such edit.
+ */
+function findHiddenLoss(
+  { fileSerial, isCluster, known, ttls }: MergeContext,
+  unseen: readonly Taken[],
+  inFile: RRset,
+): Pick<Verdict, "lostChange" | "lostTtl"> {
+  const mayBeEdit = fileSerial !== null && !(isCluster && known !== undefined);
+  if (mayBeEdit || unseen.at(-1)?.result !== null) return {};
+
+  const rows = unseen.map(({ row }) => row);
+  const sum = squashRows(rows, ttls);
+  if (!isChange(sum)) return {};
+
+  const { fate, lostTtl } = mergeWithFile(sum, inFile, ttls, false);
+  return fate === "absorbed" ? { lostTtl } : { lostChange: sum };
+}
+
+/** The file still has the only remembered change. That is so for nearly all RRsets when an export is edited. */
+function isUntouched(
+  context: MergeContext,
+  key: string,
+  remembered: readonly Taken[],
+  inFile: RRset,
+): boolean {
+  const [only] = remembered;
+  if (!only || remembered.length > 1 || only.isAhead || only.isUndone) return false;
+  if (context.later.has(key) || context.exported.later.has(key)) return false;
+
+  const fileDigest = baseOf(inFile);
+  return baseOf(only.row) === fileDigest && hasSeen(context, only, fileDigest);
+}
+
+/** A change may be the base of the next one, so the merge has to try its TTL too. */
+function withTtls(context: MergeContext, remembered: readonly Taken[]): MergeContext {
+  const ttls = remembered.map(({ row }) => row.ttl).filter((ttl) => !context.ttls.includes(ttl));
+  return ttls.length === 0 ? context : { ...context, ttls: [...ttls, ...context.ttls] };
+}
+
+/**
+ * A change during the rollout of the file wins, even if it has led back to the base of the usual merge. Example: the
+ * file in force has .1, the API has set .2, and the staged export has .2. Then the API sets .1, which must stay.
+ */
+function judgeRolloutChange(
+  context: MergeContext,
+  key: string,
+  stored: RRsetRow | undefined,
+  inFile: RRset,
+): Verdict | null {
+  const base = context.later.get(key);
+  if (base === undefined) return null;
+
+  const row = { ...(stored ?? { ...inFile, rdatas: [] }), base };
+  const hasSameData = baseOf({ ...row, ttl: inFile.ttl }) === baseOf(inFile);
+  return hasSameData ? null : mergeWithFile(row, inFile, context.ttls, true);
+}
+
+function splitChanges(
+  context: MergeContext,
+  remembered: readonly Taken[],
+  stored: RRsetRow | undefined,
+  inFile: RRset,
+): Changes {
+  const last = remembered.at(-1);
+  if (last === undefined) return { seen: [], unseen: [], own: stored, sum: stored };
+
+  // A file that has seen a change has seen all before it.
+  const fileDigest = baseOf(inFile);
+  const hasSeenAll = context.exported.hasOthers && !context.isUnexported(last.row);
+  const seenCount = hasSeenAll
+    ? remembered.length
+    : 1 + remembered.findLastIndex((change) => hasSeen(context, change, fileDigest));
+  const seen = remembered
+    .slice(0, seenCount)
+    .map(({ isAhead: _, result: __, ...change }) =>
+      change.serial === null ? takeUp(context, change.row) : change,
+    );
+  const unseen = remembered.slice(seenCount);
+
+  // The row includes the changes that are ahead. If it is gone, the API has deleted the RRset.
+  const own =
+    last.isAhead && last.result !== null
+      ? { ...(stored ?? { ...inFile, rdatas: [] }), base: last.result ?? baseOf(last.row) }
+      : stored;
+
+  // If the last file lacked the same changes, the row is their sum already.
+  const lacksTheSame = remembered.every(({ isAhead }, i) => !isAhead === i < seenCount);
+  const hasFirstBase = unseen[0]?.row.base === fileDigest && stored?.base !== fileDigest;
+  if (lacksTheSame && !hasFirstBase) return { seen, unseen, own, sum: stored };
+
+  // The sum begins with the first change that has this file as its base.
+  const rows = [...unseen.map(({ row }) => row), ...(own && isChange(own) ? [own] : [])];
+  const start = rows.findIndex(({ base }) => base === fileDigest);
+  const sum =
+    rows.length === 0 ? undefined : squashRows(rows.slice(Math.max(0, start)), context.ttls);
+  return { seen, unseen, own, sum };
+}
+
+/** Remembers that the changed file is the first to have this change. */
+function takeUp(context: MergeContext, row: RRsetRow): Taken {
+  const { serial, version, fileSerial: replaced, isCluster, known } = context;
+  const isRollback =
+    serialNewer(replaced ?? serial!, serial!) || (isCluster && known !== undefined);
+  const isChance = isRollback || (context.later.size > 0 && wasMadeDuringRollout(context, row));
+  return { row, serial, version, replaced, ...(isChance && { isChance }) };
+}
+
+const wasMadeDuringRollout = ({ later }: MergeContext, row: RRsetRow): boolean =>
+  later.has(rowKey(row)) && later.get(rowKey(row)) !== baseOf(row);
+
+/**
+ * For an export that comes into force for the first time. The base of its merge is the RRset that it was written
+ * with. Null if the usual merge applies.
+ */
+function judgeAfterExport(
+  context: MergeContext,
+  key: string,
+  { seen, unseen, own }: Changes,
+  inFile: RRset,
+): Verdict | null {
+  if (context.serial === null || unseen.length > 0) return null;
+
+  const { later: changedSince, hasOthers } = context.exported;
+  const row = own ?? { ...inFile, rdatas: [], base: "" };
+  const fileDigest = baseOf(inFile);
+  const remember = (change: RRsetRow) =>
+    withinLimit([...seen, takeUp(context, change)], context.ttls);
+
+  // The export was written with this row. If it differs, somebody has edited it, which is no conflict.
+  if (!changedSince.has(key)) {
+    const isEdited = hasOthers && isChange(row) && baseOf(row) !== fileDigest;
+    if (!isEdited || context.isUnexported(row)) return null;
+    return { row, fate: "absorbed", taken: remember(row) };
+  }
+
+  const atExport = (context.isUnexported(row) ? undefined : changedSince.get(key)) ?? inFile;
+  const exportedChange = { ...atExport, base: row.base };
+  if (baseOf(atExport) === fileDigest && !isChange(exportedChange)) return null;
+
+  const laterChange = { ...row, base: baseOf(atExport) };
+  const ttls = [atExport.ttl, ...context.ttls];
+  const verdict = mergeWithFile(laterChange, inFile, ttls, context.later.has(key));
+
+  // A later change that the editor has made too is taken up with the others.
+  const taken = verdict.fate === "absorbed" && !isOverride(verdict) ? row : exportedChange;
+  return { ...verdict, taken: isChange(taken) ? remember(taken) : seen };
+}
+
+/** The usual merge. */
+function judgeChanges(
+  context: MergeContext,
+  key: string,
+  changes: Changes,
+  inFile: RRset,
+): Verdict {
+  const { seen, unseen, sum } = changes;
+  const { ttls, losesFile } = context;
+  const fileDigest = baseOf(inFile);
+  const change = sum ?? { ...inFile, base: fileDigest };
+  if (sum === undefined && unseen.length === 0) {
+    const taken = markUndone(context, withinLimit(seen, ttls), fileDigest);
+    return { row: change, fate: "absorbed", taken };
+  }
+
+  const isFromRollout = context.later.has(key);
+  const verdict = mergeWithFile(change, inFile, ttls, losesFile || isFromRollout);
+
+  // A zone of the API has to return whole with a rollback, whatever its first file says.
+  const isFirstFile =
+    context.fileSerial === null && fileDigest !== "" && seen.length + unseen.length === 0;
+  // Changes that later files have had stay theirs, even if the file of a rollback agrees with them.
+  const staysAhead = context.isCluster && context.known !== undefined && areExported(changes);
+  const isTakenUp = isFirstFile || (verdict.fate === "absorbed" && !staysAhead);
+  if (isTakenUp && context.serial !== null && isChange(change)) {
+    const kept = verdict.lostTtl === undefined ? change : withoutTtlChange(change, ttls);
+    const isWholeSum = kept === change && verdict.fate === "absorbed" && unseen.length > 0;
+    const added = isWholeSum ? takeUpEach(context, changes) : [takeUp(context, kept)];
+    return { ...verdict, taken: withinLimit(isChange(kept) ? [...seen, ...added] : seen, ttls) };
+  }
+
+  const isOlderFile = unseen.length > 0 || (losesFile && change.base !== "");
+  // A row that has won against a staged file has that file as its base. Its earlier bases would conflict with it.
+  const hadConflict =
+    verdict.fate === "overridden" || (isFromRollout && change.base !== fileDigest);
+  const ahead = isOlderFile && !hadConflict ? markAhead(context, changes, verdict) : [];
+  return { ...verdict, taken: [...withinLimit(seen, ttls), ...ahead] };
+}
+
+const areExported = ({ unseen, own }: Changes): boolean =>
+  !(own && isChange(own)) && unseen.every(({ serial, isChance }) => serial !== null && !isChance);
+
+/** The file agrees with the sum of these changes. Other files have seen only the first ones, so each keeps its base. */
+function takeUpEach(context: MergeContext, { unseen, own }: Changes): Taken[] {
+  const all = own && isChange(own) ? [...unseen, { row: own, serial: null }] : unseen;
+  return all.map(({ isAhead: _, result: __, isUndone: ___, ...change }: Taken, i) =>
+    change.serial === null || i === all.length - 1 ? takeUp(context, change.row) : change,
+  );
+}
+
+/** The file is older than these changes. Each keeps its own base, for the files that have seen those before it. */
+function markAhead(context: MergeContext, { unseen, own }: Changes, verdict: Verdict): Taken[] {
+  const exported = unseen.filter(({ serial }) => serial !== null);
+  const unexported = unseen.filter(({ serial }) => serial === null);
+  if (own && isChange(own)) unexported.push({ row: own, serial: null });
+
+  const all = [...exported, ...withinLimit(unexported, context.ttls)];
+  const result = verdict.fate === "counts" ? baseOf(verdict.row) : null;
+  return all.map((change, i) => ({
+    ...change,
+    isAhead: true,
+    isUndone: undefined,
+    result: i === all.length - 1 && result !== baseOf(change.row) ? result : undefined,
+  }));
+}
+
+/** The file has seen all these changes. They are undone if it lacks the RRset, or has one of their bases again. */
+function markUndone(
+  context: MergeContext,
+  seen: readonly Taken[],
+  fileDigest: string,
+): readonly Taken[] {
+  if (seen.length === 0) return seen;
+  if (fileDigest === baseOf(seen.at(-1)!.row))
+    return seen.map(({ isUndone: _, ...change }) => change);
+  if (areUndone(seen)) return context.takenSizes().undone > UNDONE_SIZE_MAX ? [] : seen;
+
+  const isUndone = fileDigest === "" || seen.some(({ row }) => row.base === fileDigest);
+  return isUndone ? seen.map((change) => ({ ...change, isUndone })) : seen;
+}
+
+function withinLimit(taken: readonly Taken[], ttls: readonly number[]): readonly Taken[] {
+  if (taken.length <= TAKEN_MAX) return taken;
+  const [first, second, ...rest] = taken as [Taken, Taken, ...Taken[]];
+  return withinLimit([{ ...first, row: squashRows([first.row, second.row], ttls) }, ...rest], ttls);
+}
+
+function mergeWithFile(
+  row: RRsetRow,
+  inFile: RRset,
+  ttls: readonly number[],
+  rowWins: boolean,
+): Verdict {
+  const { rrset, conflict } = mergeRRset(row, inFile, ttls, rowWins ? "row" : "other");
+  if (conflict === "data" && !rowWins) return { row, fate: "overridden" };
+
+  const lostTtl = conflict === "ttl" && !rowWins ? row.ttl : undefined;
+  const base = baseOf(inFile);
+  if (baseOf(rrset) === base) return { row, fate: "absorbed", lostTtl };
+
+  // The same object tells the caller that the store needs no write.
+  const merged = rrset === row && base === row.base ? row : { ...rrset, base };
+  return { row: merged, fate: "counts", lostTtl };
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Which changes the author of a zone file has seen. A file that lacks a change has removed it only if so.
+ *
+ * A new file is judged by its serial and its first line. The row `files` keeps that result for the last files
+ * of a zone, so a file means the same when a rollback brings it into force again.
+ */
+
+import { assert } from "../../../base/common/assert.ts";
+import { serialNewer } from "../../../dns/zone/serial.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { baseOf, type RRsetRow, type ZoneHead } from "../../store/zone-rows.ts";
+import { shortDigest } from "./export-line.ts";
+
+export const FILES_KEY = "files";
+/** As many as a cluster keeps revisions, and revision 0. */
+const FILES_MAX = 101;
+
+/** A remembered change of one RRset: a file has taken it up, or it follows such a change. */
+export interface Taken {
+  readonly row: RRsetRow;
+  /** The serial that is written in the first file that had the change. Null: no file has had it yet. */
+  readonly serial: number | null;
+  /** The version of the store that this first file had seen. */
+  readonly version?: number | undefined;
+  /** The serial of the file before that one. Null if there was none, and missing if it is unknown. */
+  readonly replaced?: number | null | undefined;
+  /**
+   * That first file agrees with the change without having seen it: it came with a rollback, or was staged earlier.
+   *
+   * Example: revision 1 has `www A .1` and revision 2 has `.2`. The API sets `.1`, and a rollback to revision 1 takes
+   * that up by chance. Back at revision 2, `.1` is still served, even if both files have the same serial.
+   */
+  readonly isChance?: boolean | undefined;
+  /**
+   * A later file has taken the change back, so a serial that falls by accident does not restore it.
+   *
+   * Example: the file has serial 1. The API adds `app`, an export with serial 10 takes it up, and an edit removes it.
+   * A file with serial 5 does not bring `app` back. One with serial 1 is from before the export, and does.
+   */
+  readonly isUndone?: boolean | undefined;
+  /**
+   * The file in force is older than the change, which is served from the store again.
+   *
+   * Example: the API adds `app`, an export with serial 10 takes it up, and the file with serial 1 returns. An edit
+   * of that old file may have serial 11. It has still not seen `app`, which stays.
+   */
+  readonly isAhead?: boolean | undefined;
+  /**
+   * Only on the last change that is ahead: `baseOf` the row that the merge gave, if it differs from `row`. Null if
+   * the merge gave no row.
+   *
+   * Example: the older file has another TTL, which the merged row gets. Without `result` that TTL would look like a
+   * change by API when the export returns.
+   */
+  readonly result?: string | null | undefined;
+}
+
+/** For a list that a merge has just made. `isChance` may come with any of the other flags. */
+export function assertLegalFlags(taken: readonly Taken[]): void {
+  for (const [i, { isAhead, isUndone, result }] of taken.entries()) {
+    if (isAhead) {
+      assert(!isUndone, "a change that is ahead is not undone");
+      assert(result === undefined || i === taken.length - 1, "only the last change has a result");
+    } else {
+      assert(!taken[i - 1]?.isAhead, "changes that are ahead come last");
+      assert(result === undefined, "only a change that is ahead has a result");
+    }
+  }
+}
+
+/** A file that has been in force. */
+export interface KnownFile {
+  readonly digest: string;
+  /** The version of the store when the file was exported, or first came into force. */
+  readonly version: number;
+  /** The versions of the changes that were ahead of it. */
+  readonly lacks: readonly number[];
+}
+
+export interface FileOrigin {
+  /** The serial that is written in the file; null for a zone without a file. */
+  readonly serial: number | null;
+  readonly known: KnownFile | undefined;
+  /** The version in its first line, if it comes from an export of this store. */
+  readonly exportedAt: number | undefined;
+}
+
+/** `fileDigest`: `baseOf` the RRset in the file. */
+export function hasSeen(file: FileOrigin, change: Taken, fileDigest: string): boolean {
+  const { serial, known, exportedAt = 0 } = file;
+  const { version = Number.POSITIVE_INFINITY, replaced } = change;
+  if (serial === null || change.serial === null) return false;
+
+  // A file that was in force before is judged by the version of the store that it had seen.
+  if (known !== undefined && change.version !== undefined) {
+    if (version <= known.version) return !known.lacks.includes(version);
+    if (change.isChance) return baseOf(change.row) === fileDigest;
+    // With the same serial it may be no rollback: an edit that takes the change back also gives an earlier file.
+    if (serial !== change.serial) return false;
+  }
+
+  // The file that a rollback has replaced returns, and still has the base of the change.
+  const isFromBefore = typeof replaced === "number" && !serialNewer(serial, replaced);
+  const isReplacedFile = isFromBefore && serial !== change.serial && change.row.base === fileDigest;
+  if (change.isChance && isReplacedFile) return false;
+
+  // A lower serial means an older file. But it may also fall by accident, which must not bring back what was removed.
+  if (serialNewer(change.serial, serial)) return change.isUndone === true && !isFromBefore;
+
+  // A higher serial proves nothing for a change that is ahead, since an edit of the older file raises it too.
+  return !change.isAhead || version <= exportedAt || baseOf(change.row) === fileDigest;
+}
+
+/**
+ * Returns a test for RRsets that were added and deleted again before all known files. It finds none until the list of
+ * files is full, since a revision may still have an older file.
+ */
+export function goneBefore(files: readonly KnownFile[]): (changes: readonly Taken[]) => boolean {
+  const oldest = files.length < FILES_MAX ? 0 : Math.min(...files.map(({ version }) => version));
+  return (changes) =>
+    changes[0]?.row.base === "" &&
+    changes.at(-1)!.row.rdatas.length === 0 &&
+    changes.every(({ version = oldest, isAhead }) => version < oldest && !isAhead);
+}
+
+function readStoredFiles(reader: StoreReader, scope: string): KnownFile[] {
+  const value = reader.get({ scope, key: FILES_KEY })?.value;
+  const list: [string, number, ...number[]][] = value
+    ? JSON.parse(Buffer.from(value).toString())
+    : [];
+  return list.map(([digest, version, ...lacks]) => ({ digest, version, lacks }));
+}
+
+/** False for the first file, and for one that version 0.3.0 has merged. */
+export function hasKnownFile(reader: StoreReader, scope: string, { file }: ZoneHead): boolean {
+  return file !== null && readStoredFiles(reader, scope)[0]?.digest === shortDigest(file.digest);
+}
+
+/** The first in the list is the file that the rows belong to. */
+export function readKnownFiles(reader: StoreReader, scope: string, head: ZoneHead): KnownFile[] {
+  if (head.file === null) return [];
+  const files = readStoredFiles(reader, scope);
+  const digest = shortDigest(head.file.digest);
+  if (files[0]?.digest === digest) return files;
+  return withFile(files, { digest, version: head.fileVersion - 1, lacks: [] });
+}
+
+export function withFile(files: readonly KnownFile[], file: KnownFile): KnownFile[] {
+  return [file, ...files.filter(({ digest }) => digest !== file.digest)].slice(0, FILES_MAX);
+}
+
+export const encodeKnownFiles = (files: readonly KnownFile[]): string =>
+  JSON.stringify(files.map(({ digest, version, lacks }) => [digest, version, ...lacks]));

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The settings of a zone as fields of a merge. The files and the API write the same setting in different ways, so fields
+ * are compared by their effect, after decoding.
+ */
+import { EXPORTED_REMOTES, remoteAt } from "../../../steering/resource/address-remote.ts";
+import { resourceOf } from "../../../steering/resource/changes.ts";
+import { printServer } from "../../../steering/resource/server-address.ts";
+import type { AccessRule, DesiredState, Zone } from "../../../steering/resource/types.ts";
+import { canonicalText } from "../../../steering/resource/written.ts";
+import { decodeSettings, type ZoneSettings } from "../../../steering/resource/zone-settings.ts";
+
+export const FIELDS = [
+  "primaries",
+  "notify",
+  "notifyNs",
+  "catalogGroups",
+  "allowQuery",
+  "allowTransfer",
+  "allowNotify",
+  "allowUpdate",
+  "allowUpdateForwarding",
+  "transferSteered",
+  "zonemd",
+  "strict",
+  "dnssec",
+] as const;
+export type Field = (typeof FIELDS)[number];
+type Decoded = Pick<Zone, "transfer" | "strict" | "dnssec">;
+
+/** Equal for equal effects: an export names a server by an id where the API has its address. */
+function findEffect(
+  files: DesiredState,
+  { transfer, strict = false, dnssec }: Decoded,
+  field: Field,
+): unknown {
+  if (field === "strict") return strict;
+  if (field === "dnssec") {
+    const signing = dnssec ?? transfer.catalog?.members.dnssec;
+    return typeof signing === "object" ? signing.id : signing;
+  }
+  if (field === "zonemd") return transfer.zonemd ?? "off";
+  if (field === "transferSteered") return transfer.steered;
+  if (field !== "primaries" && field !== "notify") return transfer[field];
+
+  return transfer[field].map((id) => ({
+    ...(resourceOf(files.remotes, id) ?? remoteAt(id)),
+    id: "",
+  }));
+}
+
+export function isAlike(files: DesiredState, a: Decoded, b: Decoded, field: Field): boolean {
+  return canonicalText(findEffect(files, a, field)) === canonicalText(findEffect(files, b, field));
+}
+
+/** The stored form of a value. It is "default" for any default, so an edit of `zoneDefaults` is no edit of the zone. */
+export function fieldText(files: DesiredState, zone: Decoded, field: Field): string {
+  const isDefault = isAlike(files, zone, decodeSettings({}, files), field);
+  return isDefault ? "default" : canonicalText(findEffect(files, zone, field));
+}
+
+/** The fields that both sides set to different values. Without `base`, both add the zone. */
+export function contestedFields(
+  files: DesiredState,
+  base: Zone | undefined,
+  ours: Zone,
+  theirs: Zone,
+): Field[] {
+  return FIELDS.filter(
+    (field) =>
+      !isAlike(files, ours, theirs, field) &&
+      [ours, theirs].every((side) => !base || !isAlike(files, base, side, field)),
+  );
+}
+
+/** The zone of the files with these fields of the API. */
+export function withFields<Z extends Decoded>(zone: Z, ours: Decoded, fields: readonly Field[]): Z {
+  let merged = zone;
+  let { transfer } = zone;
+  for (const field of fields) {
+    if (field === "strict" || field === "dnssec") merged = copyKey(merged, ours, field);
+    else
+      transfer = copyKey(transfer, ours.transfer, field === "transferSteered" ? "steered" : field);
+  }
+
+  // The members of a catalog get these fields too.
+  const { catalog } = transfer;
+  const ourCatalog = ours.transfer.catalog;
+  if (catalog === null || ourCatalog === null) return { ...merged, transfer };
+  const members = withFields(catalog.members, ourCatalog.members, fields);
+  return { ...merged, transfer: { ...transfer, catalog: { ...catalog, members } } };
+}
+
+/** Removes the key if `from` lacks it. */
+function copyKey<T extends object, K extends keyof T>(
+  to: T,
+  from: Partial<Record<K, unknown>>,
+  key: K,
+): T {
+  const { [key]: _, ...rest } = to;
+  return (from[key] === undefined ? rest : { ...to, [key]: from[key] }) as T;
+}
+
+/** A field as a request would give it; undefined for the default. */
+export function writtenField(files: DesiredState, zone: Zone, field: Field): unknown {
+  if (fieldText(files, zone, field) === "default") return undefined;
+  const { transfer } = zone;
+  switch (field) {
+    case "primaries":
+    case "notify":
+    case "catalogGroups":
+      return transfer[field] ?? [];
+    case "allowQuery":
+      return zone.writtenLists?.[field] ?? transfer[field]?.map(writtenRule) ?? ["any"];
+    case "allowTransfer":
+    case "allowNotify":
+    case "allowUpdate":
+    case "allowUpdateForwarding":
+      return zone.writtenLists?.[field] ?? (transfer[field] ?? []).map(writtenRule);
+    default:
+      return findEffect(files, zone, field) ?? false;
+  }
+}
+
+/**
+ * The settings that an exported zone had in the API. The remotes that the export has added become addresses again,
+ * since older files lack them.
+ */
+export function exportedSettings(files: DesiredState, zone: Zone): ZoneSettings {
+  const fields = FIELDS.map((field) => [field, writtenField(files, zone, field)]);
+  const settings: ZoneSettings = Object.fromEntries(
+    fields.filter(([, value]) => value !== undefined),
+  );
+
+  const { primaries, notify } = settings;
+  const findAddedRemote = (id: string) =>
+    id.startsWith(EXPORTED_REMOTES) ? resourceOf(files.remotes, id) : undefined;
+  const toAddresses = (ids: readonly string[]) =>
+    ids.flatMap((id) => findAddedRemote(id)?.addresses.map(printServer) ?? id);
+  const remotes = [...(primaries ?? []), ...(notify ?? [])].map(findAddedRemote);
+  const key = remotes.find((remote) => remote?.key)?.key;
+  return {
+    ...settings,
+    ...(primaries && { primaries: toAddresses(primaries) }),
+    ...(notify && { notify: toAddresses(notify) }),
+    ...(key && { key }),
+  };
+}
+
+function writtenRule({ prefix, key, ...overTls }: AccessRule): unknown {
+  if (key === null && !overTls.tls) return prefix ?? "any";
+  return { ...(prefix !== null && { prefix }), ...(key !== null && { key }), ...overTls };
+}

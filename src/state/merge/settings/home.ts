@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The part of a zone's row that says whether its settings are in the files or belong to the API, and what is
+ * remembered for a rollback. All of these fields are released state.
+ *
+ *   Event                                  Field of the row
+ *   the API creates the zone               settings
+ *   export 1 comes into force              exported
+ *   then files from before export 1        settings, wasExported
+ *   or an edit removes the zone            removed
+ *   or the API deletes it                  deletedUntil; wasDeleted while the files lack the zone
+ */
+
+import { isRollback, zoneAt } from "../../../steering/resource/changes.ts";
+import type { Uptake } from "../../../steering/resource/overlay/keys.ts";
+import type { DesiredState, Zone } from "../../../steering/resource/types.ts";
+import type { ZoneSettings } from "../../../steering/resource/zone-settings.ts";
+import { isRolledBack } from "../uptake.ts";
+import type { Field } from "./fields.ts";
+
+export interface ZoneHome {
+  /** Null for a zone of the files or of a catalog. */
+  readonly settings: ZoneSettings | null;
+  /** The files in force have the zone from an export. */
+  readonly exported?: Exported | undefined;
+  /** Later files have removed the exported zone. It returns with a rollback past the export. */
+  readonly removed?: Exported | undefined;
+  /** `exported` as it was when older files made it a zone of the API again. It counts again with the export. */
+  readonly wasExported?: Exported | undefined;
+  /** The API has deleted the zone that the files have, up to the export of this number. */
+  readonly deletedUntil?: number | undefined;
+  /** The same while the files lack the zone. It counts again if the earlier files return. */
+  readonly wasDeleted?: Deletion | undefined;
+  readonly adopted?: Adoption | undefined;
+}
+
+/** Files can also get a zone of the API without an export. Then only revisions show which files are older. */
+export interface Adoption extends Uptake {
+  /** Those of the API. Missing if they are in `exported`. */
+  readonly settings?: ZoneSettings;
+}
+
+interface Deletion {
+  readonly until: number;
+  /** The number of the files that lack the zone. Other exports, up to `until`, were written before the deletion. */
+  readonly after: number;
+}
+
+export interface Exported {
+  /** The number of the first files that had the zone. */
+  readonly exportNumber: number;
+  /** `exportNumber` before files without a number made it 0. */
+  readonly firstNumber?: number;
+  /** The number of the last files that had the zone, if it is another. */
+  readonly lastNumber?: number;
+  /** As the API has set them, before the export and since. */
+  readonly settings: ZoneSettings;
+  /** The fields that the API has changed since the export. */
+  readonly changes: readonly FieldChange[];
+  readonly covered?: readonly CoveredEdit[];
+  /** Only in `removed`: a rollback has removed the zone, and no edit. So it also returns with a corrected copy of its export. */
+  readonly isRolledBack?: true;
+}
+
+/** An edit of the files that the API has changed again. If the API changes it back, the value is still that of the files. */
+interface CoveredEdit {
+  readonly field: Field;
+  readonly exportNumber: number;
+  /** The value in the files (`fieldText`). */
+  readonly text: string;
+  /** The value that the API had before the edit. */
+  readonly value: unknown;
+  /** The change of this field at that time. */
+  readonly change?: FieldChange | undefined;
+}
+
+/** The new value is in `Exported.settings`. It is served unless `takenBy` is set. */
+export interface FieldChange {
+  readonly field: Field;
+  /** The value in the files when the API changed it (`fieldText`). */
+  readonly base: string;
+  /** The number of the export that has taken the change up. */
+  readonly takenBy?: number;
+  /** The same while the files in force are older. */
+  readonly wasTakenBy?: number;
+  /** The values that exports have had. If an export has its value again, that is no edit. */
+  readonly said?: ValuesByExport;
+  /**
+   * The files of a rollout or rollback agree with the change without having seen it, so it outlasts the next rollback.
+   *
+   * Example: `allowTransfer` is `.1` in revision 2 and `.2` in revision 3, an edit with the same export number. The
+   * API sets `.1`, and a rollback to revision 2 takes that up by chance. Back at revision 3, `.1` is still served.
+   */
+  readonly isChance?: true;
+}
+
+/** `fieldText` by export number. */
+export type ValuesByExport = Readonly<Record<number, string>>;
+
+type DeletionFields = Pick<ZoneHome, "deletedUntil" | "wasDeleted">;
+
+/** Whether the deletion by API also holds for a zone of this name in these files. */
+export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boolean {
+  const { exportNumber = 0 } = files;
+  if (row?.wasDeleted === undefined) return exportNumber <= (row?.deletedUntil ?? -1);
+
+  // An edit of the files that lacked the zone adds a new one, also if it loses their number by accident.
+  const { after, until } = row.wasDeleted;
+  const isOtherExport = exportNumber !== after && exportNumber > 0;
+  return exportNumber <= until && (isRollback(files) || isOtherExport);
+}
+
+/** The zone of the files, unless the API has deleted it. */
+export function zoneOfFiles(
+  files: DesiredState,
+  apex: string,
+  row: ZoneHome | undefined,
+): Zone | undefined {
+  return isDeleted(files, row) ? undefined : zoneAt(files, apex);
+}
+
+/** Whether files have had the zone, so that other files may change its row. */
+export function hasFilePast(row: ZoneHome): boolean {
+  const { exported, wasExported, removed, deletedUntil, wasDeleted, adopted } = row;
+  return (
+    (exported ?? wasExported ?? removed ?? deletedUntil ?? wasDeleted ?? adopted) !== undefined
+  );
+}
+
+/** The fields in which the API differs from the files. */
+export function changedFields(exported: Exported | undefined): Field[] {
+  return (
+    exported?.changes.flatMap(({ field, takenBy }) => (takenBy === undefined ? field : [])) ?? []
+  );
+}
+
+export const lastNumberIn = ({ exportNumber, lastNumber }: Exported): number =>
+  lastNumber ?? exportNumber;
+
+/** The highest number of an export that the row knows. */
+export function lastExportIn(row: ZoneHome): number {
+  const numbers = [row.exported, row.removed, row.wasExported].map((exported) =>
+    exported ? lastNumberIn(exported) : 0,
+  );
+  return Math.max(...numbers, row.deletedUntil ?? 0, row.wasDeleted?.until ?? 0);
+}
+
+/** What is kept of a zone that the API deletes, so that no export that has had it brings it back. */
+export function afterDeletion(
+  { exportNumber = 0 }: DesiredState,
+  { exported, wasExported, deletedUntil, wasDeleted, adopted }: Partial<ZoneHome> = {},
+): DeletionFields {
+  if (exported) return { deletedUntil: Math.max(exportNumber, lastNumberIn(exported)) };
+
+  const isInLaterFiles = wasExported || isRolledBack(adopted ?? {});
+  if (!isInLaterFiles) return { deletedUntil, wasDeleted };
+
+  const last = wasExported ? lastNumberIn(wasExported) : exportNumber;
+  return { deletedUntil: Math.max(last, deletedUntil ?? 0, wasDeleted?.until ?? 0) };
+}
+
+/** What a new zone keeps of an earlier one of its name: the exports that have had that one must not replace it. */
+export function deletionIn({
+  removed,
+  deletedUntil,
+  wasDeleted,
+}: Partial<ZoneHome> = {}): DeletionFields {
+  return removed ? { deletedUntil: lastNumberIn(removed) } : { deletedUntil, wasDeleted };
+}

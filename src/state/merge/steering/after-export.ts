@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the rows of steering as if a new export had been in force, as it was written, and was then rolled back. The
+ * usual merge then keeps both the later changes by API and the edits of the export. ../after-export.ts has an example.
+ * Nothing is written here: the rows reach the store when that merge settles them.
+ */
+
+import { isRollback } from "../../../steering/resource/changes.ts";
+import {
+  isChange,
+  keyOf,
+  keyText,
+  type Override,
+  type Overrides,
+  resourceText,
+  type TakenChange,
+  wholeOf,
+} from "../../../steering/resource/overlay/keys.ts";
+import { RowMap } from "../../../steering/resource/overlay/row-map.ts";
+import { type View, viewOfFiles } from "../../../steering/resource/overlay/view.ts";
+import type { DesiredState } from "../../../steering/resource/types.ts";
+import { canonicalText } from "../../../steering/resource/written.ts";
+import { type ExportMark, isSameExport } from "../../config/export-mark.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { STEERING_SCOPE } from "../../store/steering-rows.ts";
+import {
+  findExportedChanges,
+  isOwnExport,
+  keysInExport,
+  readLaterChanges,
+} from "../after-export.ts";
+import { isSame, parseBase, rowValueIn } from "./three-way.ts";
+
+/** Read once for each export. Both maps are by key, and lose their entries as the rows are settled. */
+interface KnownExport {
+  readonly mark: ExportMark;
+  /** The changes of the export that the API has replaced since. */
+  readonly replaced: Map<string, TakenChange>;
+  /** The rows that the export was written with, and that an editor has changed in it. */
+  readonly edited: Map<string, Override>;
+}
+
+/** The returned function gives the overrides as they count beside some files: mostly the same object. */
+export function createOverridesAfterExport(
+  reader: () => StoreReader,
+): (overrides: Overrides, files: DesiredState) => Overrides {
+  let known: KnownExport | undefined;
+  let last: { readonly given: Overrides; readonly result: Overrides } | undefined;
+
+  return (given, files) => {
+    if (known === undefined || !isSameExport(known.mark, files)) {
+      last = undefined;
+      try {
+        known = {
+          mark: files,
+          replaced: findReplacedChanges(reader(), files),
+          edited: findEditedRows(reader(), files, given),
+        };
+      } catch {
+        // A store that cannot be read is reported where its rows are read.
+        return given;
+      }
+    }
+
+    if (last?.given !== given) {
+      const result = adjustReplacedRows(
+        adjustEditedRows(given, known.edited, files),
+        known.replaced,
+      );
+      last = { given, result };
+    }
+    return last.result;
+  };
+}
+
+/**
+ * Predicts how the promotion of `staged` will adjust the rows that a change by API has `written`. They were made from
+ * the `stored` rows, which lack the changes of a staged export. `inForce`: the export of the files in force.
+ */
+export function adjustWrittenRows(
+  written: ReadonlyMap<string, Override | null>,
+  stored: Overrides,
+  inForce: ExportMark,
+  staged: { readonly files: View; readonly overrides: Overrides },
+): Map<string, Override | null> {
+  const { exportNumber = 0, exportPoint } = staged.files.state;
+  const isNewExport = exportPoint !== undefined && exportNumber > (inForce.exportNumber ?? 0);
+
+  const adjustRow = (key: string, row: Override): Override => {
+    const before = stored.rows.get(key);
+    const { taken = [] } = staged.overrides.rows.get(key) ?? {};
+    if (!isSame(taken, before?.taken ?? [])) return { ...row, taken };
+
+    // So far the row has needed no adjustment, because the export has its value.
+    if (!isNewExport || before === undefined || before.base === null) return row;
+    if (!isSame(before.value, rowValueIn(staged.files, keyOf(key)))) return row;
+    const { base, value } = before;
+    return rememberExport(row, { exportNumber, base, value, isAhead: true });
+  };
+  return new Map([...written].map(([key, row]) => [key, row && adjustRow(key, row)]));
+}
+
+function findReplacedChanges(reader: StoreReader, state: DesiredState): Map<string, TakenChange> {
+  const changes = findExportedChanges(reader, readLaterChanges(reader, state), state);
+  if (changes.size === 0 || state.written === undefined || isOwnExport(reader, state))
+    return changes;
+
+  // If an export of another store lacks a resource, it may never have had it, and so has not removed it.
+  const files = viewOfFiles(state, []);
+  return new Map(
+    [...changes].filter(
+      ([key, { value }]) => value === null || rowValueIn(files, keyOf(key)) !== null,
+    ),
+  );
+}
+
+function findEditedRows(
+  reader: StoreReader,
+  state: DesiredState,
+  { rows }: Overrides,
+): Map<string, Override> {
+  const edited = new Map<string, Override>();
+  if (state.written === undefined) return edited;
+
+  const files = viewOfFiles(state, []);
+  const omitted = new Set(state.exportOmits);
+  for (const text of keysInExport(reader, state, STEERING_SCOPE)) {
+    const key = keyOf(text);
+    const row = rows.get(text);
+    if (row === undefined || row.base === null || omitted.has(resourceText(key))) continue;
+
+    // A rollback takes up nothing by itself, and the export may have been in force too briefly for that.
+    if (isRollback(state) || !isSame(row.value, rowValueIn(files, key))) edited.set(text, row);
+  }
+  return edited;
+}
+
+/** Removes from `edited` the rows that have been written since. */
+function adjustEditedRows(
+  overrides: Overrides,
+  edited: Map<string, Override>,
+  { exportNumber = 0 }: ExportMark,
+): Overrides {
+  const rows = new Map<string, Override>();
+  for (const [key, row] of edited) {
+    const change = { exportNumber, base: row.base!, value: row.value, isAhead: true };
+    if (isSame(overrides.rows.get(key), row)) rows.set(key, rememberExport(row, change));
+    else edited.delete(key);
+  }
+  if (rows.size === 0) return overrides;
+  return { ...withRows(overrides, rows), inExport: new Set(rows.keys()) };
+}
+
+/** Removes from `replaced` the changes that the rows remember by now. */
+function adjustReplacedRows(overrides: Overrides, replaced: Map<string, TakenChange>): Overrides {
+  const rows = new Map<string, Override>();
+  for (const [key, change] of replaced) {
+    const { base, exportNumber } = change;
+
+    // Without a row, the later change has led back to the files, or has deleted the pool.
+    const pool = overrides.rows.get(keyText(wholeOf(keyOf(key))));
+    const isPoolDeleted = pool?.value === null && pool.base !== null;
+    const row: Override = overrides.rows.get(key) ?? {
+      base,
+      value: isPoolDeleted ? null : parseBase(base),
+    };
+
+    // The export may have been in force, and rolled back.
+    const isRemembered = row.taken?.some((taken) =>
+      taken.isAhead
+        ? !taken.isOpen && taken.exportNumber === exportNumber && isSame(taken.value, change.value)
+        : taken.exportNumber >= exportNumber,
+    );
+    const next = isRemembered || row.base === null ? row : rememberExport(row, change);
+    if (next === row) replaced.delete(key);
+    else rows.set(key, next);
+  }
+  return withRows(overrides, rows);
+}
+
+/** Adds the change of the export in the place of the open one. Returns the same row if the export has nothing new. */
+function rememberExport(row: Override, change: TakenChange): Override {
+  const open = row.taken?.find(({ isOpen }) => isOpen);
+  const earlier = row.taken?.filter((taken) => taken !== open) ?? [];
+
+  // If an earlier export was rolled back, this one continues from the value of that export.
+  const ahead = earlier.findLast(
+    ({ isAhead, exportNumber }) => isAhead && exportNumber <= change.exportNumber,
+  );
+  const base = open?.base ?? (ahead ? canonicalText(ahead.value) : change.base);
+  if (isChange({ ...change, base })) return { ...row, taken: [...earlier, { ...change, base }] };
+  return open ? { ...row, taken: earlier } : row;
+}
+
+const withRows = (overrides: Overrides, rows: ReadonlyMap<string, Override>): Overrides =>
+  rows.size === 0 ? overrides : { ...overrides, rows: RowMap.from(overrides.rows).with(rows) };

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Puts one row on top of changed files. split.ts finds the change to merge, and three-way.ts merges it. This file
+ * decides which changes are remembered afterwards, for the files that may come next.
+ *
+ * Invariants
+ *   unseen-stays  A change that an export has taken up returns with files from before that export: their
+ *       author has not seen it, and so has not removed it. If later files have taken it back, it returns only
+ *       with a rollback, since files may also lose their number by accident.
+ *   seen-is-no-edit  If that export then comes again, it is the base of the merge: its edits count again,
+ *       and later changes stay.
+ */
+import { assert } from "../../../base/common/assert.ts";
+import { isRollback } from "../../../steering/resource/changes.ts";
+import type { Change, ResourceKey, TakenChange } from "../../../steering/resource/overlay/keys.ts";
+import { baseOf, type View } from "../../../steering/resource/overlay/view.ts";
+import { canonicalText } from "../../../steering/resource/written.ts";
+import {
+  isNewExport,
+  type LiveRow,
+  revealFields,
+  revealHiddenFields,
+  type SplitChanges,
+  splitChanges,
+} from "./split.ts";
+import {
+  containsChanges,
+  isSame,
+  type MergedValue,
+  mergeChange,
+  rowValueIn,
+  squash,
+} from "./three-way.ts";
+
+export interface Rebased extends MergedValue {
+  /** The value that the API had set. */
+  readonly wanted: unknown;
+  /** The changes that are to be remembered. */
+  readonly taken: readonly TakenChange[];
+}
+
+/** So many changes of one resource are remembered separately. Older ones are joined. */
+const TAKEN_MAX = 8;
+
+/** The files win conflicts. */
+export function rebase(files: View, key: ResourceKey, row: LiveRow): Rebased {
+  const changes = splitChanges(files, key, row);
+  const merged = mergeChange(files, key, changes.change);
+
+  const taken = chooseRemembered(files, key, row, changes, merged);
+  assertLegalFlags(taken);
+  return { ...merged, wanted: changes.change.value, taken };
+}
+
+/** The first case that fits decides. */
+function chooseRemembered(
+  files: View,
+  key: ResourceKey,
+  row: LiveRow,
+  { seen, unseen, change, isBack, isForward }: SplitChanges,
+  merged: MergedValue,
+): readonly TakenChange[] {
+  const { exportNumber = 0, revision, restores = revision } = files.state;
+  const isRestored = isRollback(files.state);
+  const theirs = rowValueIn(files, key);
+  const hasConflict = merged.conflicts.length > 0;
+  const hadOpenChange = row.taken?.at(-1)?.isOpen === true;
+  const lacksNoExport = unseen.every(({ isOpen }) => isOpen);
+
+  // No export has come or gone, and the files happen to have some fields of the row.
+  const isBetweenExports = !isForward && !isNewExport(row, exportNumber) && lacksNoExport;
+  if (isBetweenExports && (isRestored || hadOpenChange)) {
+    const hidden = rememberHiddenFields(files, key, row, merged.value);
+    if (hidden.length > 0) return [...seen, ...hidden];
+  }
+
+  // The files have the change, or a part of it.
+  const isEdited = change.base !== baseOf(files, key, change.value);
+  const takenValue = isEdited ? findTakenPart(change, theirs, merged) : undefined;
+  if (takenValue !== undefined) {
+    // The files of a rollback agree with it without having seen it.
+    if (isRestored && !hasConflict) return [...seen, ...unseen];
+
+    // Without a number or a revision, nothing could show later which files are older.
+    if (exportNumber > 0 || revision !== undefined) {
+      const origin = { exportNumber, ...(restores !== undefined && { revision: restores }) };
+      return withinLimit([...seen, { ...origin, base: change.base, value: takenValue }]);
+    }
+  }
+
+  // An ordinary edit. If it concerns other fields, an open change stays as it is.
+  if (lacksNoExport) {
+    const open = hadOpenChange && containsChanges(merged.value, unseen) ? unseen : [];
+    return [...markUndone(withinLimit(seen), theirs), ...open];
+  }
+
+  // The files are older than an export. An edit of them may also replace a hidden field, which shows no conflict.
+  const isLost = hasConflict || (!isRestored && !containsChanges(merged.value, unseen));
+  if (!isLost) return takenValue === undefined || isBack ? [...seen, ...unseen] : seen;
+  return isForward ? seen : [...seen, ...rememberHiddenFields(files, key, row, merged.value)];
+}
+
+/**
+ * For a row that was written during the rollout of these files, and has `value` beside them. They have not seen its
+ * change even if they agree with it, so it is remembered for their rollback.
+ */
+export function rebaseAfterRollout(
+  files: View,
+  key: ResourceKey,
+  row: LiveRow,
+  { value, hasNewPool }: { readonly value: unknown; readonly hasNewPool: boolean },
+): Rebased {
+  const { seen, unseen, change, isForward } = splitChanges(files, key, row);
+  const hidden = isForward ? [] : rememberHiddenFields(files, key, row, value);
+
+  // A row that has won a conflict has these files as its base, and forgets its earlier bases. The endpoints of a new
+  // pool keep theirs, or a rollback would leave the pool empty.
+  const keepsUnseen =
+    hasNewPool ||
+    (mergeChange(files, key, change).conflicts.length === 0 && containsChanges(value, unseen));
+  const ahead = keepsUnseen ? unseen.filter(({ isOpen }) => !isOpen || hidden.length === 0) : [];
+
+  const taken = [...withinLimit(seen), ...ahead, ...hidden];
+  assertLegalFlags(taken);
+  return { value, wanted: change.value, conflicts: [], taken };
+}
+
+/** For a list that was made from the result of `splitChanges`, which sets these flags whatever the store had. */
+function assertLegalFlags(taken: readonly TakenChange[]): void {
+  for (const [i, { isAhead, isUndone, isOpen }] of taken.entries()) {
+    if (isAhead) {
+      assert(!isUndone, "a change that is ahead is not undone");
+      assert(!isOpen || i === taken.length - 1, "only the last change is open");
+    } else {
+      assert(!taken[i - 1]?.isAhead, "changes that are ahead come last");
+      assert(!isOpen, "an open change is ahead");
+    }
+  }
+}
+
+/** An open change for the fields of a row that these files have without having seen them. `value`: the merged row. */
+function rememberHiddenFields(
+  files: View,
+  key: ResourceKey,
+  row: LiveRow,
+  value: unknown,
+): TakenChange[] {
+  const { exportNumber = 0 } = files.state;
+  const baseInFiles = baseOf(files, key, value);
+  const { base } = revealFields({ base: baseInFiles, value }, revealHiddenFields(row));
+  return base === baseInFiles ? [] : [{ base, value, exportNumber, isOpen: true, isAhead: true }];
+}
+
+/** The value of as much of a change as the files have. Undefined if they have only changed something else. */
+function findTakenPart(change: Change, theirs: unknown, merged: MergedValue): unknown {
+  const isUnchanged = (value: unknown): boolean => canonicalText(value) === change.base;
+  if (isUnchanged(change.value) || isUnchanged(theirs)) return undefined;
+  if (change.base === "") return change.value;
+  if (merged.conflicts.length > 0) return undefined;
+  if (isSame(merged.value, theirs)) return change.value;
+
+  const hasOnlyPart = isSame(merged.value, change.value) && merged.value !== null;
+  return hasOnlyPart ? theirs : undefined;
+}
+
+/** The files have seen all these changes. They are undone if the files lack the resource, or have one of their bases again. */
+function markUndone(seen: readonly TakenChange[], theirs: unknown): readonly TakenChange[] {
+  if (seen.length > 0 && isSame(seen.at(-1)!.value, theirs))
+    return seen.map(({ isUndone: _, ...change }) => change);
+
+  const isUndone = theirs === null || seen.some(({ base }) => base === canonicalText(theirs));
+  return isUndone ? seen.map((change) => ({ ...change, isUndone })) : seen;
+}
+
+function withinLimit(taken: readonly TakenChange[]): readonly TakenChange[] {
+  if (taken.length <= TAKEN_MAX) return taken;
+  return withinLimit([{ ...taken[0]!, ...squash(taken.slice(0, 2)) }, ...taken.slice(2)]);
+}

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Brings one override up to date with the files. If they have changed its resource, it is merged with them (rebase.ts)
+ * and written again. A field that it has lost in a conflict is then gone from the row, and no rollback brings it back.
+ * The exception is a resource that the API has created: the files count as having taken it up, so it returns whole.
+ *
+ * The servers of a cluster load a revision at different times. So there the row keeps its former base and value in
+ * `other`, for servers that still have an older revision.
+ */
+import { isRollback } from "../../../steering/resource/changes.ts";
+import {
+  isChange,
+  keyText,
+  type Override,
+  type ResourceKey,
+  resourceText,
+  type TakenChange,
+} from "../../../steering/resource/overlay/keys.ts";
+import {
+  baseOf,
+  endpointsOf,
+  settingsOf,
+  type View,
+  valueIn,
+} from "../../../steering/resource/overlay/view.ts";
+import { canonicalText } from "../../../steering/resource/written.ts";
+import { type Rebased, rebase, rebaseAfterRollout } from "./rebase.ts";
+import { isSeenIn, withCrossing } from "./seen.ts";
+import { isSame, parseBase, rowValueIn } from "./three-way.ts";
+
+interface RowContext {
+  readonly files: View;
+  readonly key: ResourceKey;
+  /** Of the files, in a cluster. */
+  readonly revision: number | undefined;
+  /** False: the row cannot stand beside these files, which win whatever they say. */
+  readonly fits: boolean;
+  /** All rows, to look up a pool or its endpoints. */
+  readonly rows?: ReadonlyMap<string, Override>;
+}
+
+interface Outcome {
+  /** The row as it counts beside these files. */
+  readonly row?: Override;
+  /** To be written to the store; null deletes the row. */
+  readonly update?: Override | null;
+  /** Reports a lost conflict. */
+  readonly line?: string;
+  /** The row was made for a later revision, and does not count yet. */
+  readonly isEarly?: boolean;
+  /** The row has fields of both sides, which nobody has checked together. */
+  readonly isMixed?: boolean;
+}
+
+/** Characters of a value that a line shows. */
+const SHOWN_MAX = 200;
+
+export const poolKeyText = ({ parent }: ResourceKey): string =>
+  keyText({ kind: "pools", parent: "", id: parent });
+
+export function settleRow(context: RowContext, row: Override): Outcome {
+  const { files, key, fits, revision = Number.POSITIVE_INFINITY } = context;
+  const { base, other } = row;
+
+  const otherValue = other?.value === undefined ? row.value : other.value;
+  const matchesOther =
+    fits &&
+    other !== undefined &&
+    revision >= other.from &&
+    revision < other.until &&
+    other.base === baseOf(files, key, otherValue);
+  // The row is settled for a later revision already, and this server still has an older one.
+  if (matchesOther && other.from === 0)
+    return { row: { ...row, base: other.base, value: otherValue } };
+
+  const isForLaterRevision = (row.revision ?? 0) > revision;
+  const isUpToDate =
+    base === baseOf(files, key, row.value) && (isForLaterRevision || hasCurrentFlags(files, row));
+  if (isUpToDate && (fits || !isChange(row))) return { row };
+  if (isForLaterRevision) return { isEarly: true };
+
+  // The row has ended, and is kept only until no server needs `other` any more.
+  if (base === null)
+    return revision > (other?.until ?? 0) ? { update: null } : rememberEnded(context, row);
+
+  // The row was written during the rollout of these files, and has its value beside them already.
+  if (matchesOther) {
+    const pool = key.kind === "endpoints" ? context.rows?.get(poolKeyText(key)) : undefined;
+    const hasNewPool = pool?.base === "" && !pool.taken && pool.other?.from === other.from;
+    const staged = { value: otherValue, hasNewPool };
+    return buildOutcome(context, row, rebaseAfterRollout(files, key, { ...row, base }, staged));
+  }
+
+  const rebased = rebase(files, key, { ...row, base });
+  const losesDeletion = rebased.conflicts.length > 0 && rebased.wanted === null;
+  if (fits && losesDeletion && staysDeleted(context, row)) {
+    const taken = markUnseenAhead(files, row);
+    return buildOutcome(context, row, { value: null, wanted: null, conflicts: [], taken });
+  }
+
+  const theirs = rowValueIn(files, key);
+  if (fits || isSame(rebased.value, theirs)) return buildOutcome(context, row, rebased);
+  return buildOutcome(context, row, { ...rebased, value: theirs, conflicts: [[]] });
+}
+
+/** Whether exactly those changes are marked as ahead that these files have not seen. */
+export function hasCurrentFlags({ state }: View, { taken = [] }: Override): boolean {
+  const { exportNumber = 0 } = state;
+  return taken.every((change) =>
+    change.isOpen
+      ? change.exportNumber === exportNumber
+      : isSeenIn(change, state) === !change.isAhead,
+  );
+}
+
+/** Keeps the order and the other flags that the store had, so nothing can be asserted of the result. */
+function markUnseenAhead({ state }: View, { taken = [] }: Override): TakenChange[] {
+  const { exportNumber = 0 } = state;
+  return taken.map(({ isAhead: _, ...change }) =>
+    isSeenIn(change, state)
+      ? change
+      : { ...change, ...(change.isOpen && { exportNumber }), isAhead: true },
+  );
+}
+
+/** Version 0.3.0 ends a row that files have taken up. Until the next revision `other` still shows its change. */
+function rememberEnded(context: RowContext, { value, other }: Override): Outcome {
+  const { files, key, revision } = context;
+  if (other === undefined || other.until !== revision || isRollback(files.state)) return {};
+
+  const before = { value, base: other.base };
+  const { taken } = rebase(files, key, before);
+  if (taken.length === 0) return {};
+
+  const theirs = rowValueIn(files, key);
+  return buildOutcome(context, before, { value: theirs, wanted: value, conflicts: [], taken });
+}
+
+/**
+ * Whether a deleted pool differs in these files only by earlier changes of the API itself, which is no conflict.
+ * Example: the API adds an endpoint, an export takes it up, and the API deletes the pool. The files of a rollback lack
+ * that endpoint, and so differ from the base of the deletion. The pool stays deleted.
+ */
+function staysDeleted({ files, key, rows }: RowContext, row: Override): boolean {
+  if (key.kind !== "pools") return false;
+
+  const poolInFiles = valueIn(files, key);
+  const endpointsInFiles = endpointsOf(poolInFiles);
+  const knownPools = [parseBase(row.base!), ...listVersions(row)];
+  // Only the base of a deletion has endpoints.
+  const knownEndpoints = knownPools.map(endpointsOf).filter(({ size }) => size > 0);
+  const isKnownEndpoint = (id: string): boolean => {
+    const endpointRow = rows?.get(keyText({ kind: "endpoints", parent: key.id, id }));
+    const versions = [
+      ...knownEndpoints.map((endpoints) => endpoints.get(id) ?? null),
+      ...listVersions(endpointRow),
+    ];
+    return versions.some((version) => isSame(version, endpointsInFiles.get(id) ?? null));
+  };
+
+  return (
+    knownPools.some((pool) => isSame(settingsOf(pool), settingsOf(poolInFiles))) &&
+    [endpointsInFiles, ...knownEndpoints].every((byId) => byId.keys().every(isKnownEndpoint))
+  );
+}
+
+/** The values before and after each remembered change. */
+const listVersions = (row: Override | undefined): unknown[] =>
+  (row?.taken ?? []).flatMap(({ base, value }) => [parseBase(base), value]);
+
+function buildOutcome(context: RowContext, before: Override, rebased: Rebased): Outcome {
+  const { files, key, revision } = context;
+  const { value, wanted, conflicts } = rebased;
+
+  // Undone changes and crossings serve only rollbacks, which only a cluster has.
+  const taken =
+    revision === undefined
+      ? rebased.taken.filter(({ isUndone }) => !isUndone)
+      : rebased.taken.map((change) => withCrossing(change, files.state));
+  const former = revision !== undefined && { base: before.base!, from: 0, until: revision };
+  const note = value !== null && isSame(value, before.value) ? before.note : undefined;
+  const row: Override = {
+    value,
+    base: baseOf(files, key, value),
+    ...(taken.length > 0 && { taken }),
+    ...(note !== undefined && { note }),
+    ...(former && { revision, other: { ...former, value: before.value } }),
+  };
+  const report = conflicts.length > 0 && { line: describeConflict(key, rebased) };
+
+  const isNeeded = isChange(row) || taken.length > 0 || note !== undefined;
+  if (isNeeded)
+    return { ...report, row, update: row, isMixed: isChange(row) && !isSame(value, wanted) };
+  return { ...report, update: former ? { value: before.value, base: null, other: former } : null };
+}
+
+function describeConflict(key: ResourceKey, { value, wanted, conflicts }: Rebased): string {
+  const text = canonicalText(wanted);
+  const shown = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
+  const change = wanted === null ? "deleted by API" : `set by API to ${shown}`;
+
+  const fields = conflicts
+    .map((path) => path.join("."))
+    .sort()
+    .join(", ");
+  const whole = `is ${value === null ? "removed" : "replaced"} by the files`;
+  return `${resourceText(key)}, ${change}, ${fields === "" ? whole : `gets ${fields} from the files`}`;
+}

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Splits the changes of one row into those that some files have seen and the others, and finds the one change that is
+ * to be merged with these files. Mostly that is the row itself. After a rollback, or on the way forward again, it is
+ * the sum of the unseen changes.
+ *
+ * A field is *hidden* if the API has set it and the files in force happen to have the same value. The row then shows
+ * no change of it, and only a remembered change that is ahead does.
+ */
+import { isRollback } from "../../../steering/resource/changes.ts";
+import {
+  type Change,
+  isChange,
+  type Override,
+  type ResourceKey,
+  type TakenChange,
+} from "../../../steering/resource/overlay/keys.ts";
+import { baseOf, type View } from "../../../steering/resource/overlay/view.ts";
+import { canonicalText, isMapping } from "../../../steering/resource/written.ts";
+import { isSeenIn } from "./seen.ts";
+import {
+  isSame,
+  mergeValues,
+  parseBase,
+  readField,
+  rowValueIn,
+  squash,
+  toRowValue,
+} from "./three-way.ts";
+
+/** A row that has not ended, and so has a base. */
+export type LiveRow = Override & Change;
+
+export interface SplitChanges {
+  /** None of them is ahead. */
+  readonly seen: readonly TakenChange[];
+  /** All of them are ahead. The last is open if the row has a change that no export has. */
+  readonly unseen: readonly TakenChange[];
+  /** To be merged with the files. */
+  readonly change: Change;
+  /** These files lack a change that the files before them had seen. */
+  readonly isBack: boolean;
+  /** These files have seen a change that the files before them lacked. */
+  readonly isForward: boolean;
+}
+
+export function splitChanges(files: View, key: ResourceKey, row: LiveRow): SplitChanges {
+  const { exportNumber = 0 } = files.state;
+  const isRestored = isRollback(files.state);
+
+  const remembered = listRemembered(files, key, row);
+  const seen = remembered.filter((taken) => isSeenIn(taken, files.state));
+  const others = remembered.filter((taken) => !seen.includes(taken));
+  const unseen = appendOpenChange(others, findOwnChange(key, row), exportNumber);
+  const isForward = seen.some(({ isAhead }) => isAhead);
+  const isBack = others.some(({ isAhead }) => !isAhead);
+
+  const theirs = rowValueIn(files, key);
+  const sum = squash(unseen.length > 0 ? unseen : [{ base: canonicalText(theirs), value: theirs }]);
+  const baseInFiles = baseOf(files, key, sum.value);
+  // A pool that was deleted beside older files lacks the endpoints in its base.
+  const sumBase = isForward && sum.base === canonicalText(theirs) ? baseInFiles : sum.base;
+
+  // The row will do as long as the files have seen the same changes as those before them.
+  const rowChange = isRestored || isNewExport(row, exportNumber) ? revealHiddenFields(row) : row;
+  const isWhollyHidden =
+    !isChange(rowChange) && others.some((taken) => isRestored || isOpenBefore(taken, exportNumber));
+  const restoresBase = isRestored && sumBase === baseInFiles;
+  const needsSum = isForward || isBack || isWhollyHidden || restoresBase;
+  const change = needsSum ? { base: sumBase, value: sum.value } : rowChange;
+
+  return {
+    seen: seen.map(({ isAhead: _, ...taken }): TakenChange => taken),
+    unseen: unseen.map(({ isUndone: _, ...taken }): TakenChange => ({ ...taken, isAhead: true })),
+    change: isRestored ? withKnownBases(change, others, theirs) : change,
+    isBack,
+    isForward,
+  };
+}
+
+const isOpenBefore = (change: TakenChange, exportNumber: number): boolean =>
+  change.isOpen === true && change.exportNumber < exportNumber;
+
+/** Whether files with this number are a later export than those beside which the open change was stored. */
+export const isNewExport = ({ taken = [] }: Override, exportNumber: number): boolean =>
+  taken.some((change) => isOpenBefore(change, exportNumber));
+
+/** The change of a row together with its hidden fields. */
+export const revealHiddenFields = (row: LiveRow): Change =>
+  (row.taken ?? []).filter(({ isAhead }) => isAhead).reduceRight<Change>(revealFields, row);
+
+/**
+ * Moves the base of `change` back for the fields that `earlier` has set. Example: `earlier` has set weight 1 to 5, and
+ * `change` has weight 5 in base and value. The result has weight 1 in its base.
+ */
+export function revealFields(change: Change, earlier: Change): Change {
+  const { value } = change;
+  const base = parseBase(change.base);
+  const earlierBase = parseBase(earlier.base);
+  if (![value, base, earlierBase, earlier.value].every(isMapping)) return change;
+
+  const withoutEarlier = mergeValues(earlier.value, value, earlierBase).value;
+  return { base: canonicalText(mergeValues(value, base, withoutEarlier).value), value };
+}
+
+/**
+ * A sum has the base of its first part. Where the files have the base of a later part, that would look like a
+ * conflict, so the sum gets that field of the files in its base.
+ */
+function withKnownBases(sum: Change, parts: readonly Change[], theirs: unknown): Change {
+  const base = parseBase(sum.base);
+  const { value } = sum;
+  if (!isMapping(base) || !isMapping(value) || !isMapping(theirs)) return sum;
+
+  const beganWithTheirs = (field: string, part: Change): boolean => {
+    const from = readField(parseBase(part.base), field);
+    return isSame(from, theirs[field] ?? null) && !isSame(from, readField(part.value, field));
+  };
+  const knownFields = mergeValues(base, theirs, value)
+    .conflicts.map(([field]) => field!)
+    .filter((field) => parts.some((part) => beganWithTheirs(field, part)));
+
+  const fields = Object.keys({ ...base, ...theirs }).flatMap((field) => {
+    const source = knownFields.includes(field) ? theirs : base;
+    return field in source ? [[field, source[field]]] : [];
+  });
+  return { base: canonicalText(Object.fromEntries(fields)), value };
+}
+
+/**
+ * The remembered changes that matter beside these files. Files can lose their export number by accident, as when an
+ * editor drops the first line. That must not look like a rollback.
+ */
+function listRemembered(files: View, key: ResourceKey, row: LiveRow): readonly TakenChange[] {
+  const { exportNumber = 0 } = files.state;
+  const { taken = [] } = row;
+  if (isRollback(files.state)) return taken;
+
+  // An undone change returns only with a real rollback.
+  const kept = taken.filter((change) => !change.isUndone || isSeenIn(change, files.state));
+  const newlyUnseen = kept.filter((change) => !change.isAhead && !isSeenIn(change, files.state));
+  const isEdited = row.base !== baseOf(files, key, row.value);
+  if (isEdited || isCircle(newlyUnseen, row)) return kept;
+
+  // The number is lower, but the resource is the same, so the files have seen these changes after all.
+  if (exportNumber === 0) return kept.filter((change) => !newlyUnseen.includes(change));
+  return kept.map((change) =>
+    newlyUnseen.includes(change) ? { ...change, exportNumber } : change,
+  );
+}
+
+/** Several exports have led back to where they began, so files from before them look like the last one. */
+const isCircle = (unseen: readonly TakenChange[], { base }: Change): boolean =>
+  unseen.length > 1 && unseen[0]!.base === base;
+
+/** The change of a row without the remembered changes that are ahead, which its value includes. */
+function findOwnChange(key: ResourceKey, { base, value, taken = [] }: LiveRow): Change {
+  const ahead = taken.filter(({ isAhead }) => isAhead);
+  if (ahead.length === 0) return { base, value };
+
+  const unchanged = { base, value: toRowValue(key, parseBase(base)) };
+  return { base: canonicalText(squash([unchanged, squash(ahead)]).value), value };
+}
+
+/** Joins all changes that no export has into one open change, which comes last. */
+function appendOpenChange(
+  unseen: readonly TakenChange[],
+  own: Change,
+  exportNumber: number,
+): readonly TakenChange[] {
+  const open = squash([...unseen.filter(({ isOpen }) => isOpen), own]);
+  const exported = unseen.filter(({ isOpen }) => !isOpen);
+  return isChange(open) ? [...exported, { ...open, exportNumber, isOpen: true }] : exported;
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Merges two versions of a steering resource against their common base, field by field. A list is one field.
+ *
+ * Example: the base is `{v4: .1, weight: 1}`. The API sets `weight: 5`, and the files set `v4: .2`. The result has
+ * both. Had the files set `weight: 3`, that field would be a conflict.
+ *
+ * In all of this folder `theirs` is the value in the files, and null means that there is no such resource.
+ */
+import type { Change, ResourceKey } from "../../../steering/resource/overlay/keys.ts";
+import { baseOf, settingsOf, type View, valueIn } from "../../../steering/resource/overlay/view.ts";
+import { valueAt } from "../../../steering/resource/place.ts";
+import { canonicalText, isMapping } from "../../../steering/resource/written.ts";
+
+export interface MergedValue {
+  /** Null if there is none. */
+  readonly value: unknown;
+  /** The paths of the fields that both have changed, to different values. An empty path means the whole resource. */
+  readonly conflicts: readonly (readonly string[])[];
+}
+
+export const isSame = (a: unknown, b: unknown): boolean => canonicalText(a) === canonicalText(b);
+
+export const parseBase = (base: string): unknown => (base === "" ? null : JSON.parse(base));
+
+export const readField = (value: unknown, name: string): unknown => valueAt(value, [name]) ?? null;
+
+/** `winner` decides conflicts. */
+export function mergeValues(base: unknown, winner: unknown, other: unknown): MergedValue {
+  if (isSame(other, base) || isSame(other, winner)) return { value: winner, conflicts: [] };
+  if (isSame(winner, base)) return { value: other, conflicts: [] };
+  if (!isMapping(winner) || !isMapping(other)) return { value: winner, conflicts: [[]] };
+
+  const fields = Object.keys({ ...winner, ...other }).map((name) => ({
+    name,
+    ...mergeValues(readField(base, name), readField(winner, name), readField(other, name)),
+  }));
+
+  // A key that is written without a value may mean something, as in `records`.
+  const kept = fields.filter(
+    ({ name, value }) => value !== null || winner[name] === null || other[name] === null,
+  );
+  return {
+    value: Object.fromEntries(kept.map(({ name, value }) => [name, value])),
+    conflicts: fields.flatMap(({ name, conflicts }) => conflicts.map((path) => [name, ...path])),
+  };
+}
+
+/** A value in the form of a row. The row of a pool has no endpoints, since each has a row of its own. */
+export const toRowValue = (key: ResourceKey, value: unknown): unknown =>
+  key.kind === "pools" ? settingsOf(value) : value;
+
+/** The value in the files, in the form of a row. */
+export function rowValueIn(files: View, key: ResourceKey): unknown {
+  return toRowValue(key, valueIn(files, key));
+}
+
+/** Merges one change with the files, which win conflicts. */
+export function mergeChange(files: View, key: ResourceKey, { base, value }: Change): MergedValue {
+  const theirs = rowValueIn(files, key);
+  const wholeConflict = { value: theirs, conflicts: [[]] };
+  if (base === baseOf(files, key, value)) return { value, conflicts: [] };
+
+  // The base of a deleted pool includes its endpoints, so an edit of an endpoint is a conflict too.
+  const isDeletion = value === null && base !== "";
+  if (isDeletion && theirs !== null) return wholeConflict;
+
+  const merged = mergeValues(toRowValue(key, parseBase(base)), theirs, value);
+  const isCreation = value !== null && base === "";
+  if (!isCreation) return merged;
+
+  // Both sides have added the resource, and may share nothing but its id. So the files must have nothing that the API
+  // lacks. The API may have more, since an export lacks the fields that were set after it. Names must be equal.
+  return isSame(key.kind === "names" ? theirs : merged.value, value) ? merged : wholeConflict;
+}
+
+/** Joins consecutive changes into one. Edits of the files between them are left out. */
+export function squash(changes: readonly Change[]): Change {
+  return changes.reduce((sum, { base, value }) => {
+    return { base: sum.base, value: mergeValues(parseBase(base), value, sum.value).value };
+  });
+}
+
+/** Whether a value has every field as these changes have set it. */
+export function containsChanges(whole: unknown, changes: readonly Change[]): boolean {
+  if (changes.length === 0) return true;
+
+  const { base, value } = squash(changes);
+  return isSame(mergeValues(parseBase(base), value, whole).value, whole);
+}

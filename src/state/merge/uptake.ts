@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Files can take up a change by API without a new export number: by hand, or as an export of version 0.3.0. In a
+ * cluster the revisions then show which files have seen it.
+ *
+ * Example: revision 5 takes a change up. Revision 6 is a rollback to 4, revision 7 an edit, and revision 8 a rollback
+ * to 5. The crossings are [6, 8]. Revision 7 is later than 5, but lies between them, so it has not seen the change.
+ */
+import type { Uptake } from "../../steering/resource/overlay/keys.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+
+type Files = Pick<DesiredState, "revision" | "restores">;
+
+/** Whether the files restore a revision from before the uptake. */
+export const predatesUptake = ({ revision = 0 }: Uptake, { restores = revision }: Files): boolean =>
+  restores < revision;
+
+/** Whether the uptake was rolled back when the restored files were made. For any other files, or none: whether it is now. */
+export function isRolledBack(
+  { crossings = [] }: Uptake,
+  { restores = Number.POSITIVE_INFINITY }: Files = {},
+): boolean {
+  return crossings.filter((crossing) => crossing <= restores).length % 2 === 1;
+}
+
+/** Notes that these files go back past the uptake, or forward again. Files that are only reviewed have no revision yet. */
+export function addCrossing<T extends Uptake>(
+  uptake: T,
+  { revision = Number.MAX_SAFE_INTEGER }: Files,
+): T {
+  return { ...uptake, crossings: [...(uptake.crossings ?? []), revision] };
+}

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The SQLite file of the store. Each thread has a connection of its own. With the write-ahead log,
+ * readers and the writer do not wait for each other.
+ *
+ * No other code of the process may open this file: closing any descriptor of it drops SQLite's locks.
+ */
+
+import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { pathToFileURL } from "node:url";
+import { hasTemporaryFolder } from "../../base/system/scratch.ts";
+import { loadSqlite } from "../../base/system/sqlite.ts";
+import type { Head } from "./transaction.ts";
+
+/** Below the state folder. */
+export const STORE_FILE = "store.db";
+/** Exists while the store of a cluster has had changes on this server, so an empty one is a lost one. */
+export const STORE_USED_FILE = "cluster/store.used";
+/** `user_version` of the file. */
+const FORMAT = 1;
+/** During an upgrade two processes have the file open. Milliseconds. */
+const BUSY_MS = 5000;
+
+export interface LocalHead extends Head {
+  /** How often all rows were replaced by a copy. Versions before and after that are not comparable. */
+  readonly resets: number;
+  /** The last entry of a cluster's log that this store has; 0 for none. */
+  readonly position: number;
+}
+
+export const EMPTY_HEAD: LocalHead = { version: 0, digest: 0, resets: 0, position: 0 };
+
+export interface Connection {
+  /** The statement, prepared once. */
+  sql(text: string): StatementSync;
+  exec(text: string): void;
+  /** Runs `work` in one SQL transaction, or in the one that is open. */
+  atomically<T>(mode: "DEFERRED" | "IMMEDIATE", work: () => T): T;
+  head(): LocalHead;
+  /**
+   * It must not be kept. Either it has no locks and does not see later changes, or the disk is read-only:
+   * while it is open, SQLite lets no connection of this process write, also after a repair.
+   */
+  readonly isFrozen: boolean;
+  close(): void;
+}
+
+/** The names of stores that were kept when that of a cluster replaced them. */
+export function replacedStores(stateFolder: string): string[] {
+  try {
+    return readdirSync(stateFolder).filter((name) => /^store\.replaced(\.\d+)?\.db$/.test(name));
+  } catch {
+    return [];
+  }
+}
+
+/** Null if nothing was ever stored. */
+export function openForReading(stateFolder: string, name = STORE_FILE): Connection | null {
+  const path = join(stateFolder, name);
+  if (sizeOf(path) === 0) return null;
+  const open = (isImmutable: boolean): Connection | null => {
+    const location = isImmutable ? `${pathToFileURL(path)}?immutable=1` : path;
+    const isFrozen = isImmutable || !isWritable(path);
+    const [connection, format] = connect(location, { readOnly: true, isFrozen });
+    if (format === FORMAT) return connection;
+    connection.close();
+    return null;
+  };
+  try {
+    return open(false);
+  } catch (error) {
+    // A full or read-only disk has no room for the files of the log. Without a log the file is complete.
+    if (sizeOf(`${path}-wal`) > 0) throw error;
+    return open(true);
+  }
+}
+
+/** Creates the file if there is none. `isDurable`: each transaction is forced to disk. */
+export function openForWriting(stateFolder: string, isDurable: boolean): Connection {
+  const path = join(stateFolder, STORE_FILE);
+  const [connection, format] = connect(path, { readOnly: false, isFrozen: false });
+  try {
+    connection.exec(`PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 16777216;
+      PRAGMA synchronous = ${isDurable ? "FULL" : "NORMAL"}`);
+    // SQLite keeps the undo log of a large statement in a temporary file, and fails without one.
+    if (!hasTemporaryFolder()) connection.exec("PRAGMA temp_store = MEMORY");
+    if (format > 0) return connection;
+    // Readers of a lost file must take this one for a reset.
+    const resets = existsSync(join(stateFolder, STORE_USED_FILE)) ? Date.now() : 0;
+    connection.atomically("IMMEDIATE", () => createTables(connection, resets));
+    return connection;
+  } catch (error) {
+    connection.close();
+    throw error;
+  }
+}
+
+/**
+ * Moves the write-ahead log into the file, which is then complete by itself. SQLite does so when the last
+ * connection closes, but not if that one only reads. Throws errors of SQLite.
+ */
+export function checkpointStore(stateFolder: string): void {
+  const path = join(stateFolder, STORE_FILE);
+  if (sizeOf(path) === 0 || sizeOf(`${path}-wal`) === 0) return;
+  const [connection] = connect(path, { readOnly: false, isFrozen: false });
+  try {
+    connection.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+  } finally {
+    connection.close();
+  }
+}
+
+function createTables({ sql, exec }: Connection, resets: number): void {
+  // Another process may have been faster.
+  if (sql("PRAGMA user_version").get()!["user_version"] === FORMAT) return;
+  exec(`${rowsTable("rows", 0)};
+    CREATE TABLE head (version INTEGER, digest INTEGER, resets INTEGER, position INTEGER);
+    INSERT INTO head VALUES (0, 0, ${resets}, 0);
+    PRAGMA user_version = ${FORMAT}`);
+}
+
+/** An index keeps its name when its table is renamed, so each reset has names of its own. */
+export function rowsTable(name: string, resets: number): string {
+  return `CREATE TABLE ${name} (
+      scope TEXT NOT NULL, key TEXT NOT NULL, value BLOB, version INTEGER NOT NULL,
+      hash INTEGER NOT NULL, PRIMARY KEY (scope, key)) WITHOUT ROWID;
+    CREATE INDEX by_version_${resets} ON ${name} (version)`;
+}
+
+function connect(
+  location: string,
+  { readOnly, isFrozen }: { readonly readOnly: boolean; readonly isFrozen: boolean },
+): readonly [Connection, number] {
+  const sqlite = loadSqlite();
+  const database = new sqlite.DatabaseSync(location, { readOnly, timeout: BUSY_MS });
+  try {
+    const format = Number(database.prepare("PRAGMA user_version").get()!["user_version"]);
+    if (format > FORMAT) throw new Error(`${STORE_FILE} was written by a later version of Azimuth`);
+    return [connectionOf(database, isFrozen), format];
+  } catch (error) {
+    database.close();
+    throw error;
+  }
+}
+
+function connectionOf(database: DatabaseSync, isFrozen: boolean): Connection {
+  const statements = new Map<string, StatementSync>();
+  const sql = (text: string): StatementSync => {
+    const statement = statements.get(text) ?? database.prepare(text);
+    statements.set(text, statement);
+    return statement;
+  };
+  return {
+    sql,
+    isFrozen,
+    exec: (text) => database.exec(text),
+    atomically(mode, work) {
+      if (database.isTransaction) return work();
+      sql(`BEGIN ${mode}`).run();
+      try {
+        const result = work();
+        sql("COMMIT").run();
+        return result;
+      } finally {
+        if (database.isTransaction) sql("ROLLBACK").run();
+      }
+    },
+    head: () => ({ ...(sql("SELECT * FROM head").get() as unknown as LocalHead) }),
+    close: () => database.close(),
+  };
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function sizeOf(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+}

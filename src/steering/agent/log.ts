@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The log of the agent: one line of JSON for each event on stderr, with the keys of the server's log. */
+import { fstatSync } from "node:fs";
+import { addPriorities, isJournal } from "../../base/common/journal.ts";
+
+export type Level = "info" | "warn" | "error";
+export type AgentLog = (level: Level, message: string) => void;
+
+export function createAgentLog(write: (line: string) => void = writeLogText): AgentLog {
+  return (level, message) => {
+    write(`${JSON.stringify({ level, time: new Date().toISOString(), msg: message })}\n`);
+  };
+}
+
+export function writeLogText(text: string): void {
+  const hasPriorities = isJournal(process.env["JOURNAL_STREAM"], fstatSync(2));
+  process.stderr.write(hasPriorities ? addPriorities(text) : text);
+}
+
+/**
+ * Says what is wrong with each thing when it begins to be, and when it is over: a source that fails
+ * every few seconds would fill the disk.
+ */
+export function createTroubles(log: AgentLog): (what: string, trouble: string | null) => void {
+  const known = new Map<string, string>();
+  return (what, trouble) => {
+    if ((known.get(what) ?? null) === trouble) return;
+    if (trouble === null) {
+      known.delete(what);
+      log("info", `${what}: works again`);
+    } else {
+      known.set(what, trouble);
+      log("warn", `${what}: ${trouble}`);
+    }
+  };
+}

@@ -1,0 +1,353 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The configuration of the agent, and the table from which its reference page is generated.
+ *
+ * Invariant
+ *   O1  A text with an error gives no options, and every error is reported with its line.
+ */
+import { parseSelector } from "../../base/common/prometheus.ts";
+import { type AgentFault, type Entry, readingsOf } from "./entries.ts";
+import type { PushOptions } from "./push.ts";
+
+export interface AgentRow {
+  /** `<name>` stands for a name of the operator's own. */
+  readonly key: string;
+  /** As it is written; "" if the option may be left out. */
+  readonly default: string;
+  readonly doc: string;
+}
+
+export const agentRows = [
+  {
+    key: "listen",
+    default: "",
+    doc: "Address and port, such as `*:8080` for every address. If not given, `*:8080` with `tokenFile` or `clientCa`, else `127.0.0.1:8080`.",
+  },
+  {
+    key: "tokenFile",
+    default: "",
+    doc: "File with a token that requests must have as `Authorization: Bearer`.",
+  },
+  { key: "certificate", default: "", doc: "Certificate (PEM): the agent uses TLS. Needs `key`." },
+  { key: "key", default: "", doc: "Private key of the certificate (PEM)." },
+  {
+    key: "clientCa",
+    default: "",
+    doc: "Certificates (PEM) that must have signed those of clients. Needs `certificate`.",
+  },
+  {
+    key: "drainFile",
+    default: "drain",
+    doc: "While this file exists, the name servers send no new clients.",
+  },
+  {
+    key: "ports",
+    default: "80 443",
+    doc: "Local TCP ports whose established connections are counted as `connections`.",
+  },
+  {
+    key: "interfaces",
+    default: "",
+    doc: "Interfaces whose traffic is `bandwidth`. If not given, those with a device, else all but `lo`.",
+  },
+  {
+    key: "requests",
+    default: "",
+    doc: "Source of a counter of requests; its growth per second is `requests`.",
+  },
+  {
+    key: "number.<name>",
+    default: "",
+    doc: "Source of a load that you define. It is reported under this name.",
+  },
+  {
+    key: "capacity.<name>",
+    default: "",
+    doc: "Capacity of this machine for that load: a number or a source.",
+  },
+  {
+    key: "latencies",
+    default: "",
+    doc: "Source of the latency of clients, by network: `ss` for the connections to `ports`, or `file PATH` or `command …` with an address and milliseconds on each line. If not given, it is not reported.",
+  },
+  {
+    key: "intervalMs",
+    default: "5000",
+    doc: "Interval between measurements, in milliseconds (500..60000).",
+  },
+  {
+    key: "push",
+    default: "",
+    doc: "URLs of name servers to which the agent sends its load, because they cannot poll this machine, such as `https://ns1.example.net:8443`; `https`, or `http` on this machine.",
+  },
+  {
+    key: "pushEndpoint",
+    default: "",
+    doc: "Name of this machine in their configuration, such as `www/fra1`. Needed with `push`.",
+  },
+  { key: "pushLoad", default: "requests", doc: "Name of the load that `push` sends." },
+  {
+    key: "pushResources",
+    default: "",
+    doc: "Additional loads that are sent as resources of the same names, such as `bandwidth`.",
+  },
+  {
+    key: "pushTokenFile",
+    default: "",
+    doc: "File with a token of their API, of the role `operate`.",
+  },
+  {
+    key: "fetch",
+    default: "",
+    doc: "URL of a file that is fetched, and kept as `fetchFile`; `https`, or `http` on this machine.",
+  },
+  {
+    key: "fetchFile",
+    default: "",
+    doc: "Where the fetched file is kept. If not given, it is this configuration.",
+  },
+  {
+    key: "fetchIntervalMs",
+    default: "60000",
+    doc: "Interval between requests, in milliseconds (1000..86400000).",
+  },
+  {
+    key: "fetchCheck",
+    default: "",
+    doc: "Command that must accept a new file, whose path is in `$FILE`, before it replaces the old one.",
+  },
+  { key: "hook", default: "", doc: "Command that is run after the file has changed." },
+] as const satisfies readonly AgentRow[];
+
+/** Where a number comes from. */
+export type Source =
+  | { readonly kind: "constant"; readonly value: number }
+  | { readonly kind: "file"; readonly file: string }
+  | { readonly kind: "command"; readonly command: string }
+  | { readonly kind: "metric"; readonly url: string; readonly metric: string };
+
+/** Where latencies of clients come from. */
+export type LatencySource = { readonly kind: "ss" } | Extract<Source, { kind: "file" | "command" }>;
+
+export interface AgentOptions {
+  /** `host` is "" for every address. */
+  readonly listen: { readonly host: string; readonly port: number };
+  /** "" for none, as all paths. Absolute. */
+  readonly tokenFile: string;
+  readonly certificate: string;
+  readonly key: string;
+  readonly clientCa: string;
+  readonly drainFile: string;
+  readonly ports: readonly number[];
+  readonly interfaces: readonly string[];
+  readonly requests: Source | null;
+  readonly numbers: ReadonlyMap<string, Source>;
+  readonly capacities: ReadonlyMap<string, Source>;
+  /** Null if they are not reported. */
+  readonly latencies: LatencySource | null;
+  readonly intervalMs: number;
+  /** Null if nothing is fetched. */
+  readonly fetch: FetchOptions | null;
+  /** Null if name servers ask. */
+  readonly push: PushOptions | null;
+}
+
+export interface FetchOptions {
+  readonly url: string;
+  /** "" for the configuration of the agent itself. */
+  readonly file: string;
+  readonly intervalMs: number;
+  readonly check: string;
+  readonly hook: string;
+}
+
+/** Loads that the agent measures by itself. */
+const ownLoads = ["cpu", "memory", "connections", "requests", "bandwidth"] as const;
+
+/** A configuration has commands in it: nobody on the way may change it. */
+const FETCHED = /^(?:https:\/\/[^\s/]|http:\/\/(?:127\.0\.0\.1|\[::1\]|localhost)(?:[:/]|$))/;
+const NAMED = /^(number|capacity)\.([A-Za-z_][A-Za-z0-9_]*)$/;
+
+/** `resolve` makes a path absolute. */
+export function parseOptions(
+  text: string,
+  resolve: (path: string) => string,
+): AgentOptions | readonly AgentFault[] {
+  const results = readingsOf(text).map(({ entries, faults }) => {
+    const all = [...faults];
+    return decodeOptions(knownEntries(entries, all), resolve, all);
+  });
+  return results.find((one) => "listen" in one) ?? results[0]!;
+}
+
+/** By key. */
+function knownEntries(entries: readonly Entry[], faults: AgentFault[]): ReadonlyMap<string, Entry> {
+  const known = new Map<string, Entry>();
+  for (const entry of entries) {
+    const { key, line } = entry;
+    const isKnown = agentRows.some((row) => row.key === key) || NAMED.test(key);
+    if (!isKnown) faults.push({ line, text: `${key} is unknown` });
+    else if (known.has(key)) faults.push({ line, text: `${key} appears twice` });
+    else known.set(key, entry);
+  }
+  return known;
+}
+
+function decodeOptions(
+  lines: ReadonlyMap<string, Entry>,
+  resolve: (path: string) => string,
+  faults: AgentFault[],
+): AgentOptions | readonly AgentFault[] {
+  const refuse = (key: string, reason: string): void => {
+    const line = lines.get(key)?.line ?? 0;
+    faults.push({ line, text: `${key}: ${reason}` });
+  };
+  const textOf = (key: string): string => {
+    const row = agentRows.find((one) => one.key === key);
+    return lines.get(key)?.value ?? row?.default ?? "";
+  };
+  const pathOf = (key: string): string => (textOf(key) === "" ? "" : resolve(textOf(key)));
+  const integer = (key: string, min: number, max: number): number => {
+    const value = Number(textOf(key));
+    if (Number.isInteger(value) && value >= min && value <= max) return value;
+    refuse(key, `must be a whole number from ${min} to ${max}`);
+    return min;
+  };
+  const source = (key: string): Source => {
+    const found = parseSource(textOf(key), resolve);
+    if (typeof found !== "string") return found;
+    refuse(key, found);
+    return { kind: "constant", value: 0 };
+  };
+  const named = (group: string): ReadonlyMap<string, Source> =>
+    new Map(
+      [...lines.keys()].flatMap((key) => {
+        const [, kind, name] = NAMED.exec(key) ?? [];
+        return kind === group ? [[name!, source(key)] as const] : [];
+      }),
+    );
+  const options = {
+    tokenFile: pathOf("tokenFile"),
+    drainFile: pathOf("drainFile"),
+    certificate: pathOf("certificate"),
+    key: pathOf("key"),
+    clientCa: pathOf("clientCa"),
+    ports: words(textOf("ports")).map(Number),
+    interfaces: words(textOf("interfaces")),
+    requests: textOf("requests") === "" ? null : source("requests"),
+    numbers: named("number"),
+    capacities: named("capacity"),
+    latencies: latenciesOf(textOf("latencies"), resolve, refuse),
+    intervalMs: integer("intervalMs", 500, 60_000),
+    push: pushOf(textOf, pathOf, refuse),
+  };
+  const isGuarded = options.tokenFile !== "" || options.clientCa !== "";
+  const written = textOf("listen") || (isGuarded ? "*:8080" : "127.0.0.1:8080");
+  const listen = parseAddress(written);
+  if (listen === null) refuse("listen", "must be an address and a port, such as *:8080");
+  if (!options.ports.every(isPort)) refuse("ports", "must be port numbers separated by spaces");
+  if ((options.certificate === "") !== (options.key === "")) {
+    refuse(
+      options.key === "" ? "certificate" : "key",
+      "certificate and key must be given together",
+    );
+  }
+  if (options.clientCa !== "" && options.certificate === "")
+    refuse("clientCa", "needs certificate");
+  for (const name of options.numbers.keys()) {
+    if (ownLoads.some((own) => own === name))
+      refuse(`number.${name}`, "this name is reserved for a load that the agent measures itself");
+  }
+  if (options.latencies !== null && !isGuarded && !/^(?:127\.|::1$)/.test(listen?.host ?? "")) {
+    refuse(
+      "latencies",
+      "needs tokenFile or clientCa: otherwise anybody could read the networks of your clients",
+    );
+  }
+  const fetch = fetchOf(textOf, pathOf, refuse, integer("fetchIntervalMs", 1000, 86_400_000));
+  if (faults.length > 0) return faults.sort((a, b) => a.line - b.line);
+  return { ...options, listen: listen!, fetch };
+}
+
+function fetchOf(
+  textOf: (key: string) => string,
+  pathOf: (key: string) => string,
+  refuse: (key: string, reason: string) => void,
+  intervalMs: number,
+): FetchOptions | null {
+  const url = textOf("fetch");
+  if (url === "") return null;
+  if (!FETCHED.test(url)) refuse("fetch", "must be a URL with https, or with http on this machine");
+  const file = pathOf("fetchFile");
+  return { url, file, intervalMs, check: textOf("fetchCheck"), hook: textOf("hook") };
+}
+
+function pushOf(
+  textOf: (key: string) => string,
+  pathOf: (key: string) => string,
+  refuse: (key: string, reason: string) => void,
+): PushOptions | null {
+  const urls = words(textOf("push"));
+  if (urls.length === 0) return null;
+  const endpoint = textOf("pushEndpoint");
+  if (!urls.every((url) => FETCHED.test(url))) {
+    refuse("push", "must be URLs with https, or with http on this machine");
+  }
+  if (endpoint === "") refuse("push", "needs pushEndpoint");
+  return {
+    urls,
+    endpoint,
+    load: textOf("pushLoad"),
+    resources: words(textOf("pushResources")),
+    tokenFile: pathOf("pushTokenFile"),
+  };
+}
+
+function latenciesOf(
+  text: string,
+  resolve: (path: string) => string,
+  refuse: (key: string, reason: string) => void,
+): LatencySource | null {
+  if (text === "") return null;
+  if (text === "ss") return { kind: "ss" };
+  const source = parseSource(text, resolve);
+  const isList =
+    typeof source !== "string" && (source.kind === "file" || source.kind === "command");
+  if (isList) return source;
+  refuse("latencies", "must be `ss`, `file PATH` or `command …`");
+  return null;
+}
+
+/** A returned string is the error message. */
+function parseSource(text: string, resolve: (path: string) => string): Source | string {
+  const [kind = "", ...rest] = words(text);
+  const argument = text.slice(kind.length).trim();
+  if (/^\d/.test(text) && Number.isFinite(Number(text))) {
+    return { kind: "constant", value: Number(text) };
+  }
+  if (kind === "file" && argument !== "") return { kind, file: resolve(argument) };
+  if (kind === "command" && argument !== "") return { kind, command: argument };
+  const [url = ""] = rest;
+  const metric = argument.slice(url.length).trim();
+  if (kind === "metric" && /^https?:\/\//.test(url) && parseSelector(metric) !== null) {
+    return { kind, url, metric };
+  }
+  return "must be `file PATH`, `command …` or `metric URL NAME`";
+}
+
+/** `*:8080`, `192.0.2.1:8080`, `[::1]:8080`. */
+function parseAddress(text: string): AgentOptions["listen"] | null {
+  const found = /^(?:\[([0-9a-f:.]+)\]|([\d.]+|\*)):(\d+)$/i.exec(text);
+  const port = Number(found?.[3]);
+  if (found === null || !(port === 0 || isPort(port))) return null;
+  const host = found[1] ?? found[2]!;
+  return { host: host === "*" ? "" : host, port };
+}
+
+function isPort(port: number): boolean {
+  return Number.isInteger(port) && port > 0 && port < 65_536;
+}
+
+function words(text: string): readonly string[] {
+  return text.split(/[\s,]+/).filter((word) => word !== "");
+}

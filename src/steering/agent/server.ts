@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The HTTP server of the agent: its two pages, and access checks.
+ *
+ * Invariants
+ *   H1  If a token or a certificate authority for clients is configured, other clients learn
+ *       nothing, not even which pages exist.
+ *   H2  The comparison of tokens takes the same time for all wrong ones.
+ */
+import { createHash, timingSafeEqual } from "node:crypto";
+import { readFileSync, statSync } from "node:fs";
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
+import type { Server as TlsServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import { explainListenFailure } from "../../base/common/reason.ts";
+import type { AgentOptions } from "./options.ts";
+import { jsonReport, metricsReport, type Report } from "./report.ts";
+
+/**
+ * Not imported as modules: every export would be made, and one of them loads a whole HTTP client, which
+ * takes a quarter of the memory that the agent may use.
+ */
+const http = () => process.getBuiltinModule("node:http");
+const https = () => process.getBuiltinModule("node:https");
+
+/** Name servers keep their connections for up to a minute. */
+const IDLE_MS = 75_000;
+const CONNECTIONS_MAX = 256;
+const REQUEST_MS = 10_000;
+
+export type DoorOptions = Pick<AgentOptions, "listen" | "certificate" | "key" | "clientCa">;
+
+export interface Door {
+  readonly port: number;
+  /** Uses certificates that were renewed; throws if they cannot be used, and keeps the old ones. */
+  renew(): void;
+  close(): Promise<void>;
+}
+
+/** Answers requests. `token` gives the one that is wanted now, "" for none; null lets nobody in. */
+export function createPages(
+  report: () => Report | null,
+  token: () => string | null,
+): RequestListener {
+  return (request, response) => {
+    if (!isAllowed(request, token())) {
+      send(response, 401, "text/plain", "a token is needed\n", { "www-authenticate": "Bearer" });
+      return;
+    }
+    const [path] = (request.url ?? "").split("?");
+    const isRead = request.method === "GET" || request.method === "HEAD";
+    const found = report();
+    if ((path !== "/load" && path !== "/metrics") || !isRead) {
+      send(response, isRead ? 404 : 405, "text/plain", "the pages are /load and /metrics\n");
+    } else if (found === null) {
+      send(response, 503, "text/plain", "nothing is measured yet\n");
+    } else if (path === "/load") {
+      send(response, 200, "application/json", jsonReport(found));
+    } else {
+      send(response, 200, "text/plain; version=0.0.4", metricsReport(found));
+    }
+  };
+}
+
+/** H2: digests have one length, whatever was sent. */
+function isAllowed({ headers }: IncomingMessage, token: string | null): boolean {
+  if (token === "") return true;
+  const given = /^Bearer +(\S+)$/i.exec(headers.authorization ?? "")?.[1] ?? "";
+  const digest = (text: string) => createHash("sha256").update(text).digest();
+  return timingSafeEqual(digest(given), digest(token ?? "")) && token !== null;
+}
+
+function send(
+  response: ServerResponse,
+  status: number,
+  type: string,
+  body: string,
+  more: Readonly<Record<string, string>> = {},
+): void {
+  const length = Buffer.byteLength(body);
+  response.writeHead(status, {
+    "content-type": type,
+    "content-length": length,
+    "cache-control": "no-store",
+    ...more,
+  });
+  response.end(body);
+}
+
+/** Listens; rejects if it cannot. */
+export async function openDoor(options: DoorOptions, pages: RequestListener): Promise<Door> {
+  const { listen, certificate } = options;
+  const limits = { requestTimeout: REQUEST_MS, headersTimeout: REQUEST_MS };
+  const server: Server | TlsServer =
+    certificate === ""
+      ? http().createServer(limits, pages)
+      : https().createServer({ ...limits, ...tlsOf(options) }, pages);
+  server.keepAliveTimeout = IDLE_MS;
+  server.maxConnections = CONNECTIONS_MAX;
+  await new Promise<void>((resolve, reject) => {
+    const { host, port } = listen;
+    server.once("error", (error) => {
+      reject(new Error(`cannot listen on port ${port}: ${explainListenFailure(error, port)}`));
+    });
+    server.listen(host === "" ? { port } : { host, port }, resolve);
+  });
+  let stamp = stampOf(options);
+  return {
+    port: (server.address() as AddressInfo).port,
+    renew() {
+      const next = stampOf(options);
+      if (next === stamp) return;
+      stamp = next;
+      (server as TlsServer).setSecureContext(tlsOf(options));
+    },
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        server.closeAllConnections();
+      }),
+  };
+}
+
+function tlsOf({ certificate, key, clientCa }: DoorOptions) {
+  const pair = { cert: readFileSync(certificate), key: readFileSync(key) };
+  if (clientCa === "") return pair;
+  return { ...pair, ca: readFileSync(clientCa), requestCert: true, rejectUnauthorized: true };
+}
+
+/** Changes with the files of the certificates. */
+function stampOf({ certificate, key, clientCa }: DoorOptions): string {
+  const files = [certificate, key, clientCa].filter((file) => file !== "");
+  return files.map((file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0).join();
+}

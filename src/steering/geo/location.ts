@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Location paths: `EU`, `EU/DE`, `EU/DE/BE`, `EU/DE/BE/Berlin`.
+ *
+ * A location is a path and not four fields, because a policy's row may use any depth, and the most
+ * specific row that contains a region wins (semantics 2.5). A city without a subdivision is below
+ * `-`, so that the depth of a part shows its kind: `AS/SG/-/Singapore`.
+ *
+ * The continent of a country always comes from countries.ts and not from a database: otherwise
+ * `EU/CY` in a policy would match with one database and not with the next.
+ */
+import { continentOf, continents } from "../../base/common/countries.ts";
+import { stripPlace } from "../../base/common/record-network.ts";
+import type { Region } from "./types.ts";
+
+/** Stands for the subdivision of a city that lies in none. */
+export const NO_SUBDIVISION = "-";
+
+/** The region of the server itself (src/steering/rules/site-region.ts). No map has a region of this name. */
+export const SITE_REGION = "site";
+
+const DEPTH_MAX = 4;
+
+/** The parts of a path, 1 to 4; null if it is none. Countries must stand below their continent. */
+export function parseLocation(path: string): readonly string[] | null {
+  const parts = path.split("/");
+  const [continent, country, subdivision, city] = parts;
+  if (parts.length > DEPTH_MAX || parts.some((p) => p === "" || p !== cleanPart(p))) return null;
+  if (!continents.has(continent!)) return null;
+  if (country !== undefined && continentOf(country) !== continent) return null;
+  if (subdivision === NO_SUBDIVISION && city === undefined) return null;
+  return city === NO_SUBDIVISION ? null : parts;
+}
+
+/** A path and what holds it, most specific first. Of "" there is nothing. */
+export function ancestors(path: string): readonly string[] {
+  if (path === "") return [];
+  const parts = path.split("/");
+  const all = parts.map((_, i) => parts.slice(0, parts.length - i).join("/"));
+  return all.filter((p) => !p.endsWith("/" + NO_SUBDIVISION));
+}
+
+/**
+ * The names under which a policy's rows may mean a region, the strongest first: its own network or
+ * AS, its place and what holds that, at last `default`. The region `default` is no exception: the
+ * clients that no layer knows are taken to be at the map's default location.
+ */
+export function matchNames(region: MatchedRegion): readonly string[] {
+  const isRule = region.name.startsWith("net/") || region.name.startsWith("asn/");
+  const named = ancestors(region.alias ?? "");
+  const places = ancestors(region.location).flatMap((path, i) => {
+    const alias = named[i] ?? path;
+    return alias === path ? [path] : [path, alias];
+  });
+  return [...(isRule ? [stripPlace(region.name)] : []), ...places, "default"];
+}
+
+type MatchedRegion = Pick<Region, "name" | "location" | "alias">;
+
+/** Index of the row that decides for a region; −1 if not even `default` is among the rows. */
+export function matchLocation(
+  region: MatchedRegion,
+  rows: readonly { readonly location: string }[],
+): number {
+  for (const name of matchNames(region)) {
+    const index = rows.findIndex((row) => row.location === name);
+    if (index >= 0) return index;
+  }
+  return -1;
+}
+
+/** A database's name made fit to be a part of a path: no slash, no control characters. */
+export function cleanPart(text: string): string {
+  const clean = text
+    .replace(/[\u0000-\u001f\u007f-\u009f]/g, " ")
+    .replaceAll("/", " ")
+    .replace(/\s+/g, " ");
+  return clean.trim();
+}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The coordinates of the regions of rules, and of the region `default`.
+ *
+ * A rule's own coordinates win over those of its location. Without a location, the place with most
+ * of the rule's addresses is used. IPv4 addresses decide if any of them has a place, since a single
+ * IPv6 network has more addresses than all of IPv4, but shows less about where clients are.
+ */
+import { continentOf } from "../../base/common/countries.ts";
+import { parseLocation } from "./location.ts";
+import { type Steps, sweep } from "./partition.ts";
+import { type Means, type Point, pointOfPath } from "./regions.ts";
+import { type Findings, find } from "./rules.ts";
+import type { MapRules, PlacedPop, PlacedRule, Region } from "./types.ts";
+
+export interface Placement {
+  /** "" if unknown. */
+  readonly location: string;
+  readonly point: Point | null;
+}
+
+export interface PlaceInput {
+  readonly map: MapRules;
+  readonly pops: readonly PlacedPop[];
+  readonly means: Means;
+  /** Geography alone, and with all layers over it; the values of both are slots. */
+  readonly v4: { readonly geo: Steps; readonly folded: Steps };
+  readonly v6: { readonly geo: Steps; readonly folded: Steps };
+  /** By slot: the region's name, which for geography is a path; "" for `default`. */
+  readonly slotPaths: readonly string[];
+  readonly findings: Findings;
+}
+
+/** The regions of all rules and `default`, by name. Unknown places become faults. */
+export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
+  const { map, means, findings, slotPaths } = input;
+  const placed = new Map<string, Region>();
+  const put = (name: string, place: Placement): void => {
+    const latitude = place.point?.latitude ?? null;
+    const longitude = place.point?.longitude ?? null;
+    placed.set(name, { name, location: place.location, latitude, longitude });
+  };
+
+  let fallback: Placement = { location: "", point: null };
+  if (map.defaultLocation !== "") {
+    if (parseLocation(map.defaultLocation) === null) {
+      find(
+        findings,
+        "MAP_LOCATION_UNKNOWN",
+        `the default location ${map.defaultLocation} is not valid`,
+      );
+    } else {
+      const point = pointOfPath(map.defaultLocation, means);
+      fallback = { location: map.defaultLocation, point };
+    }
+  }
+  put("default", fallback);
+
+  const rules = [
+    ...map.asns.map((rule) => ({ name: `asn/${rule.name}`, rule })),
+    ...map.networks.map((rule) => ({ name: `net/${rule.name}`, rule })),
+  ];
+  const needsGeography = rules.some(({ rule }) => rule.location === null);
+  const byGeography = needsGeography
+    ? [mainPlaces(input.v4, slotPaths), mainPlaces(input.v6, slotPaths)]
+    : [];
+  for (const { name, rule } of rules) {
+    const location = byGeography.map((places) => places.get(name)).find((p) => p !== undefined);
+    const natural =
+      location === undefined ? fallback : { location, point: pointOfPath(location, means) };
+    put(name, placeRule(name, rule, natural, input));
+  }
+  return placed;
+}
+
+function placeRule(
+  name: string,
+  rule: PlacedRule,
+  natural: Placement,
+  input: PlaceInput,
+): Placement {
+  const { pops, means, findings } = input;
+  let place = natural;
+  if (rule.location !== null) {
+    const pop = pops.find((p) => p.id === rule.location);
+    if (pop !== undefined) {
+      place = placeOfPop(pop);
+    } else if (parseLocation(rule.location) !== null) {
+      place = { location: rule.location, point: pointOfPath(rule.location, means) };
+    } else {
+      find(findings, "MAP_LOCATION_UNKNOWN", `${name} has the unknown location ${rule.location}`);
+    }
+  }
+  const { latitude, longitude } = rule;
+  if (latitude === null && longitude === null) return place;
+  const isPoint =
+    latitude !== null &&
+    longitude !== null &&
+    Math.abs(latitude) <= 90 &&
+    Math.abs(longitude) <= 180;
+  if (!isPoint) {
+    find(
+      findings,
+      "MAP_COORDINATES_INVALID",
+      `${name} has the invalid coordinates ${latitude}, ${longitude}`,
+    );
+    return place;
+  }
+  return { location: place.location, point: { latitude, longitude } };
+}
+
+export function placeOfPop({ country = "", latitude, longitude }: PlacedPop) {
+  const continent = continentOf(country);
+  const location = continent === null ? "" : `${continent}/${country}`;
+  return { location, point: { latitude, longitude } };
+}
+
+/** For each rule the path of the geography under most of its addresses; ties go to the lesser path. */
+function mainPlaces(
+  family: PlaceInput["v4"],
+  slotPaths: readonly string[],
+): ReadonlyMap<string, string> {
+  const sizes = new Map<string, Map<string, number>>();
+  const add = (ruleSlot: number, geoSlot: number, size: number): void => {
+    const name = slotPaths[ruleSlot]!;
+    const path = slotPaths[geoSlot]!;
+    if (path === "" || !/^(net|asn)\//.test(name)) return;
+    const byPath = sizes.get(name) ?? new Map<string, number>();
+    sizes.set(name, byPath.set(path, (byPath.get(path) ?? 0) + size));
+  };
+  let lastRule = 0;
+  let lastGeo = 0;
+  let lastKey = 0;
+  // In units of bit 31 and as one number: who holds most is not decided by the last digits.
+  sweep(family.folded, family.geo, (high, low, rule, geo) => {
+    const key = high + low / 2 ** 32;
+    add(lastRule, lastGeo, key - lastKey);
+    [lastRule, lastGeo, lastKey] = [rule, geo, key];
+  });
+  add(lastRule, lastGeo, 2 ** 32 - lastKey);
+
+  const main = new Map<string, string>();
+  for (const [name, byPath] of sizes) {
+    const ranked = [...byPath].toSorted((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1));
+    main.set(name, ranked[0]![0]);
+  }
+  return main;
+}

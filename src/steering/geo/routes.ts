@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * How far two places are by network. Within an area, such as Europe, that is the great circle. Between areas traffic
+ * passes the cities where cables land: Riyadh is nearer to London than to Mumbai, and Bogotá to Miami than to São Paulo.
+ *
+ * A country that no area names is an area by itself, with the gateways of its continent.
+ * bench/location.ts measures these rules.
+ */
+
+import { continentOf, countries } from "../../base/common/countries.ts";
+import { distanceKm } from "./distance.ts";
+import { guessCountry } from "./landmarks.ts";
+import type { Point } from "./regions.ts";
+
+const HUBS = {
+  london: ["GB", 51.5, -0.1],
+  frankfurt: ["DE", 50.1, 8.7],
+  marseille: ["FR", 43.3, 5.4],
+  moscow: ["RU", 55.8, 37.6],
+  newYork: ["US", 40.7, -74],
+  miami: ["US", 25.8, -80.2],
+  dallas: ["US", 32.8, -96.8],
+  losAngeles: ["US", 34.1, -118.2],
+  seattle: ["US", 47.6, -122.3],
+  saoPaulo: ["BR", -23.6, -46.6],
+  fortaleza: ["BR", -3.7, -38.5],
+  santiago: ["CL", -33.4, -70.7],
+  tokyo: ["JP", 35.7, 139.7],
+  hongKong: ["HK", 22.3, 114.2],
+  singapore: ["SG", 1.3, 103.8],
+  mumbai: ["IN", 19.1, 72.9],
+  chennai: ["IN", 13.1, 80.3],
+  sydney: ["AU", -33.9, 151.2],
+  perth: ["AU/west", -32, 115.9],
+  johannesburg: ["ZA", -26.2, 28],
+} as const;
+type Hub = keyof typeof HUBS;
+
+/** Between areas, with the usual round trip in milliseconds. */
+const CABLES: readonly (readonly [Hub, Hub, number])[] = [
+  ["london", "newYork", 70],
+  ["london", "johannesburg", 160],
+  ["marseille", "mumbai", 105],
+  ["marseille", "singapore", 145],
+  ["chennai", "singapore", 35],
+  ["mumbai", "singapore", 58],
+  ["tokyo", "seattle", 88],
+  ["tokyo", "losAngeles", 102],
+  ["sydney", "losAngeles", 140],
+  ["sydney", "tokyo", 115],
+  ["sydney", "singapore", 140],
+  ["perth", "sydney", 48],
+  ["perth", "singapore", 48],
+  ["miami", "fortaleza", 68],
+  ["miami", "saoPaulo", 115],
+  ["newYork", "saoPaulo", 112],
+  ["miami", "santiago", 112],
+];
+/** Of the great circle, for each millisecond of a round trip on land. */
+const KM_PER_MS = 60;
+/** The few links that leave China add about so much. */
+const CHINA_KM = 4000;
+
+/** By countries and their parts: their gateways. `EU/` stands for the rest of Europe. */
+const AREAS: Readonly<Record<string, readonly Hub[]>> = {
+  "EU/ TR GE AM AZ": ["london", "frankfurt", "marseille"],
+  "US CA": ["newYork", "miami", "losAngeles", "seattle"],
+  MX: ["dallas", "losAngeles"],
+  "BR AR UY PY CL": ["saoPaulo", "fortaleza", "santiago"],
+  "PE BO": ["miami", "santiago"],
+  "JP HK MO SG MY": ["tokyo", "hongKong", "singapore"],
+  CN: ["hongKong", "tokyo"],
+  KR: ["tokyo", "hongKong"],
+  TW: ["tokyo", "hongKong"],
+  PH: ["hongKong", "tokyo"],
+  VN: ["hongKong", "singapore"],
+  "KH LA": ["hongKong", "singapore"],
+  "TH MM": ["singapore"],
+  "ID BN": ["singapore"],
+  MN: ["hongKong", "moscow"],
+  "RU/east": ["tokyo", "moscow"],
+  "IN NP BT": ["mumbai", "chennai"],
+  "BD LK MV": ["chennai", "singapore"],
+  "AE OM QA BH KW SA": ["marseille"],
+  "KZ UZ KG TJ TM": ["moscow"],
+  "AU NZ": ["sydney"],
+  "AU/west": ["perth"],
+  "GU MP": ["tokyo"],
+  "ZA NA BW ZW MZ LS SZ ZM": ["johannesburg"],
+  "KE TZ UG RW": ["marseille", "johannesburg"],
+};
+
+const GATEWAYS: Readonly<Record<string, readonly Hub[]>> = {
+  AF: ["marseille", "london"],
+  AN: ["sydney"],
+  AS: ["marseille", "frankfurt"],
+  NA: ["miami"],
+  OC: ["sydney", "losAngeles"],
+  SA: ["miami"],
+};
+
+/** A place, and how it reaches other areas. */
+export interface Routed extends Point {
+  readonly area: string;
+  /** By hub: the kilometres to it. */
+  readonly toHubs: Float64Array;
+  /** The hubs by which it leaves its area. */
+  readonly gateways: readonly number[];
+}
+
+const NAMES = Object.keys(HUBS) as Hub[];
+const AREA_OF = new Map(
+  Object.keys(AREAS).flatMap((all) => all.split(" ").map((one) => [one, all])),
+);
+
+/** `place`: a country, or a part of one, as in AU/west. */
+function areaOf(place: string): string {
+  const country = place.slice(0, 2);
+  const keys = [place, country, `${continentOf(country)}/`];
+  return keys.map((key) => AREA_OF.get(key)).find((area) => area !== undefined) ?? country;
+}
+
+const kmTo = ({ latitude, longitude }: Point, hub: Hub): number =>
+  distanceKm(latitude, longitude, HUBS[hub][1], HUBS[hub][2]);
+
+let betweenHubs: readonly Float64Array[] | undefined;
+
+/** Floyd and Warshall. */
+function shortestWays(): Float64Array[] {
+  const ways = NAMES.map((from) => {
+    const [country, latitude, longitude] = HUBS[from];
+    return Float64Array.from(NAMES, (to) => {
+      const cable = CABLES.find((one) => from !== to && one.includes(from) && one.includes(to));
+      if (cable !== undefined) return cable[2] * KM_PER_MS;
+      return areaOf(country) === areaOf(HUBS[to][0]) ? kmTo({ latitude, longitude }, to) : Infinity;
+    });
+  });
+  for (const via of NAMES.keys())
+    for (const row of ways)
+      for (const to of NAMES.keys()) row[to] = Math.min(row[to]!, row[via]! + ways[via]![to]!);
+  return ways;
+}
+
+/** Western Australia and the Pacific south of Russia have their own cables. POPs name no state, so coordinates decide. */
+export function findArea(country: string, { latitude, longitude }: Point): string {
+  if (country === "AU" && longitude < 129) return "AU/west";
+  if (country === "RU" && longitude > 125 && latitude < 58) return "RU/east";
+  return areaOf(country);
+}
+
+/** Whether releases before 0.5.0 had a POP in another area. They took the nearest hub or centre of a country. */
+export function hadOtherArea(point: Point, given: string): boolean {
+  const centres = [...countries].map(([code, at]) => [code, at.latitude, at.longitude] as const);
+  const measure = ([, latitude, longitude]: readonly [string, number, number]): number =>
+    distanceKm(point.latitude, point.longitude, latitude, longitude);
+  const [nearest] = [...Object.values(HUBS), ...centres].sort((a, b) => measure(a) - measure(b));
+  return areaOf(continentOf(given) === null ? nearest![0] : given) !== route(point, given).area;
+}
+
+/** Without a known country, the place is in the area of the cities around it. */
+export function route(point: Point, given = ""): Routed {
+  const country = continentOf(given) === null ? guessCountry(point) : given;
+  const area = findArea(country, point);
+  const borderKm = country === "CN" ? CHINA_KM : 0;
+  const gateways = (AREAS[area] ?? GATEWAYS[continentOf(country)!]!).map((hub) =>
+    NAMES.indexOf(hub),
+  );
+  const ways = (betweenHubs ??= shortestWays());
+  const toHubs = Float64Array.from(NAMES, (hub, to) =>
+    areaOf(HUBS[hub][0]) === area
+      ? kmTo(point, hub)
+      : borderKm +
+        Math.min(...gateways.map((gateway) => kmTo(point, NAMES[gateway]!) + ways[gateway]![to]!)),
+  );
+  return { latitude: point.latitude, longitude: point.longitude, area, toHubs, gateways };
+}
+
+/** Never less than the great circle, on which the search for the nearest POPs relies. */
+export function routeKm(a: Routed, b: Routed): number {
+  const direct = distanceKm(a.latitude, a.longitude, b.latitude, b.longitude);
+  if (a.area === b.area) return direct;
+  let least = Infinity;
+  for (const hub of [...a.gateways, ...b.gateways])
+    least = Math.min(least, a.toHubs[hub]! + b.toHubs[hub]!);
+  return Math.max(direct, least);
+}

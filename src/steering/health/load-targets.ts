@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Derives the load requests from a configuration: which endpoints must be asked for their load, and
+ * which ones share a reply.
+ *
+ * A load target is a special probe target, so the prober's schedule, limits and kept connections
+ * apply to it as well. There is one request for each endpoint, because the load is that of the
+ * machine, however many addresses it has. Endpoints that lead to the same address and port share
+ * it.
+ */
+
+import { addressFromText, addressText } from "../../base/common/address.ts";
+import { remembered } from "../../base/common/remembered.ts";
+import { plainId } from "../../base/common/staged-id.ts";
+import { targetKey } from "./targets.ts";
+import type {
+  LoadQuery,
+  LoadSettings,
+  ProbedConfiguration,
+  ProbedEndpoint,
+  ProbeSettings,
+  ProbeTarget,
+} from "./types.ts";
+
+/** How an endpoint gets its load. */
+export interface LoadUse {
+  /** Key of the target; null if it has no address that could be asked. */
+  readonly key: string | null;
+  /** Its capacity according to the configuration; 0 if not set. */
+  readonly capacity: number;
+  readonly capacities?: ProbedEndpoint["capacities"];
+}
+
+export interface LoadPlan {
+  /** By key. */
+  readonly targets: ReadonlyMap<string, ProbeTarget>;
+  /** By `pool/endpoint`: endpoints of pools that name a source of load. */
+  readonly endpoints: ReadonlyMap<string, LoadUse>;
+}
+
+/** What every target of the configurations needs; of endpoints that are in several the first counts. */
+export function planLoads(configurations: readonly ProbedConfiguration[]): LoadPlan {
+  const targets = new Map<string, ProbeTarget>();
+  const endpoints = new Map<string, LoadUse>();
+  if (!configurations.some(({ pools }) => pools.some(({ load }) => load)))
+    return { targets, endpoints };
+  const seen = new Set<string>();
+  for (const { pools, loads = [] } of new Set(configurations)) {
+    const sources = new Map(loads.map((source) => [source.id, source]));
+    for (const pool of pools) {
+      const source = sources.get(pool.load ?? "");
+      for (const endpoint of pool.endpoints) {
+        const id = `${pool.id}/${endpoint.id}`;
+        if (seen.has(id)) continue;
+        seen.add(id);
+        // The load of a host endpoint is that of all its addresses.
+        if (source === undefined || "endpoint" in (endpoint.from ?? {})) continue;
+        const target =
+          source.format === "push" ? sentBy(source, id) : findTargets(source)(endpoint);
+        if (target !== null) targets.set(target.key, target);
+        const { capacity = 0, capacities } = endpoint;
+        endpoints.set(id, {
+          key: target?.key ?? null,
+          capacity,
+          ...(capacities && { capacities }),
+        });
+      }
+    }
+  }
+  return { targets, endpoints };
+}
+
+/** Stands for an endpoint that sends its load: it has a key and an interval, and no address. */
+function sentBy(source: LoadSettings, id: string): ProbeTarget {
+  const { format, load, capacity, tokenFile } = source;
+  const query = { format, load, rate: false, capacity, tokenFile, ...resourcesOf(source) };
+  const key = JSON.stringify(["push", plainId(id), source.intervalMs]);
+  return { key, probe: probeOf(source), address: "", port: 0, family: 4, load: query };
+}
+
+/** Endpoints that a change leaves alone stay the same objects, and keep their targets. */
+const findTargets = remembered((source: LoadSettings) =>
+  remembered((endpoint: ProbedEndpoint) => targetOf(source, endpoint)),
+);
+
+function targetOf(source: LoadSettings, endpoint: ProbedEndpoint): ProbeTarget | null {
+  const octets = addressFromText(endpoint.probeAddress ?? endpoint.v4 ?? endpoint.v6 ?? "");
+  if (octets === null) return null;
+  const { format, load, rate, capacity, tokenFile, certificate = "", key: own = "" } = source;
+  const query = {
+    format,
+    load,
+    rate,
+    capacity,
+    tokenFile,
+    certificate,
+    key: own,
+    ...resourcesOf(source),
+  };
+  const probe = probeOf(source);
+  const address = addressText(octets);
+  const port = (endpoint.loadPort ?? 0) === 0 ? source.port : endpoint.loadPort!;
+  const key = JSON.stringify(["load", targetKey(probe, address, port), Object.values(query)]);
+  return { key, probe, address, port, family: octets.length === 4 ? 4 : 6, load: query };
+}
+
+/** A pushed number is never a counter. */
+function resourcesOf({ resources, format }: LoadSettings): Pick<LoadQuery, "resources"> {
+  if (resources === undefined) return {};
+  const all = Object.entries(resources).map(([name, one]) => [
+    name,
+    { ...one, rate: one.rate && format !== "push" },
+  ]);
+  return { resources: Object.fromEntries(all) };
+}
+
+/** Requests on one connection: a load report need not prove that new clients can connect. */
+const REQUESTS_PER_CONNECTION = 1000;
+
+function probeOf(source: LoadSettings): ProbeSettings {
+  const { port, path, host, verify, ca, intervalMs, timeoutMs } = source;
+  return {
+    port,
+    path,
+    host,
+    verify,
+    ca,
+    intervalMs,
+    timeoutMs,
+    kind: source.tls ? "https" : "http",
+    method: "GET",
+    statuses: [[200, 200]],
+    expect: "",
+    service: "",
+    requestsPerConnection: REQUESTS_PER_CONNECTION,
+    // The next round is soon enough.
+    retries: 0,
+    rise: 1,
+    fall: 1,
+  };
+}

@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The types of health checks: targets that are probed, outcomes of probes, and the resulting
+ * statuses.
+ *
+ * This folder does not import pools and policies. `ProbedPool` defines the parts of a
+ * configuration that it needs, and the resources of src/steering/resource have matching shapes. So
+ * neither folder imports the other, and a prober needs only this file.
+ *
+ * All times are milliseconds on the monotonic clock of this process.
+ */
+import type { LatencyProblem } from "../../base/common/latency-problem.ts";
+import type { EndpointProbe, ProbeChoice, ProbeSettings } from "../../base/common/probe.ts";
+
+export type { ProbeSettings, Thresholds } from "../../base/common/probe.ts";
+
+export const healthStatuses = ["unknown", "up", "degraded", "down", "draining"] as const;
+
+/**
+ * unknown: no outcome yet, or none of late. degraded: one address family is down, another is not.
+ * draining: an operator takes it out of service; says nothing about its health.
+ */
+export type HealthStatus = (typeof healthStatuses)[number];
+
+/** One thing that is probed, however many endpoints depend on it. */
+export interface ProbeTarget {
+  /** Normalised address, port and settings: equal keys are equal questions. */
+  readonly key: string;
+  readonly probe: ProbeSettings;
+  /** Canonical text (RFC 5952). */
+  readonly address: string;
+  readonly port: number;
+  readonly family: 4 | 6;
+  /** Only callers with rights have asked for it, so it is not probed at an address of this machine. */
+  readonly isLimited?: true;
+  /** It is asked for its load, and not whether it works. */
+  readonly load?: LoadQuery;
+  /** Of the kinds `push` and `file`: verdicts about these count for it (outside.ts). */
+  readonly subjects?: readonly string[];
+}
+
+/** An address in another network, which a server with a healthy connection always reaches. */
+export type ControlTarget = Pick<ProbeTarget, "address" | "port" | "family">;
+
+/** How a control target was found last. */
+export interface ControlStatus {
+  /** `192.0.2.1:443` */
+  readonly address: string;
+  readonly family: ProbeTarget["family"];
+  readonly passed: boolean;
+  readonly reason: string;
+}
+
+/** What is read out of the answer of an endpoint that is asked for its load. */
+export interface LoadQuery {
+  /** `push`: nobody asks, the endpoint sends it. */
+  readonly format: "agent" | "json" | "prometheus" | "push";
+  /** A number of the agent, a path in JSON, or a metric. */
+  readonly load: string;
+  /** It is a counter: its growth per second is the load. */
+  readonly rate: boolean;
+  /** The same kind of name; "" if the endpoint does not report its capacity. */
+  readonly capacity: string;
+  /** Further numbers, by their names; not given: none. */
+  readonly resources?: Readonly<Record<string, Pick<LoadQuery, "load" | "rate" | "capacity">>>;
+  /** Path of the bearer token; "" for none. */
+  readonly tokenFile: string;
+  /** TLS: paths of the certificate that is shown to the endpoint, and of its key; "" for none. */
+  readonly certificate?: string;
+  readonly key?: string;
+}
+
+/** A number as an endpoint sent it. A text is one that should have been a number; null: there is none. */
+export type Figure = number | string | null;
+
+export interface LoadFigures {
+  readonly load: Figure;
+  readonly capacity: Figure;
+  readonly resources?: Readonly<Record<string, Pick<LoadFigures, "load" | "capacity">>>;
+  /** Their age according to the endpoint, milliseconds; null if it gives none. */
+  readonly ageMs: number | null;
+  /** The endpoint wants no new clients. */
+  readonly draining: boolean;
+  readonly latencies?: ClientLatencies;
+  readonly latencyProblem?: LatencyProblem;
+}
+
+/** Round trips between an endpoint and its clients. */
+export interface ClientLatencies {
+  /** When they were measured: UNIX time by the clock of the endpoint, milliseconds. */
+  readonly at: number;
+  /** Networks, which may be no valid ones, and milliseconds. */
+  readonly networks: readonly (readonly [string, number])[];
+}
+
+/** The result of asking an endpoint for its load once. */
+export interface LoadReading {
+  readonly key: string;
+  readonly at: number;
+  /** Null: there was no readable answer, see `reason`. */
+  readonly figures: LoadFigures | null;
+  readonly reason: string;
+  /** Set if a follower has passed the load on, and it begins or ends a drain. */
+  readonly passedDrain?: { readonly follower: string; readonly endpoint: string };
+}
+
+/** From when to when a certificate is valid: UNIX time, seconds. */
+export interface CertificateDates {
+  readonly fromSecs: number;
+  readonly toSecs: number;
+}
+
+/** The result of one round: the last attempt's, if there were several. */
+export interface Outcome {
+  readonly key: string;
+  readonly passed: boolean;
+  /** Request to answer, milliseconds; of a failed attempt, how long it took to fail. */
+  readonly rttMs: number;
+  /** For people: "200", "connection refused", "no answer within 500 ms". */
+  readonly reason: string;
+  readonly at: number;
+  /** The prober could not probe: see `reason`; `passed` has no meaning. */
+  readonly abstained?: boolean;
+  /** Nobody has a verdict about it, so it is unknown; `passed` has no meaning. */
+  readonly noVerdict?: boolean;
+  /** Then the last status holds until the prober can judge again; not given: it expires. */
+  readonly holds?: boolean;
+  /** This server lacks something that the probe needs, such as a secret. */
+  readonly blocked?: true;
+  /** Of the endpoint's certificate, if it showed one. */
+  readonly certificate?: CertificateDates | null;
+}
+
+/** The prober's own statistics: gauges, and totals since its start. */
+export interface ProberStats {
+  readonly inFlight: number;
+  /** Rounds skipped because they could not start in time. */
+  readonly late: number;
+  /** Attempts made, retries included. */
+  readonly probes: number;
+  readonly failures: number;
+  /** Attempts without a result for the target, because the prober itself failed. */
+  readonly abstained: number;
+  /** Address families that it judges no endpoint of (abstain.ts, src/features/probes/controls.ts). */
+  readonly cutFamilies: readonly ProbeTarget["family"][];
+  /** Why some probes cannot be sent until the operator acts; not given: all can. */
+  readonly obstacles?: readonly string[];
+  /** Not given: there are none. */
+  readonly controls?: readonly ControlStatus[];
+}
+
+/** What the control thread gets of a prober. */
+export type ProberReport =
+  | { readonly kind: "outcomes"; readonly outcomes: readonly Outcome[] }
+  | { readonly kind: "loads"; readonly readings: readonly LoadReading[] }
+  | ({ readonly kind: "stats" } & ProberStats);
+
+/** What the room needs of a configuration; DesiredState fits. */
+export interface ProbedConfiguration {
+  readonly pools: readonly ProbedPool[];
+  readonly probes: readonly (ProbeSettings & { readonly id: string })[];
+  readonly loads?: readonly (LoadSettings & { readonly id: string })[];
+}
+
+/** How to ask for load. The resource `LoadSource` without its id. */
+export interface LoadSettings extends LoadQuery {
+  readonly port: number;
+  readonly path: string;
+  readonly tls: boolean;
+  readonly verify: boolean;
+  readonly ca: string;
+  readonly host: string;
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+}
+
+export interface ProbedPool extends ProbeChoice {
+  readonly id: string;
+  readonly endpoints: readonly ProbedEndpoint[];
+  readonly probes: readonly string[];
+  /** Id of how its endpoints are asked for their load; none if not given. */
+  readonly load?: string | null;
+}
+
+export interface ProbedEndpoint extends ProbeChoice {
+  readonly id: string;
+  readonly pop?: string;
+  readonly v4: string | null;
+  readonly v6: string | null;
+  readonly target: string | null;
+  /** The name that its addresses came from. */
+  readonly host?: string;
+  readonly probeAddress: string | null;
+  /** Why its name has given no address; not given: it has some, or needs none. */
+  readonly unresolved?: "pending" | "missing" | "empty" | "refused";
+  /** Of a member that was added from outside. */
+  readonly from?: { readonly endpoint: string } | { readonly source: string };
+  /** The addresses of `target`. */
+  readonly probeAddresses?: readonly string[];
+  readonly probe?: EndpointProbe;
+  readonly probePort: number;
+  /** Port of load requests instead of that of the source; 0 or not given for that. */
+  readonly loadPort?: number;
+  /** Its capacity; 0 if not reported. */
+  readonly capacity?: number;
+  readonly capacities?: Readonly<Record<string, number>>;
+}
+
+/** What one server believes: a letter for each target, in the order of their keys. */
+export interface VantageReport {
+  /** Of the list of targets (G3). */
+  readonly digest: string;
+  /** `u` up, `d` down, `n` without a verdict, `-` not judged. */
+  readonly statuses: string;
+  /** Not given by a server that does not know its place. */
+  readonly latencies?: PlacedLatencies;
+  /** Location paths of the regions that it speaks for; not given: all. */
+  readonly speaksFor?: readonly string[];
+  /** The reporting server. Added by the receiver. */
+  readonly name?: string;
+}
+
+/** How long the probes of a server take. */
+export interface PlacedLatencies {
+  /** Location path of the server. */
+  readonly location: string;
+  /** Milliseconds by POP. */
+  readonly ms: Readonly<Record<string, number>>;
+}
+
+/** All targets, in their order. */
+export interface TargetList {
+  readonly keys: readonly string[];
+  readonly digest: string;
+}
+
+/** What is known of the others. */
+export interface Vantages {
+  /** Servers of the cluster, this one too. */
+  readonly servers: number;
+  readonly reports: readonly VantageReport[];
+  /** Of this server, as in its own report. */
+  readonly name?: string;
+  readonly speaksFor?: readonly string[];
+}

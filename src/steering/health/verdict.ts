@@ -1,0 +1,293 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Computes the verdict on an endpoint from its tracks: its status in each address family, and as a
+ * whole.
+ *
+ * In a family: any probe down makes it down, else any unknown makes it unknown, else it is up.
+ * Down beats unknown because one proof of failure suffices, and unknown beats up because an
+ * endpoint is up only if all its probes are. If k probes suffice, it is up with k that are up, and
+ * down when k cannot be reached even if all unknown ones pass.
+ *
+ * A CNAME target is up if one of its addresses is, since its owner chooses among them for each client.
+ *
+ * Steering looks at each family by itself, so that a problem with IPv6 moves no IPv4 client.
+ * `status` combines the families for people and metrics: with one family down an endpoint is
+ * `degraded`. An unknown family does not count beside one that is up, since a name server without
+ * IPv6 knows nothing of any IPv6 address. It is steered like the other one (src/steering/planning/families.ts).
+ */
+
+import { endpointFlags } from "../../base/layout/table.ts";
+import type { EndpointTargets } from "./targets.ts";
+import { isSuspect, type Track } from "./track.ts";
+import { areTracksAlike } from "./track-changes.ts";
+import type { HealthStatus } from "./types.ts";
+
+export type JudgedStatus = "unknown" | "up" | "down";
+
+/** An operator's override of the probes. src/steering/planning/forced.ts applies it. */
+export interface ForcedState {
+  readonly scope: "endpoint" | "pool" | "pop" | "server";
+  /** `pool/endpoint`, or the id of the pool or POP; `server` for this server and its anycast prefixes. */
+  readonly id: string;
+  /** The status of each of these endpoints, in all its address families. */
+  readonly state: "draining" | "down" | "up";
+  /**
+   * verb: by the command line or the API. configuration: `drain: true`. agent: the machine itself wants
+   * no new clients.
+   */
+  readonly source: "verb" | "configuration" | "agent" | "discovery";
+  /** The user that ran the verb; "" otherwise. */
+  readonly author: string;
+  /** Free text; "" if none was given. */
+  readonly reason: string;
+  /** UNIX time in milliseconds; null in the configuration. */
+  readonly since: number | null;
+  /** UNIX time in milliseconds; null: without end. */
+  readonly until: number | null;
+  /** A drain with which clients leave bit by bit; not given: at once. */
+  readonly leaving?: Leaving;
+  /** All servers of the cluster have it; not given: this server alone. */
+  readonly shared?: true;
+}
+
+/** A gradual drain: when it starts, and how long it takes until the last client has another endpoint. */
+export interface Leaving {
+  /** Milliseconds; UNIX time in a forced state, else the clock of this process. */
+  readonly from: number;
+  readonly ms: number;
+}
+
+/** How an endpoint fails for the regions of one place, which some servers probe for (speakers.ts). */
+export interface PlaceDown {
+  /** endpointFlags in which it is down there, though it serves others. */
+  readonly families: number;
+  /** The servers that report the failure; empty if it follows from the status of the whole cluster. */
+  readonly servers: readonly string[];
+}
+
+const BROWSERS = "browsers:";
+
+/** The place under which an endpoint is down for the browsers of a region. */
+export const browsersPlace = (region: string): string => BROWSERS + region;
+
+/** The reverse; null for a place that servers speak for. */
+export const browsersRegion = (place: string): string | null =>
+  place.startsWith(BROWSERS) ? place.slice(BROWSERS.length) : null;
+
+export interface EndpointVerdict {
+  readonly status: HealthStatus;
+  /** Null if the endpoint has no address of the family. Draining: forced, or waiting (delay.ts). */
+  readonly v4: JudgedStatus | "draining" | null;
+  readonly v6: JudgedStatus | "draining" | null;
+  /** When the last of its targets came up after having been down; null if none ever did. */
+  readonly recoveredAt: number | null;
+  /** When it began to serve again after having served in no family; null if it never did. */
+  readonly returnedAt: number | null;
+  /** A probe has failed, but not often enough to mark its target down. */
+  readonly suspect: boolean;
+  /** The latest time at which one of its healthy targets came up; undefined if it is not probed. */
+  readonly upSince?: number;
+  /** When its schedule takes it out of service; undefined if never. */
+  readonly endsAt?: number;
+  /** Set during a gradual drain. `v4` and `v6` keep the status of the probes until it ends. */
+  readonly leaving?: Leaving;
+  /** Clients return over this time, instead of the slow start of the policy. */
+  readonly returnMs?: number;
+  /** Families (endpointFlags) in which it still has clients, though it is down (delay.ts L1) or leaving. */
+  readonly lingers?: number;
+  /** Families (endpointFlags) that are unknown because this server cannot probe them. */
+  readonly unprobed?: number;
+  /** Its state in every place; undefined if that is the same for all regions. */
+  readonly downFor?: Readonly<Record<string, PlaceDown>>;
+  /** Its source is adding or removing it, so its absence is no failure. */
+  readonly phase?: "starting" | "leaving";
+  /** It was added to its pool and has never been up, so `minUpRatio` does not miss it. */
+  readonly isNew?: true;
+  /** The reason of the first target that is not up; "" if the endpoint is up. */
+  readonly reason: string;
+  /** The forced state that decides instead of the probes; null if they do. */
+  readonly forced: ForcedState | null;
+}
+
+/** The verdict on an endpoint without probes. */
+export const VERDICT_UNPROBED: EndpointVerdict = {
+  status: "up",
+  v4: null,
+  v6: null,
+  recoveredAt: null,
+  returnedAt: null,
+  suspect: false,
+  reason: "",
+  forced: null,
+};
+
+interface Judgement {
+  readonly keys: readonly string[];
+  readonly tracks: readonly (Track | undefined)[];
+  readonly verdict: EndpointVerdict;
+}
+
+/**
+ * Judges one endpoint by the tracks of its targets. A missing track counts as unknown. Returns the previous
+ * object while the tracks are unchanged, because every change of the configuration judges all endpoints.
+ */
+export const judgeEndpoint = createEndpointJudge();
+
+export function createEndpointJudge(): typeof judgeAnew {
+  const lastJudgements = new WeakMap<EndpointTargets, Judgement>();
+  return (targets, tracks) => judgeIfChanged(lastJudgements, targets, tracks);
+}
+
+function judgeIfChanged(
+  lastJudgements: WeakMap<EndpointTargets, Judgement>,
+  targets: EndpointTargets,
+  tracks: ReadonlyMap<string, Track>,
+): EndpointVerdict {
+  const last = lastJudgements.get(targets);
+  if (last?.keys.every((key, i) => areTracksAlike(tracks.get(key), last.tracks[i])))
+    return last.verdict;
+
+  const keys = last?.keys ?? [...(targets.v4 ?? []), ...(targets.v6 ?? []), ...targets.whole];
+  const verdict = judgeAnew(targets, tracks);
+  lastJudgements.set(targets, { keys, tracks: keys.map((key) => tracks.get(key)), verdict });
+  return verdict;
+}
+
+function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>): EndpointVerdict {
+  const { whole, upMin, addresses, unresolved } = targets;
+  if (unresolved !== undefined && unresolved.status !== "up")
+    return { ...VERDICT_UNPROBED, ...unresolved };
+
+  const judgeFamily = (own: readonly string[] | null): AddressHealth | null =>
+    own === null ? null : judgeAddress([...own, ...whole], upMin, tracks);
+  const [v4Health, v6Health] = [judgeFamily(targets.v4), judgeFamily(targets.v6)];
+  const ways = [v4Health, v6Health].filter((way) => way !== null);
+  // Neither family: a CNAME target.
+  if (ways.length === 0) {
+    ways.push(addresses ? judgeName(addresses, upMin, tracks) : judgeAddress(whole, upMin, tracks));
+  }
+
+  // An endpoint that served in one family throughout has not returned, and needs no slow start.
+  const up = ways.filter((way) => way.status === "up");
+  const since = up.map((way) => findLastRecovery(way.decisive, tracks));
+  const returnedAt = since.length === 0 ? findLastRecovery(whole, tracks) : since.reduce(earlier);
+  const keys = ways.flatMap((way) => way.decisive);
+  const recoveredAt = findLastRecovery(keys, tracks);
+
+  let suspect = false;
+  let reason = addresses?.length === 0 ? "its name has no address that can be probed" : "";
+  let upSince = Number.NEGATIVE_INFINITY;
+  for (const key of keys) {
+    const track = tracks.get(key);
+    if (track === undefined) continue;
+    suspect ||= isSuspect(track);
+    if (track.status === "up") upSince = Math.max(upSince, track.since);
+    if (reason === "" && track.status !== "up") reason = track.reason;
+  }
+
+  const status = combineFamilies(ways.map((way) => way.status));
+  // An unknown family is not reported while the other one is up.
+  if (status === "up") reason = "";
+  const [v4, v6] = [v4Health?.status ?? null, v6Health?.status ?? null];
+  const unprobed =
+    (isUnprobed(v4Health, tracks) ? endpointFlags.V4 : 0) |
+    (isUnprobed(v6Health, tracks) ? endpointFlags.V6 : 0);
+  const times = { recoveredAt, returnedAt, upSince };
+  return { status, v4, v6, ...times, suspect, reason, forced: null, ...(unprobed && { unprobed }) };
+}
+
+function isUnprobed(way: AddressHealth | null, tracks: ReadonlyMap<string, Track>): boolean {
+  if (way?.status !== "unknown") return false;
+  return way.decisive.some((key) => {
+    const track = tracks.get(key);
+    return track?.status === "unknown" && track.abstained;
+  });
+}
+
+/** The health of one address of an endpoint, or of its CNAME target. */
+interface AddressHealth {
+  readonly status: JudgedStatus;
+  /** Keys of the targets that determine the status. If 2 of 3 probes suffice, the third moves no clients. */
+  readonly decisive: readonly string[];
+}
+
+function judgeAddress(
+  keys: readonly string[],
+  upMin: number | undefined,
+  tracks: ReadonlyMap<string, Track>,
+): AddressHealth {
+  const needed = Math.min(upMin ?? keys.length, keys.length);
+  let up = 0;
+  let down = 0;
+  for (const key of keys) {
+    const status = tracks.get(key)?.status;
+    if (status === "up") up += 1;
+    else if (status === "down") down += 1;
+  }
+
+  if (up < needed) {
+    return { status: keys.length - down < needed ? "down" : "unknown", decisive: keys };
+  }
+  if (needed === keys.length) return { status: "up", decisive: keys };
+
+  const passing = keys.filter((key) => tracks.get(key)?.status === "up");
+  passing.sort((a, b) => bySteadiness([a], [b], tracks));
+  return { status: "up", decisive: passing.slice(0, needed) };
+}
+
+/**
+ * Judges a CNAME target by its addresses. It is down if none is up and all of one family are down:
+ * a server without IPv6 would otherwise wait for ever for the results of the other family.
+ */
+function judgeName(
+  addresses: NonNullable<EndpointTargets["addresses"]>,
+  upMin: number | undefined,
+  tracks: ReadonlyMap<string, Track>,
+): AddressHealth {
+  const ways = addresses.map(({ family, keys }) => ({
+    family,
+    ...judgeAddress(keys, upMin, tracks),
+  }));
+  const up = ways.filter(({ status }) => status === "up");
+  if (up.length > 0) return up.sort((a, b) => bySteadiness(a.decisive, b.decisive, tracks))[0]!;
+
+  const families = [...Map.groupBy(ways, ({ family }) => family).values()];
+  const lost = families.find((all) => all.every(({ status }) => status === "down"));
+  const decisive = (lost ?? ways).flatMap((way) => way.decisive);
+  return { status: lost === undefined ? "unknown" : "down", decisive };
+}
+
+/** Sorts first the targets that have been up for longer, then those without recent failures. */
+function bySteadiness(
+  a: readonly string[],
+  b: readonly string[],
+  tracks: ReadonlyMap<string, Track>,
+): number {
+  const [first, second] = [findLastRecovery(a, tracks), findLastRecovery(b, tracks)];
+  if (first !== second) return earlier(first, second) === first ? -1 : 1;
+  const suspects = (keys: readonly string[]) => keys.filter((key) => isSuspect(tracks.get(key)!));
+  return suspects(a).length - suspects(b).length;
+}
+
+/** When the last of these targets recovered; null if none ever did. */
+function findLastRecovery(
+  keys: readonly string[],
+  tracks: ReadonlyMap<string, Track>,
+): number | null {
+  return keys.reduce<number | null>((last, key) => {
+    const at = tracks.get(key)?.recoveredAt ?? null;
+    return at === null ? last : Math.max(last ?? at, at);
+  }, null);
+}
+
+/** The earlier of two times, where null means "since the start". */
+export function earlier(a: number | null, b: number | null): number | null {
+  return a === null || b === null ? null : Math.min(a, b);
+}
+
+/** All down is down, some down is degraded; else any up is up. */
+export function combineFamilies(judged: readonly JudgedStatus[]): HealthStatus {
+  const down = judged.filter((status) => status === "down").length;
+  if (down > 0) return down === judged.length ? "down" : "degraded";
+  return judged.includes("up") ? "up" : "unknown";
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The figures of all regions, by browsers and by agents, and where clients should try other POPs. */
+import { getOrCompute } from "../../base/common/remembered.ts";
+import type { clientSources } from "../geo/latency.ts";
+import { PAIRS_MAX } from "./difference.ts";
+import { createFigure, findGuessedMs, type Win } from "./figure.ts";
+import { isSelected, type Selection } from "./forgetting.ts";
+import { RegionFigures } from "./region-figures.ts";
+import { DAY_MS, HOUR_MS, type Sample } from "./samples.ts";
+
+export interface MeasuredRegion {
+  readonly map: string;
+  readonly region: string;
+  readonly source: (typeof clientSources)[number];
+}
+
+export interface ComparedLatency extends MeasuredRegion {
+  readonly pop: string;
+  readonly ms: number;
+  readonly at: number;
+  readonly win?: Win;
+}
+
+/** Plain data: the servers of a cluster share it. */
+export interface WantedTrials {
+  /** POPs whose agents report latencies. */
+  readonly pops: readonly string[];
+  /** By `map region`, for those with enough traffic: the POPs that need no trial. */
+  readonly settled: Readonly<Record<string, readonly string[]>>;
+  /** By `map region`: former winners, which are tried before all others. A leader of 0.5.0 does not give it. */
+  readonly urgent?: Readonly<Record<string, readonly string[]>>;
+}
+
+/** By `map region pop`: the networks that a trial has compared so far, if there are any. */
+export type TrialProgress = Readonly<Record<string, number>>;
+
+export interface Levels {
+  /** The latency of all networks of a region; null while they are too few. */
+  find(region: MeasuredRegion, pop: string): number | null;
+  /** The part of an old figure that is left after a minute. */
+  findSmoothing(map: string): number;
+}
+
+/** Anybody can report for a browser, but not for an agent. */
+const NETWORKS_MIN = { agents: 8, browsers: 20 } as const;
+const REGIONS_MAX = 8192;
+const NETWORKS = { all: 131_072, regionMin: 48, regionMax: 2048 } as const;
+/** With fewer samples a trial would take more than two days, and cost more than it can find. */
+const BUSY_PER_HOUR = { start: 12, stop: 6 } as const;
+/** Agents report each minute. A machine that was replaced must not count as a witness for long. */
+const AGENT_SILENCE_MAX_MS = HOUR_MS / 4;
+
+/** A trial goes on if its first networks leave the result open. */
+export function countNeededNetworks(compared: number): number {
+  return compared < NETWORKS_MIN.agents ? NETWORKS_MIN.agents : Math.max(compared, PAIRS_MAX);
+}
+
+interface Entry {
+  readonly place: MeasuredRegion;
+  readonly known: RegionFigures;
+  hasNews: boolean;
+  isBusy: boolean;
+}
+
+export class Comparisons {
+  readonly #regions = new Map<string, Entry>();
+  /** By POP: when one of its agents has last reported, with or without clients. */
+  readonly #measuringPops = new Map<string, number>();
+  /** By POP and agent: when it has last reported clients. */
+  readonly #agents = new Map<string, Map<number, number>>();
+  #settledAt: number;
+
+  /** `kept`: what was known before a restart. */
+  constructor(kept: readonly ComparedLatency[], now: number) {
+    this.#settledAt = now;
+    for (const { pop, ms, at, win, ...place } of kept)
+      this.#hear(place, at)?.known.figures.set(pop, createFigure(ms, at, win));
+  }
+
+  hearAgent(pop: string, at: number): void {
+    this.#measuringPops.set(pop, at);
+  }
+
+  add(place: MeasuredRegion, network: number, sample: Sample): void {
+    const { pop, agent, at } = sample;
+    if (place.source === "agents") getOrCompute(this.#agents, pop, () => new Map()).set(agent, at);
+
+    const share = NETWORKS.all / (this.#regions.size + 1);
+    const networksMax = Math.min(Math.max(share, NETWORKS.regionMin), NETWORKS.regionMax);
+    this.#hear(place, at)?.known.samples.add(network, sample, networksMax);
+  }
+
+  /** Brings the figures up to date. A region without any report for a day returns to the map. */
+  settle(levels: Levels, now: number): void {
+    const minutes = (now - this.#settledAt) / 60_000;
+    this.#settledAt = now;
+    for (const [pop, at] of this.#measuringPops)
+      if (at < now - AGENT_SILENCE_MAX_MS) this.#measuringPops.delete(pop);
+    for (const [pop, agents] of this.#agents) {
+      for (const [agent, at] of agents) if (at < now - AGENT_SILENCE_MAX_MS) agents.delete(agent);
+      if (agents.size === 0) this.#agents.delete(pop);
+    }
+
+    for (const [key, entry] of this.#regions) {
+      const { place, known } = entry;
+      if (known.heardAt <= now - DAY_MS) this.#regions.delete(key);
+
+      const needsTrials = place.source === "agents";
+      const hasWitnesses = (pop: string) => needsTrials && (this.#agents.get(pop)?.size ?? 0) > 1;
+      const evidence = { networksMin: NETWORKS_MIN[place.source], needsTrials, hasWitnesses };
+      if (entry.hasNews) known.compare((pop) => levels.find(place, pop), evidence, now);
+      entry.hasNews = false;
+      known.follow(levels.findSmoothing(place.map) ** minutes);
+
+      const perHour = known.samples.countPerHour(known.samples.usualPop, now);
+      entry.isBusy = perHour >= (entry.isBusy ? BUSY_PER_HOUR.stop : BUSY_PER_HOUR.start);
+    }
+  }
+
+  list(): readonly ComparedLatency[] {
+    return [...this.#regions.values()].flatMap(({ place, known: { figures, successor } }) => {
+      const listed = Array.from(figures, ([pop, figure]) => {
+        const { ms, comparedAt: at, win } = figure;
+        return { ...place, pop, ms: ms - findGuessedMs(figure), at, ...(win && { win }) };
+      });
+
+      // The level lags behind a sudden change. The differences count, so all are raised alike.
+      const findLeastMs = (pop: string): number => (pop === successor?.pop ? successor.ms : 0.1);
+      const raiseMs = Math.max(0, ...listed.map(({ pop, ms }) => findLeastMs(pop) - ms));
+      for (const row of listed) row.ms = Math.round(10 * (row.ms + raiseMs)) / 10;
+      return listed;
+    });
+  }
+
+  /** Forgets the selected results, and the samples that they were made of. */
+  forget(selection: Selection): void {
+    for (const { place, known } of this.#regions.values()) {
+      for (const pop of new Set([...known.figures.keys(), ...known.samples.pops.keys()]))
+        if (isSelected(selection, { ...place, pop })) known.forget(pop);
+    }
+  }
+
+  listProgress(): TrialProgress {
+    const progress: Record<string, number> = {};
+    for (const { place, known, isBusy } of this.#regions.values()) {
+      for (const [pop, networks] of isBusy ? known.progress : [])
+        if (networks > 0) progress[`${place.map} ${place.region} ${pop}`] = networks;
+    }
+    return progress;
+  }
+
+  listWantedTrials(isOpen: (place: MeasuredRegion) => boolean): WantedTrials {
+    const pops = [...this.#measuringPops.keys()];
+
+    const settled: Record<string, readonly string[]> = {};
+    const urgent: Record<string, readonly string[]> = {};
+    for (const { place, known, isBusy } of this.#regions.values()) {
+      if (place.source !== "agents" || !isBusy || !isOpen(place)) continue;
+      if (!pops.includes(known.samples.usualPop)) continue;
+
+      const key = `${place.map} ${place.region}`;
+      settled[key] = known.settledPops;
+      if (known.urgentPops.length > 0) urgent[key] = known.urgentPops;
+    }
+    return { pops: pops.sort(), settled, urgent };
+  }
+
+  /** Null if there is no room for one more region. */
+  #hear({ map, region, source }: MeasuredRegion, at: number): Entry | null {
+    const key = `${source} ${map} ${region}`;
+    if (this.#regions.size >= REGIONS_MAX && !this.#regions.has(key)) return null;
+
+    const entry = getOrCompute(this.#regions, key, () => ({
+      place: { map, region, source },
+      known: new RegionFigures(at, this.#settledAt),
+      hasNews: true,
+      isBusy: false,
+    }));
+    entry.hasNews = true;
+    entry.known.heardAt = Math.max(entry.known.heardAt, at);
+    return entry;
+  }
+}

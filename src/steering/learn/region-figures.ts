@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The latencies of one region that steering may compare: that of its usual POP, and for each other POP the same
+ * plus the difference that the same networks see.
+ *
+ * Invariants
+ *   paired-only  A POP that shares too few networks with the usual one has no figure.
+ *   no-guess  A clear change of the usual POP changes no figure of another one (figure.ts).
+ *   at-rest  A difference is kept while new measurements do not contradict it, so noise moves nobody.
+ */
+import {
+  type Difference,
+  type Evidence,
+  isHopeless,
+  listPairs,
+  measureDifference,
+  PAIRS_MAX,
+  type Pair,
+  sortTimes,
+} from "./difference.ts";
+import {
+  CLEAR_GAIN_MS,
+  confirmFigure,
+  createFigure,
+  FIGURE_AGE_MAX_MS,
+  type Figure,
+  findGuessedMs,
+  findMeasuredMs,
+  isClearChange,
+  isFormerWinner,
+  noteWin,
+} from "./figure.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS, RegionSamples, type Samples } from "./samples.ts";
+
+const NOISE_MS = 1;
+const LEVEL_TOLERANCE_RATIO = 0.1;
+/** A level is made of about so many of the latest networks (src/steering/planning/latencies.ts). */
+const LEVEL_NETWORKS = 64;
+/** A POP is tried again after a day if it was nearly as fast, or else after four. */
+const RETRY = { nearMs: 10, nearAfterMs: DAY_MS, farAfterMs: 4 * DAY_MS } as const;
+/** Most slowdowns are short. So a former winner is tried often for a day, and then like a near POP. */
+const WINNER_RETRY = { afterMs: 40 * MINUTE_MS, forMs: DAY_MS } as const;
+
+export class RegionFigures {
+  readonly samples = new RegionSamples();
+  readonly figures = new Map<string, Figure>();
+  /** POPs that need no trial now. */
+  settledPops: readonly string[] = [];
+  /** Former winners whose trial is due. */
+  urgentPops: readonly string[] = [];
+  /** By POP that is not settled: the networks that its trial has compared so far. */
+  progress: ReadonlyMap<string, number> = new Map();
+  /** A POP that has taken over, with what it measures, while the lagging level of the usual one makes its figure too low. */
+  successor: { readonly pop: string; readonly ms: number } | undefined;
+  heardAt: number;
+  #linkedAt: number;
+
+  constructor(heardAt: number, now: number) {
+    this.heardAt = heardAt;
+    this.#linkedAt = now;
+  }
+
+  /** `findLevel`: the latency of all networks at a POP; null while they are too few. */
+  compare(findLevel: (pop: string) => number | null, evidence: Evidence, now: number): void {
+    const { samples, figures } = this;
+    for (const [pop, { comparedAt }] of figures)
+      if (comparedAt < now - FIGURE_AGE_MAX_MS) figures.delete(pop);
+
+    const byPop = samples.list(now);
+    const usualPop = this.#chooseUsualPop([...byPop.keys()], findLevel, now);
+    if (usualPop === undefined) return;
+
+    const pairs = listPairs(byPop, usualPop);
+    const differences = new Map<string, Difference>();
+    for (const [pop, ofPop] of pairs) {
+      const difference = measureDifference(ofPop, evidence, now);
+      if (difference !== null) differences.set(pop, difference);
+    }
+
+    const levelMs = findLevel(usualPop)!;
+    const usual = figures.get(usualPop) ?? this.#link(levelMs, differences, now);
+    if (usual === null) return;
+    const isNewUsual = samples.usualPop !== usualPop;
+    samples.usualPop = usualPop;
+    figures.set(usualPop, usual);
+    usual.comparedAt = this.#linkedAt = now;
+
+    this.#shiftAll(levelMs, usual);
+    confirmFigure(usual, now);
+    for (const [pop, difference] of differences) {
+      const figure = this.#takeDifference(pop, difference, usual, now);
+      // The figure is no guess if its networks have been back at the usual POP since the level has moved.
+      const isConfirmed =
+        difference.usualAt > figure.confirmedAt ||
+        isAsNewAsLevel(difference.usualAt, byPop.get(usualPop)!) ||
+        (isNewUsual && isAsNewAsLevel(difference.at, byPop.get(pop)!));
+      if (isConfirmed) confirmFigure(figure, now);
+    }
+
+    const noiseMs = estimateLevelNoise(byPop.get(usualPop)!);
+    for (const figure of figures.values()) figure.noiseMs = noiseMs;
+
+    const [winningPop, winner] = this.#findWinner(usualPop);
+    const ownMs = winner === usual ? null : measureAbove(winner, byPop.get(winningPop));
+    this.successor = ownMs === null ? undefined : { pop: winningPop, ms: ownMs };
+    if (evidence.needsTrials) this.#planTrials(pairs, differences, winner, now);
+  }
+
+  forget(pop: string): void {
+    const { samples, figures } = this;
+    figures.delete(pop);
+    samples.pops.delete(pop);
+    if (samples.usualPop === pop) samples.usualPop = "";
+    this.settledPops = this.settledPops.filter((other) => other !== pop);
+    this.urgentPops = this.urgentPops.filter((other) => other !== pop);
+    this.progress = new Map([...this.progress].filter(([other]) => other !== pop));
+  }
+
+  /** `keptRatio`: the part of the way to the targets that is left afterwards. */
+  follow(keptRatio: number): void {
+    for (const figure of this.figures.values()) {
+      const leftMs = (figure.ms - figure.targetMs) * keptRatio;
+      figure.ms = figure.targetMs + (Math.abs(leftMs) < NOISE_MS ? 0 : leftMs);
+    }
+  }
+
+  /** The fastest of those that are measured most. */
+  #chooseUsualPop(pops: readonly string[], findLevel: (pop: string) => number | null, now: number) {
+    const count = (pop: string): number => this.samples.countPerHour(pop, now);
+    const findMs = (pop: string): number => {
+      const figure = this.figures.get(pop);
+      return figure === undefined ? Number.MAX_VALUE : findMeasuredMs(figure);
+    };
+    const most = Math.max(...pops.map(count));
+    return pops
+      .filter((pop) => count(pop) >= most / 2 && findLevel(pop) !== null)
+      .sort((a, b) => findMs(a) - findMs(b) || findLevel(a)! - findLevel(b)!)[0];
+  }
+
+  /** The usual POP, unless another one is clearly faster. A POP that only equals it does not get the clients. */
+  #findWinner(usualPop: string): readonly [string, Figure] {
+    const findMs = ([pop, figure]: readonly [string, Figure]): number =>
+      findMeasuredMs(figure) - (pop === usualPop ? CLEAR_GAIN_MS : 0);
+    return this.figures.entries().reduce((a, b) => (findMs(b) < findMs(a) ? b : a));
+  }
+
+  /** The figure of a new usual POP. Null while it is better to wait for reports of the known ones. */
+  #link(levelMs: number, differences: ReadonlyMap<string, Difference>, now: number): Figure | null {
+    for (const [pop, { ms }] of differences) {
+      const known = this.figures.get(pop);
+      if (known !== undefined) return createFigure(known.targetMs - ms, now);
+    }
+    if (this.figures.size > 1 && now < this.#linkedAt + HOUR_MS) return null;
+
+    this.figures.clear();
+    return createFigure(levelMs, now);
+  }
+
+  /** Keeps the differences while the usual POP follows its level. */
+  #shiftAll(levelMs: number, usual: Figure): void {
+    const shiftMs = Math.round(levelMs - usual.targetMs);
+    if (Math.abs(shiftMs) <= LEVEL_TOLERANCE_RATIO * levelMs) return;
+
+    for (const figure of this.figures.values()) {
+      figure.ms += shiftMs;
+      figure.targetMs += shiftMs;
+    }
+  }
+
+  #takeDifference(pop: string, difference: Difference, usual: Figure, now: number): Figure {
+    const { ms, lowMs, highMs, at } = difference;
+    const figure = this.figures.get(pop) ?? createFigure(usual.targetMs + ms, at);
+    this.figures.set(pop, figure);
+    figure.comparedAt = at;
+    if (figure.isRetrying) figure.retriedAt = now;
+    figure.isRetrying = false;
+
+    const knownMs = figure.targetMs - usual.targetMs;
+    if (knownMs < lowMs - NOISE_MS || knownMs > highMs + NOISE_MS)
+      figure.targetMs = usual.targetMs + ms;
+    return figure;
+  }
+
+  #planTrials(
+    pairs: ReadonlyMap<string, readonly Pair[]>,
+    differences: ReadonlyMap<string, Difference>,
+    winner: Figure,
+    now: number,
+  ): void {
+    const { samples, figures } = this;
+    const fastestMs = Math.min(...figures.values().map(findMeasuredMs));
+    noteWin(winner, this.successor?.ms ?? findMeasuredMs(winner), now);
+
+    const settled = [samples.usualPop];
+    const urgent: string[] = [];
+    const progress = new Map<string, number>();
+    for (const pop of new Set([...figures.keys(), ...pairs.keys()])) {
+      if (pop === samples.usualPop) continue;
+
+      const figure = figures.get(pop);
+      if (figure !== undefined && isRetryDue(figure, winner, now)) {
+        // The samples of its slow time would outvote the few of the trial.
+        if (!figure.isRetrying) samples.clear(pop);
+        progress.set(pop, figure.isRetrying ? (pairs.get(pop)?.length ?? 0) : 0);
+        figure.isRetrying = true;
+        urgent.push(pop);
+        continue;
+      }
+
+      const since = this.#findTrialStart(figure, winner, now);
+      const fresh = pairs.get(pop)?.filter(({ at }) => at >= since) ?? [];
+      const isGivenUp = figure === undefined && isHopeless(fresh, fastestMs);
+      if (isGivenUp || this.#isSettled(pop, differences.get(pop), since)) settled.push(pop);
+      else progress.set(pop, fresh.length);
+    }
+
+    this.settledPops = settled.sort();
+    this.urgentPops = urgent.sort();
+    this.progress = progress;
+  }
+
+  /** A POP needs a trial unless it was compared since this time. */
+  #findTrialStart(figure: Figure | undefined, winner: Figure, now: number): number {
+    const { validFrom } = this.samples.pops.get(this.samples.usualPop)!;
+    if (figure === undefined) return validFrom;
+
+    const isNear = this.#findSlowerMs(figure) < RETRY.nearMs;
+    const isPromising = isNear || isFormerWinner(figure, winner, now);
+    const since = Math.max(now - (isPromising ? RETRY.nearAfterMs : RETRY.farAfterMs), validFrom);
+
+    // The usual POP has lost its lead since the comparison.
+    const isOutdated = isNear && findGuessedMs(figure) > 0;
+    return isOutdated ? Math.max(since, figure.confirmedAt + 1) : since;
+  }
+
+  #isSettled(pop: string, difference: Difference | undefined, since: number): boolean {
+    // More networks would not help. These may still have to be measured at the usual POP.
+    if (countSince(this.samples.pops.get(pop)?.samples, since) >= PAIRS_MAX) return true;
+
+    const figure = this.figures.get(pop);
+    if (figure === undefined || figure.comparedAt < since) return false;
+
+    const mayBeFaster = difference !== undefined && difference.lowMs < -CLEAR_GAIN_MS;
+    return !mayBeFaster || this.#findSlowerMs(figure) <= -CLEAR_GAIN_MS;
+  }
+
+  #findSlowerMs(figure: Figure): number {
+    return findMeasuredMs(figure) - this.figures.get(this.samples.usualPop)!.targetMs;
+  }
+}
+
+function isRetryDue(figure: Figure, winner: Figure, now: number): boolean {
+  if (!isFormerWinner(figure, winner, now)) return false;
+
+  const lostAt = figure.win!.at;
+  if (now > lostAt + WINNER_RETRY.forMs) return false;
+
+  const measuredAt = Math.max(lostAt, figure.comparedAt, figure.retriedAt);
+  return figure.isRetrying || now >= measuredAt + WINNER_RETRY.afterMs;
+}
+
+/** The median of the latest samples of a POP; null unless it is clearly above its figure. */
+function measureAbove(figure: Figure, samples: Samples | undefined): number | null {
+  if (samples === undefined || samples.size < LEVEL_NETWORKS) return null;
+
+  const figureMs = findMeasuredMs(figure);
+  const ownMs = sortTimes([...samples.values()].slice(-LEVEL_NETWORKS))[LEVEL_NETWORKS >> 1]!;
+  return ownMs > figureMs && isClearChange(figureMs, ownMs, figure.noiseMs) ? ownMs : null;
+}
+
+/** Whether pairs of this time include whatever has changed the level of the POP with these samples. */
+function isAsNewAsLevel(at: number, samples: Samples): boolean {
+  return countSince(samples, at + 1) <= LEVEL_NETWORKS;
+}
+
+/**
+ * The level is a median of changing networks. Two such medians hardly ever differ by chance by more than three
+ * quarters of the range that holds the middle half of the networks.
+ */
+function estimateLevelNoise(usual: Samples): number {
+  const latest = [...usual.values()].slice(-LEVEL_NETWORKS);
+  const sorted = sortTimes(latest);
+  return 0.75 * (sorted[(3 * sorted.length) >> 2]! - sorted[sorted.length >> 2]!);
+}
+
+function countSince(samples: Samples | undefined, since: number): number {
+  let count = 0;
+  for (const { at } of samples?.values() ?? []) if (at >= since) count += 1;
+  return count;
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Counts the recent queries of each region, by policy. This shows better than the number of
+ * addresses where clients are, since a country with many addresses may have no clients. A resolver
+ * sends one query for many clients, so the counts only compare regions. The amount of load comes
+ * from load reports. In a cluster the queries of all servers count.
+ */
+
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { runOf } from "../../base/common/runs.ts";
+import { type Region } from "../geo/types.ts";
+import { type Merging } from "../rules/merged-lines.ts";
+import { type BalanceInput } from "../rules/rows.ts";
+import type { AnswerCounts, SteeringCore } from "./state.ts";
+
+/** What is left of a count after one step. The last minute counts for most. */
+const DECAY = 0.92;
+
+/** From one count to the next. Milliseconds. */
+const STEP_MS = 5000;
+/** For so many steps a rise is news. By then the reports have confirmed it, or it was no load. */
+const RISE_STEPS = 4;
+/** Steps that must be known before, since the peak is learned from them. */
+const WARM_STEPS = 12;
+/** Resolvers ask in waves of one TTL, so a rise is measured from a peak that is slow to fade. */
+const PEAK_DECAY = 0.995;
+const RISE_MIN = 1.5;
+const RISE_MAX = 3;
+/** Queries in a step: below them a rise may be chance. */
+const PEAK_MIN = 20;
+/** Standard deviations of a count by which it must have grown. */
+const RISE_SIGMAS = 5;
+
+/** `answers`: totals of this server. Those of the other servers are added. */
+export function countAnswers(
+  core: SteeringCore,
+  answers: ReadonlyMap<string, Float64Array>,
+  now: number,
+): ReadonlyMap<string, AnswerCounts> {
+  const { servers = 0, answers: others } = core.gathered ?? {};
+  return new Map(
+    [...answers].map(([policy, totals]) => {
+      const found = core.answered.get(policy);
+      const before = found?.recent.length === totals.length ? found : undefined;
+      // Words of a new configuration begin at 0.
+      const own = totals.map((total, part) =>
+        before ? Math.max(0, total - (before.totals?.[part] ?? total)) : total,
+      );
+      // A server with another configuration may have other regions.
+      const theirs = others?.get(policy)?.length === totals.length ? others.get(policy) : undefined;
+      const recent = own.map(
+        (more, part) => (before?.recent[part] ?? 0) * DECAY + more + (theirs?.[part] ?? 0),
+      );
+      // After a pause of this thread, a count is that of several steps.
+      const scale = before?.flow ? STEP_MS / Math.max(STEP_MS, now - before.flow.at) : 0;
+      const last = own.map((more) => more * scale);
+      const all = last.map((more, part) => more + (theirs?.[part] ?? 0));
+      const flow = { at: now, own: last, servers, ...withStep(before?.flow, all, servers) };
+      return [policy, { totals, recent, isAsked: recent.some((one) => one > 0), flow }];
+    }),
+  );
+}
+
+function withStep(before: AnswerCounts["flow"], counts: Float64Array, servers: number) {
+  if (before === undefined) return { steps: [counts], peak: counts, known: 0 };
+  const steps = [...before.steps, counts];
+  const oldest = steps.length > RISE_STEPS ? steps.shift() : undefined;
+  const peak = before.peak.map((one, part) => Math.max(one * PEAK_DECAY, oldest?.[part] ?? 0));
+  // The queries of a server that has just joined are new only to the count.
+  return { steps, peak, known: servers > before.servers ? 0 : before.known + 1 };
+}
+
+/** How many times its usual queries a region has just begun to send; 1 without such a rise. */
+export function riseOf(core: SteeringCore, policy: string, region: number): number {
+  const flow = core.answered.get(policy)?.flow;
+  const regions = core.policies.get(policy)?.structure.regions;
+  if (flow === undefined || regions === undefined || flow.known < WARM_STEPS) return 1;
+  const part = runOf(region, regions.length, flow.peak.length);
+  return measureRise(flow.steps.at(-1)![part]!, flow.peak[part]!);
+}
+
+function measureRise(count: number, peak: number): number {
+  const isRise = count >= Math.max(RISE_MIN * peak, peak + RISE_SIGMAS * Math.sqrt(peak));
+  return isRise && peak >= PEAK_MIN ? Math.min(RISE_MAX, count / peak) : 1;
+}
+
+/** What a region of a policy has asked of late; null while nothing is known of the policy. */
+export function askedBy(core: SteeringCore, policy: string, region: number): number | null {
+  const counts = core.answered.get(policy);
+  const regions = core.policies.get(policy)?.structure.regions;
+  if (counts === undefined || regions === undefined || !counts.isAsked) return null;
+  const parts = counts.recent.length;
+  return (
+    counts.recent[runOf(region, regions.length, parts)]! * weighRegions(regions, parts)[region]!
+  );
+}
+
+const findWeights = remembered((_: readonly Region[]) => new Map<number, Float64Array>());
+
+/** By region: its part of the neighbours that it is counted with, by their addresses. */
+function weighRegions(regions: readonly Region[], parts: number): Float64Array {
+  return getOrCompute(findWeights(regions), parts, () => {
+    if (parts === regions.length) return new Float64Array(parts).fill(1);
+
+    const sums = new Float64Array(parts);
+    for (const [i, { addresses = 1 }] of regions.entries())
+      sums[runOf(i, regions.length, parts)]! += addresses;
+    return Float64Array.from(
+      regions,
+      ({ addresses = 1 }, i) => addresses / sums[runOf(i, regions.length, parts)]!,
+    );
+  });
+}
+
+/** `askedBy` and `riseOf`, also for the stand-ins of merged lines. */
+export function createQueryCounts(
+  core: SteeringCore,
+  merging: Merging | null,
+): Pick<BalanceInput, "asked" | "rise"> {
+  const sums = new Map<string, ReturnType<typeof sumMembers>>();
+  const findSums = (id: string) => getOrCompute(sums, id, () => sumMembers(core, merging!, id));
+
+  return {
+    asked: (id, region) =>
+      merging?.lines.has(id) ? findSums(id).asked[region]! : askedBy(core, id, region),
+    rise(id, region) {
+      if (!merging?.lines.has(id)) return riseOf(core, id, region);
+      const { latest, peak } = findSums(id);
+      return measureRise(latest[region]!, peak[region]!);
+    },
+  };
+}
+
+/** By region. */
+function sumMembers({ answered }: SteeringCore, { lines, sources }: Merging, id: string) {
+  const {
+    members,
+    structure: { regions },
+  } = lines.get(id)!;
+  const asked = new Float64Array(regions.length);
+  const [latest, peak] = [asked.slice(), asked.slice()];
+
+  for (const { source, line } of members) {
+    const { policy, lineOf } = sources[source]!;
+    const counts = answered.get(policy.id);
+    if (!counts?.isAsked) continue;
+
+    const { recent, flow } = counts;
+    const weights = weighRegions(regions, recent.length);
+    const step = flow !== undefined && flow.known >= WARM_STEPS ? flow.steps.at(-1)! : null;
+    for (let region = 0; region < regions.length; region += 1) {
+      if (lineOf[region] !== line) continue;
+
+      const part = runOf(region, regions.length, recent.length);
+      asked[region]! += recent[part]! * weights[region]!;
+      if (step === null) continue;
+      latest[region]! += step[part]!;
+      peak[region]! += flow!.peak[part]!;
+    }
+  }
+  return { asked, latest, peak };
+}

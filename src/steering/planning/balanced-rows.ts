@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Puts what load or scores have moved on top of the plans of policies. */
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { planStates } from "../../base/layout/plan.ts";
+import { describeRules } from "../resource/equal-policies.ts";
+import { absentAt, inTrouble, seenStrengths } from "../rules/absent.ts";
+import type { Balance } from "../rules/balance.ts";
+import { leaseOfPlan } from "../rules/lease.ts";
+import type { PolicyStructure } from "../rules/lines.ts";
+import { findBalancedId } from "../rules/merged-lines.ts";
+import { overlayShares, overlayTrials, replaceLeft, type Sharing } from "../rules/overlay.ts";
+import type { RegionPlan } from "../rules/region-plan.ts";
+import { type Strength, ways } from "../rules/strength.ts";
+import type { PlannedWith, PolicyRecord } from "./state.ts";
+
+/**
+ * The sharer gives `before` back if nothing is different. `isTurned`: the strengths are, on which the parts of
+ * a share depend.
+ */
+export function createRowSharer(
+  { balance, strengths, overloadedSince }: PlannedWith,
+  now: number,
+  isTurned = true,
+): (record: PolicyRecord, before?: PolicyRecord) => PolicyRecord {
+  const bySharing = new Map<Sharing, Map<RegionPlan, RegionPlan>>();
+  const byRules = new Map<string, Pick<PolicyRecord, "rows" | "nextChangeAt">>();
+
+  const sharePlan = ({ structure, plans }: PolicyRecord, region: number, sharing: Sharing) => {
+    const plan = plans[region]!;
+    if (plan.state === planStates.ALL_DOWN) return plan;
+
+    const { policy, regions } = structure;
+    const seen = seenStrengths(strengths, absentAt(regions[region]!, strengths, plan.despite));
+    // A region for which some groups are down has a row of its own.
+    const byPlan =
+      seen === strengths ? getOrCompute(bySharing, sharing, () => new Map()) : new Map();
+    return getOrCompute<RegionPlan, RegionPlan>(byPlan, plan, () => {
+      const row = overlayTrials(shareRow(plan, sharing, seen), sharing, seen);
+      const next = {
+        ...row,
+        ...leaseOfPlan(plan.asked ?? [policy], row, seen, now, overloadedSince),
+      };
+      return plan.despite === undefined ? next : inTrouble(policy, next);
+    });
+  };
+
+  const sharePlans = (record: PolicyRecord, moved: NonNullable<PolicyRecord["moved"]>) => {
+    let { nextChangeAt } = record;
+    const rows = record.plans.map((plan, region) => {
+      const sharing = moved[record.structure.lineOf[region]!]?.get(region);
+      if (sharing === undefined) return plan;
+
+      const row = sharePlan(record, region, sharing);
+      nextChangeAt = Math.min(nextChangeAt, row.nextChangeAt);
+      return row;
+    });
+    return { rows, nextChangeAt };
+  };
+
+  return (record, before) => {
+    const moved = balance && findMoved(balance, record.structure);
+    const isMovedAlike =
+      moved?.every((regions, line) => regions === before?.moved?.[line]) ?? !before?.moved;
+    const isAlike = before?.plans === record.plans && isMovedAlike;
+    if (isAlike && before.nextChangeAt > now && (moved === null || !isTurned)) return before;
+    if (moved === null) return { ...record, rows: record.plans, moved };
+
+    const { policy } = record.structure;
+    const key = balance!.rows.merging?.ids.has(policy.id) ? describeRules(policy) : policy.id;
+    return { ...record, moved, ...getOrCompute(byRules, key, () => sharePlans(record, moved)) };
+  };
+}
+
+function findMoved({ moved, rows }: Balance, { policy, lines }: PolicyStructure) {
+  const byLine = lines.map((_, line) => moved.get(findBalancedId(rows.merging, policy.id, line)));
+  return byLine.some(Boolean) ? byLine : null;
+}
+
+function shareRow(plan: RegionPlan, sharing: Sharing, strengths: readonly Strength[]): RegionPlan {
+  const groups = sharing.shares.map(({ group }) => group);
+  const isAble = (group: number): boolean =>
+    strengths[group]!.serves[ways.up] !== 0 && (sharing.scored || plan.left?.has(group) !== true);
+  if (groups.every(isAble)) return overlayShares(plan, sharing, strengths);
+  // Who died since the shares were made is not waited for, and who is left out since then gets nobody.
+  const entries = replaceLeft(plan.entries, sharing);
+  const considered = [...new Set([...plan.considered, ...groups, ...sharing.missed])];
+  return { ...plan, entries, considered };
+}

@@ -1,0 +1,383 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The state machine of health and plans. `stepSteering` takes one event, such as a probe result, a
+ * tick or a new configuration, and returns the effects: probes to send, plans to write, notes to log.
+ *
+ * A new configuration passes three events. `wanted` starts its probes, `prepare` computes its plans,
+ * and `commit` puts them in force. Until then the previous one is kept in `core.serving`.
+ *
+ * Invariants
+ *   same-events-same-state  The result depends on the state and the event alone: no clock, no I/O, no
+ *       randomness. The control thread relies on this to keep a copy of the failover thread's state.
+ *   plans-keep-numbers  Plans in force keep the endpoint numbers that they were published with, until
+ *       others are committed.
+ *   probe-what-serves  The endpoints in service are still probed while a new configuration is
+ *       unpublished or refused. Otherwise failover would stop during that time.
+ *   first-round  After a start, healthy targets count as unknown until all have an outcome, but no
+ *       longer than `settleTime`. Otherwise all clients would go to the first one that passes.
+ *   saved-table-follows  After the first round, the plans of a saved table are updated in place, by its
+ *       own rules and maps. So failover works even if the configuration takes long to compile, or fails.
+ */
+
+import { unreachable } from "../../base/common/assert.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { inheritTracks } from "../health/inherit.ts";
+import { planTargets } from "../health/targets.ts";
+import { keepTracks, observeOutcome, type Track } from "../health/track.ts";
+import type { ProbeTarget } from "../health/types.ts";
+import type { DesiredState } from "../resource/types.ts";
+import { indexEndpoints } from "../rules/endpoints.ts";
+import { countAnswers } from "./answers.ts";
+import { inheritStates } from "./delays.ts";
+import { recallTargets, replacingDown } from "./earlier.ts";
+import { noteEffect, type SteeringEffect, type TransitionNote } from "./effect.ts";
+import type {
+  Forced,
+  LoadReported,
+  Prepare,
+  ProbeReported,
+  SteeringEvent,
+  Wanted,
+} from "./event.ts";
+import { admitOutcome, awaitsCluster, follow, probedHere, takeFollowed } from "./following.ts";
+import { forcedTable, noteForced } from "./forced.ts";
+import { recallLearned } from "./learned.ts";
+import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
+import { noteNewcomers } from "./newcomers.ts";
+import { isFirstRound, judgeAll, noteOverload, planAll, replan, retime } from "./plan.ts";
+import { noteStarts } from "./starts.ts";
+import { NOTHING_DESIRED, type SavedSteering, type SteeringCore, served } from "./state.ts";
+
+/** Added to the length of a round: first rounds are spread over a second, and their results take time. */
+const SETTLE_SLACK_MS = 1500;
+/** A probe that may take minutes must not keep a changed policy waiting for minutes. */
+const SETTLE_MS_MAX = 5000;
+
+export function createSteeringCore(): SteeringCore {
+  const loadTable = createLoadTable();
+  return {
+    desired: NOTHING_DESIRED,
+    endpoints: indexEndpoints(NOTHING_DESIRED),
+    targets: planTargets(NOTHING_DESIRED),
+    tracks: new Map(),
+    vantages: null,
+    agreed: new Map(),
+    places: [],
+    following: null,
+    earlierPlaces: new Map(),
+    earlierBalance: null,
+    loads: loadTable.facts,
+    drains: loadTable.draining,
+    loadTable,
+    answered: new Map(),
+    gathered: null,
+    sharedEstimate: null,
+    scores: new Map(),
+    measured: { browsers: new Map(), agents: new Map() },
+    unreached: [],
+    overloadedSince: null,
+    byProbes: [],
+    judged: [],
+    verdicts: [],
+    forced: [],
+    unixOffsetMs: 0,
+    returns: new Map(),
+    starts: new Map(),
+    newcomers: new Set(),
+    delays: new Map(),
+    ends: new Map(),
+    serving: null,
+    saved: null,
+    probed: new Map(),
+    recentLists: new Map(),
+    mapFacts: new Map(),
+    policies: new Map(),
+    planned: {
+      endpoints: indexEndpoints(NOTHING_DESIRED),
+      verdicts: [],
+      groups: [],
+      strengths: [],
+      relief: null,
+      balance: null,
+      overloadedSince: null,
+    },
+    prepared: null,
+    firstRoundBy: null,
+  };
+}
+
+export function stepSteering(core: SteeringCore, event: SteeringEvent): readonly SteeringEffect[] {
+  switch (event.kind) {
+    case "wanted":
+      return onWanted(core, event);
+    case "prepare":
+      return onPrepare(core, event);
+    case "commit":
+      return onCommit(core, event.now);
+    case "abort":
+      core.prepared = null;
+      return [];
+    case "forced":
+      return onForced(core, event);
+    case "delays":
+      core.delays = event.delays;
+      if (core.serving !== null) core.serving.delays = event.delays;
+      return onTick(core, event.now);
+    case "vantages":
+      core.vantages = event.vantages;
+      return onTick(core, event.now);
+    case "followed":
+      takeFollowed(core, event.followed);
+      return onTick(core, event.now);
+    case "answers-counted":
+      core.answered = countAnswers(core, event.answers, event.now);
+      return [];
+    case "answers-gathered":
+      core.gathered = event.gathered;
+      return [];
+    case "estimate-shared":
+      core.sharedEstimate = event.estimate;
+      return [];
+    case "scored":
+      core.scores = event.scores;
+      return [];
+    case "latencies-measured":
+      core.measured = event.latencies;
+      return [];
+    case "unreached":
+      core.unreached = event.unreached;
+      return [];
+    case "overloaded":
+      return noteEffect([noteOverload(core, event.since)]);
+    case "probe-reported":
+      return onProbeReported(core, event);
+    case "load-reported":
+      return onLoadReported(core, event);
+    case "tick":
+      return onTick(core, event.now);
+    default:
+      return unreachable(event);
+  }
+}
+
+function onWanted(core: SteeringCore, event: Wanted): readonly SteeringEffect[] {
+  const { state, change, now } = event;
+  const before = core.desired;
+  const inherited = takeWanted(core, state, change === "structure", now);
+  const isFirst = before === NOTHING_DESIRED;
+  const initialTracks = isFirst ? recallTargets(core, event.earlier ?? [], now) : inherited;
+  const saved = isFirst ? event.saved : null;
+  if (saved) takeSaved(core, saved, !isSameSteering(saved.state, state));
+  core.ends = event.ends;
+  core.verdicts = [];
+
+  const effects = [updateTargets(core, now, initialTracks)];
+  if (isFirst && event.recalled) recallLearned(core, event.recalled, event.earlier ?? [], now);
+  effects.push(...followCluster(core, now));
+
+  // Endpoints in service may have changed their status since the last tick.
+  effects.push(...noteEffect(judgeAll(core, now)));
+  if (isFirst) core.firstRoundBy = settleTime(core, now);
+
+  const forcedBefore = forcedTable(before, core.forced);
+  const forced = forcedTable(state, core.forced);
+  effects.push(...noteEffect(noteForced(forcedBefore, forced, "no longer configured")));
+
+  // A new structure is planned by `prepare`. A list names the policies in which only TTLs have changed.
+  if (change === "structure" || change.length === 0) return effects;
+  return [...effects, ...planEffects(retime(core, now, change))];
+}
+
+/**
+ * probe-what-serves: stores the new configuration, and keeps the one in service in `core.serving` if the
+ * steering differs. Returns the tracks that new targets inherit from their predecessors.
+ */
+function takeWanted(
+  core: SteeringCore,
+  state: DesiredState,
+  hasOtherSteering: boolean,
+  now: number,
+): ReadonlyMap<string, Track> {
+  const { desired, endpoints, targets, judged, verdicts, returns } = core;
+  const next = { configuration: state, plan: planTargets(state, targets) };
+  // The configuration in service comes last, and so wins: it has been probed for longer than a refused one.
+  const inherited = [...new Set([core, served(core)])].flatMap((old) => {
+    const before = { configuration: old.desired, plan: old.targets };
+    return [...inheritTracks(before, core.tracks, next, now)];
+  });
+
+  if (core.serving === null) {
+    const { byProbes, delays, drains, ends } = core;
+    const kept = { desired, endpoints, targets, byProbes, judged, verdicts, delays, drains, ends };
+    const before = { ...kept, returns: new Map(returns) };
+    // A saved table is in service even before `core.policies` has its plans.
+    if (hasOtherSteering && (core.policies.size > 0 || core.saved !== null)) core.serving = before;
+  } else if (isSameSteering(core.serving.desired, state)) {
+    // The edit was taken back before its publication.
+    core.returns = core.serving.returns;
+    core.delays = core.serving.delays;
+    core.serving = null;
+  }
+
+  core.desired = state;
+  core.endpoints = indexEndpoints(state);
+  core.delays = inheritStates(core.delays, core.endpoints);
+  core.returns = new Map(inheritStates(core.returns, core.endpoints));
+  core.targets = next.plan;
+  noteStarts(core, { desired, endpoints, verdicts }, now);
+  noteNewcomers(core, desired);
+  return new Map([...replacingDown(core, core.tracks, now), ...inherited]);
+}
+
+/** probe-what-serves: probes the targets of both configurations, and drops the tracks of all others. */
+function updateTargets(
+  core: SteeringCore,
+  now: number,
+  initialTracks?: ReadonlyMap<string, Track>,
+): SteeringEffect {
+  const probed = new Map<string, ProbeTarget>();
+  for (const { targets } of new Set([served(core), core])) {
+    for (const target of targets.targets) probed.set(target.key, target);
+  }
+  core.probed = probed;
+
+  for (const key of core.tracks.keys()) if (!probed.has(key)) core.tracks.delete(key);
+  const added = probed.keys().filter((key) => !core.tracks.has(key));
+  for (const [key, track] of keepTracks(core.tracks, added, now, initialTracks))
+    core.tracks.set(key, track);
+
+  // An endpoint has only one load. If both configurations ask for it, the new one decides how.
+  wantLoads(core.loadTable, [core.desired, served(core).desired], now);
+  return { kind: "probe", targets: probedHere(core) };
+}
+
+/** Ignores drains and phases, which change only plans and need no new table. */
+export function isSameSteering(before: DesiredState, state: DesiredState): boolean {
+  if (before === NOTHING_DESIRED) return false;
+  const parts = ["pops", "pools", "maps", "policies"] as const;
+  return parts.every((part) => sameValue(before[part], state[part], "drain", "phase"));
+}
+
+/** `hasOtherSteering`: the configuration differs from the saved table, so both must be probed. */
+function takeSaved(core: SteeringCore, saved: SavedSteering, hasOtherSteering: boolean): void {
+  core.saved = saved;
+  if (!hasOtherSteering) return;
+
+  // The files were edited while no server ran.
+  noteNewcomers(core, saved.state);
+  const { delays, drains } = core;
+  core.serving = {
+    desired: saved.state,
+    endpoints: indexEndpoints(saved.state),
+    targets: planTargets(saved.state),
+    byProbes: [],
+    judged: [],
+    verdicts: [],
+    returns: new Map(),
+    delays,
+    ends: new Map(),
+    drains,
+  };
+}
+
+/** The time by which every target should have its first outcome; null without targets. */
+export function settleTime(core: SteeringCore, now: number): number | null {
+  let longest = 0;
+  for (const { probe } of core.targets.targets) {
+    longest = Math.max(longest, (probe.retries + 1) * (probe.timeoutMs + 150));
+  }
+  return longest === 0 ? null : now + Math.min(longest + SETTLE_SLACK_MS, SETTLE_MS_MAX);
+}
+
+function onPrepare(core: SteeringCore, { maps, now }: Prepare): readonly SteeringEffect[] {
+  const known = core.mapFacts;
+  core.mapFacts = new Map(
+    core.desired.maps.flatMap(({ id }) => {
+      const facts = maps.get(id) ?? known.get(id);
+      return facts === undefined ? [] : [[id, facts]];
+    }),
+  );
+  const notes = judgeAll(core, now);
+  core.prepared = planAll(core, now);
+  return noteEffect(notes);
+}
+
+function onCommit(core: SteeringCore, now: number): readonly SteeringEffect[] {
+  const { prepared, serving } = core;
+  core.policies = prepared!.policies;
+  core.planned = prepared!.planned;
+  core.prepared = null;
+  core.saved = null;
+  core.serving = null;
+
+  // Endpoints may have changed their status since `prepare`.
+  const effects = planEffects(replan(core, now));
+  return serving === null ? effects : [updateTargets(core, now), ...effects];
+}
+
+/** Updates the plans without waiting for a tick, so that the command's reply is already true. */
+function onForced(core: SteeringCore, event: Forced): readonly SteeringEffect[] {
+  const { states, why, now, unixMs } = event;
+  core.unixOffsetMs = unixMs - now;
+  const before = forcedTable(core.desired, core.forced);
+  core.forced = states;
+  const after = forcedTable(core.desired, states);
+  const notes = why === null ? [] : noteForced(before, after, why);
+  return [...noteEffect(notes), ...onTick(core, now)];
+}
+
+function onProbeReported(core: SteeringCore, event: ProbeReported): readonly SteeringEffect[] {
+  for (const outcome of event.outcomes) {
+    const track = core.tracks.get(outcome.key);
+    const rule = core.probed.get(outcome.key)?.probe;
+    if (track === undefined || rule === undefined) continue;
+    if (!admitOutcome(core, outcome)) continue;
+    core.tracks.set(outcome.key, observeOutcome(track, outcome, rule));
+  }
+  return [];
+}
+
+function onLoadReported(core: SteeringCore, event: LoadReported): readonly SteeringEffect[] {
+  return noteEffect(reportLoads(core.loadTable, event.readings, event.now));
+}
+
+/** Expires old outcomes and loads, judges the endpoints, and updates the plans that depend on them. */
+function onTick(core: SteeringCore, now: number): readonly SteeringEffect[] {
+  const effects = followCluster(core, now);
+  const notes = [...ageLoads(core.loadTable, now), ...judgeAll(core, now)];
+  return [...effects, ...planEffects(planSaved(core, now) ?? replan(core, now), notes)];
+}
+
+/** The first round of a follower begins only when it gives up waiting for its cluster, and probes by itself. */
+function followCluster(core: SteeringCore, now: number): readonly SteeringEffect[] {
+  const wasWaiting = awaitsCluster(core);
+  const effects = follow(core, now);
+  if (wasWaiting && !awaitsCluster(core)) core.firstRoundBy = settleTime(core, now);
+  return effects;
+}
+
+/** saved-table-follows: returns all groups and rows of the saved table, once; else null. */
+function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> | null {
+  const { saved } = core;
+  if (saved === null || isFirstRound(core, now) || awaitsCluster(core)) return null;
+  const { policies, planned } = planAll(core, now, served(core), (map) => saved.regions.get(map)!);
+  core.saved = null;
+  core.policies = policies;
+  core.planned = planned;
+  return {
+    groups: planned.strengths.map(({ shares }, group) => ({ group, shares })),
+    rows: [...policies].map(([policy, { rows }]) => ({ policy, regions: [...rows.keys()], rows })),
+    notes: [],
+  };
+}
+
+/** Converts changed plans to effects. Their notes are logged after the `earlier` ones. */
+function planEffects(
+  { groups, rows, notes }: ReturnType<typeof replan>,
+  earlier: readonly TransitionNote[] = [],
+): SteeringEffect[] {
+  const noted = noteEffect([...earlier, ...notes]);
+  return groups.length + rows.length > 0
+    ? [{ kind: "write-plans", groups, rows }, ...noted]
+    : noted;
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What health and plans ask for after an event. */
+
+import type { ProbeTarget } from "../health/types.ts";
+import type { Policy } from "../resource/types.ts";
+import type { RegionBranch, RegionEntry } from "../rules/region-plan.ts";
+import type { GroupMember, PlanRule } from "../rules/row-values.ts";
+import type { MemberShare } from "../rules/strength.ts";
+
+/** The current row of one region. */
+export interface RowContent {
+  readonly ttlSecs: number;
+  readonly state: number;
+  readonly entries: readonly RegionEntry[];
+  readonly trials?: readonly RegionEntry[];
+  readonly withheld?: number;
+  /** The policy whose picker and number of answers hold; not given: the one that the row is of. */
+  readonly by?: Policy;
+  /** Of a row with shares: they stand in the place of its entries. */
+  readonly branches?: readonly Pick<RegionBranch, "id" | "families" | "weight">[];
+}
+
+/** The plans of one policy, by region. */
+export interface PolicyPlans {
+  readonly policy: string;
+  readonly rule: Omit<PlanRule, "tally" | "stage"> & Pick<Policy, "staged">;
+  readonly rows: readonly RowContent[];
+  readonly copyOf?: string;
+  /** The picker `wrr` counts its turns by row, so such a policy cannot share rows. */
+  readonly hasTurns?: true;
+}
+
+/** The rows of one policy whose content changed. */
+export interface RowChange {
+  readonly policy: string;
+  readonly regions: readonly number[];
+  /** By region, also the unchanged ones. */
+  readonly rows: readonly RowContent[];
+}
+
+/** One group: its members, and their current weights. */
+export interface GroupContent {
+  readonly members: readonly Omit<GroupMember, "seed">[];
+  /** As in GroupForm. */
+  readonly seed?: number;
+  readonly shares: readonly MemberShare[];
+}
+
+/** One group in which the weight of a member has changed. */
+export interface GroupChange {
+  readonly group: number;
+  readonly shares: readonly MemberShare[];
+}
+
+/** All plans that are to be in force, and the groups that they name by their numbers. */
+export interface PlansChange {
+  readonly groups: readonly GroupContent[];
+  readonly policies: readonly PolicyPlans[];
+}
+
+/** One line of the log of state transitions. */
+export interface TransitionNote {
+  readonly subject:
+    | "endpoint"
+    | "pop"
+    | "load"
+    | "forced"
+    | "policy"
+    | "zone"
+    | "map"
+    | "configuration"
+    | "table";
+  readonly name: string;
+  readonly from: string;
+  readonly to: string;
+  readonly reason: string;
+}
+
+export type SteeringEffect =
+  | { readonly kind: "probe"; readonly targets: readonly ProbeTarget[] }
+  | {
+      readonly kind: "write-plans";
+      readonly groups: readonly GroupChange[];
+      readonly rows: readonly RowChange[];
+    }
+  | NoteEffect;
+
+export interface NoteEffect {
+  readonly kind: "note";
+  readonly notes: readonly TransitionNote[];
+  /** When it happened, by the clock of events. Not given: just now. */
+  readonly at?: number;
+}
+
+export function noteEffect(notes: readonly TransitionNote[]): NoteEffect[] {
+  return notes.length === 0 ? [] : [{ kind: "note", notes }];
+}

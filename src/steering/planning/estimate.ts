@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The estimate of demand as others see it: the servers of the cluster, and operators. */
+import { RAMP_STEPS } from "../../base/layout/limits.ts";
+import type { Balance } from "../rules/balance.ts";
+import type { Trust } from "../rules/demand.ts";
+import { learnedOf } from "../rules/learned.ts";
+import type { PolicyStructure } from "../rules/lines.ts";
+import { SHARED_ROWS_MAX } from "../rules/merged-lines.ts";
+import type { SharedEstimate, SteeringCore } from "./state.ts";
+
+/** The last region of a policy with `client: site` is another place on each server. */
+function canShare({ rowCount, structures, shares, rows }: Balance): boolean {
+  const isBySite = ({ policy }: PolicyStructure, i: number): boolean =>
+    policy.client === "site" && shares[rows.first[i + 1]! - 1]!.length > 0;
+  // Release 0.4.0 would not find its policies in the estimate, and stop learning.
+  const isMerged = ({ policy }: PolicyStructure, i: number): boolean =>
+    rows.merging?.lines.has(policy.id) === true &&
+    shares.slice(rows.first[i], rows.first[i + 1]).some(({ length }) => length > 0);
+  // An estimate is sent every few seconds to hundreds of followers.
+  return rowCount <= SHARED_ROWS_MAX && !structures.some(isBySite) && !structures.some(isMerged);
+}
+
+/** For the other servers; null if there is none to share. */
+export function estimateOf(core: SteeringCore, server: string): SharedEstimate | null {
+  const { balance, relief, endpoints } = core.planned;
+  if (balance === null || core.loads.size === 0 || !canShare(balance)) return null;
+  const relieved = [...(relief ?? [])].flatMap((steps, i) =>
+    steps < RAMP_STEPS ? [[endpoints.endpoints[i]!.id, steps] as const] : [],
+  );
+  const servers = 1 + (core.gathered?.servers ?? 0);
+  return { server, servers, balance: learnedOf(balance), relief: relieved };
+}
+
+/** By policy with load: the answers of this server in the last step, by run of regions. */
+export function ownAnswers({ answered, planned }: SteeringCore): ReadonlyMap<string, Float32Array> {
+  const found = new Map<string, Float32Array>();
+  const { balance } = planned;
+  balance?.structures.forEach(({ policy }, i) => {
+    const own = answered.get(policy.id)?.flow?.own;
+    if (own === undefined || !own.some((count) => count > 0)) return;
+    const rows = balance.shares.slice(balance.rows.first[i], balance.rows.first[i + 1]);
+    if (rows.every((shares) => shares.length === 0)) return;
+    const counts = Float32Array.from(own);
+    // The last region is the place of this server, and another place on the others.
+    if (policy.client === "site") counts[counts.length - 1] = 0;
+    found.set(policy.id, counts);
+  });
+  return found;
+}
+
+/** The endpoints of a pool at a POP, whose reports contradict the answers (src/steering/rules/doubt.ts). */
+export interface DoubtedSite {
+  readonly pool: string;
+  readonly pop: string;
+  readonly cause: NonNullable<Trust["cause"]>;
+  /** The load of all of them that is used instead. */
+  readonly estimate: number;
+}
+
+/** By `pool@pop`. */
+export function doubtedSites({
+  planned: { balance },
+}: SteeringCore): ReadonlyMap<string, DoubtedSite> {
+  const found = new Map<string, DoubtedSite>();
+  balance?.demand.trust.forEach(({ cause, estimate }, site) => {
+    if (cause === null) return;
+    const { pool, pop } = balance.rows.sites.sites[site]!;
+    found.set(`${pool}@${pop.id}`, { pool, pop: pop.id, cause, estimate });
+  });
+  return found;
+}
+
+export function doubtText({ pop, cause, estimate }: DoubtedSite): string {
+  const report =
+    cause === "low"
+      ? "reports almost no load, but gets many of the answers"
+      : "has reported the same load for a long time, although its share of the answers has grown";
+  return `${pop} ${report}: a load of ${Number(estimate.toPrecision(3))} is assumed`;
+}

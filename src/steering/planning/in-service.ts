@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What the plans in force do that nobody would expect from the states of the endpoints: they answer with
+ * endpoints that are drained or down, or pass over a pool that has working ones. Reports ask here, because a
+ * drain or a failure does not say what clients get.
+ */
+
+import { isHidden } from "../../base/common/alias-id.ts";
+import { remembered } from "../../base/common/remembered.ts";
+import { planStates } from "../../base/layout/plan.ts";
+import { endpointFlags } from "../../base/layout/table.ts";
+import { policiesIn } from "../resource/steered-names.ts";
+import type { DesiredState } from "../resource/types.ts";
+import type { IndexedEndpoint } from "../rules/endpoints.ts";
+import { ALL_FAMILIES } from "../rules/overlay.ts";
+import type { RegionEntry, RegionPlan } from "../rules/region-plan.ts";
+import { ways } from "../rules/strength.ts";
+import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "./state.ts";
+
+type Planned = Pick<PlannedWith, "groups" | "strengths">;
+
+/** The entries of a plan that consist of drained or waiting endpoints, with the families that they serve so. */
+export function listDrainedEntries({ entries }: RegionPlan, { strengths }: Planned): RegionEntry[] {
+  return entries.flatMap((entry) => {
+    const families = entry.families & strengths[entry.group]!.serves[ways.draining]!;
+    return families === 0 ? [] : { ...entry, families };
+  });
+}
+
+/** `drained`: some entries of the plan. The text names the address family if the other one is served well. */
+export function describeDrainedEntries(plan: RegionPlan, drained: readonly RegionEntry[]): string {
+  const [own, all] = [drained, plan.entries].map((entries) =>
+    entries.reduce((flags, { families }) => flags | families, 0),
+  );
+  const family =
+    own === endpointFlags.V4 ? " for IPv4" : own === endpointFlags.V6 ? " for IPv6" : "";
+  return `only drained endpoints are left${own === all ? "" : family}`;
+}
+
+/** The groups that are down in an address family of which the plan has no working address, while the other lives. */
+export function listLostEntries(
+  { state, entries, considered, gates, failed = 0, left }: RegionPlan,
+  { strengths }: Planned,
+): Pick<RegionEntry, "group" | "families">[] {
+  // Clients of a second name still have the first one.
+  if (state === planStates.ALL_DOWN || left !== undefined) return [];
+
+  const working = entries.reduce((flags, { families }) => flags | families, 0) & ~failed;
+  // A name in the answer stands for addresses of both families.
+  if ((working & endpointFlags.OTHER) !== 0) return [];
+
+  const missing = (endpointFlags.V4 | endpointFlags.V6) & ~working;
+  return [...new Set([...considered, ...gates])].flatMap((group) => {
+    const families = strengths[group]!.serves[ways.down]! & missing;
+    return families === 0 ? [] : { group, families };
+  });
+}
+
+/** The groups that have all POPs of their pool. A pool at a single POP has only the group of that POP. */
+export const listWholeGroups = remembered((groups: Planned["groups"]): readonly number[] => {
+  const spread = new Set(groups.flatMap(({ pop, pool }) => (pop === null ? pool : [])));
+  return groups.flatMap(({ pop, pool }, group) => (pop === null || !spread.has(pool) ? group : []));
+});
+
+/** A cheap test that spares most outages the search for `listLostEntries`. */
+export function hasLostPoolFamily({ groups, strengths }: Planned): boolean {
+  return listWholeGroups(groups).some((group) => strengths[group]!.serves[ways.down] !== 0);
+}
+
+/** The pools, as groups of all their POPs, whose working endpoints lose clients by `minUpRatio`. */
+export function listPassedPools(plan: RegionPlan, { groups, strengths }: Planned): number[] {
+  const isPassed = (whole: number): boolean => {
+    const { thin, serves } = strengths[whole]!;
+    if (!thin) return false;
+
+    // If no other pool is better, a thin one serves all the same.
+    let [ownFamilies, otherFamilies] = [0, 0];
+    for (const { group, families } of plan.entries) {
+      if (groups[whole]!.endpoints.includes(groups[group]!.endpoints[0]!)) ownFamilies |= families;
+      else otherFamilies |= families;
+    }
+    return (serves[ways.up]! & otherFamilies & ~ownFamilies) !== 0;
+  };
+  return [...new Set(listTriedPools(plan))].filter(isPassed);
+}
+
+/** Pools that the plan has tried, and found lacking. `gates` alone also has later pools. */
+function listTriedPools({ gates, considered, branches }: RegionPlan): readonly number[] {
+  if (branches === undefined) return gates.filter((group) => considered.includes(group));
+  return branches.flatMap(({ share, plan }) => (share > 0 ? listTriedPools(plan) : []));
+}
+
+/** `pool web is below its minUpRatio of 70 %`. */
+export function describePassedPool({ endpoints, groups }: PlannedWith, group: number): string {
+  const { pool } = groups[group]!;
+  const percent = Number((100 * endpoints.pools.get(pool)!.minUpRatio).toFixed(1));
+  return `pool ${pool} is below its minUpRatio of ${percent} %`;
+}
+
+/** The ids of the policies that names refer to. */
+export const findSteeringPolicies = remembered((zones: DesiredState["zones"]) => {
+  const ids = new Set<string>();
+  for (const { steered } of zones)
+    if (steered.length > 0) for (const id of policiesIn(steered)) ids.add(id);
+  return ids;
+});
+
+/** The policies that answer for a name. The plans of the others reach no client. */
+export function listAskedPolicies(core: Readonly<SteeringCore>): PolicyRecord[] {
+  const ids = [...findSteeringPolicies(served(core).desired.zones)];
+  return ids.flatMap((id) => (isHidden(id) ? [] : (core.policies.get(id) ?? [])));
+}
+
+/** By group: the families that it serves in any region, apart for plans in which all is down. */
+const findServingGroups = remembered((plans: readonly RegionPlan[]) => {
+  const [living, allDown] = [new Map<number, number>(), new Map<number, number>()];
+  for (const { state, entries } of new Set(plans)) {
+    const found = state === planStates.ALL_DOWN ? allDown : living;
+    for (const { group, families } of entries) found.set(group, families | (found.get(group) ?? 0));
+  }
+  return { living, allDown };
+});
+
+/** The endpoints that some client gets in any of the endpointFlags `wanted`. */
+export function listAnsweredEndpoints(
+  core: Readonly<SteeringCore>,
+  wanted = ALL_FAMILIES,
+): IndexedEndpoint[] {
+  const serving = new Set<ReadonlyMap<number, number>>();
+  for (const { rows, structure } of listAskedPolicies(core)) {
+    const { living, allDown } = findServingGroups(rows);
+    serving.add(living);
+    if (structure.policy.allDown === "all") serving.add(allDown);
+  }
+
+  const entries = serving
+    .values()
+    .flatMap((found) =>
+      found.entries().map(([group, families]) => ({ group, families: families & wanted })),
+    );
+  return listEndpointsOf(entries, core.planned);
+}
+
+/** The endpoints that are down in an address family in which no other one takes their clients. */
+export function listUnreplacedEndpoints(core: Readonly<SteeringCore>): IndexedEndpoint[] {
+  const { planned } = core;
+  if (!hasLostPoolFamily(planned)) return [];
+
+  const lists = new Set(listAskedPolicies(core).map(({ plans }) => plans));
+  const plans = new Set(lists.values().flatMap((list) => list.values()));
+  const entries = plans.values().flatMap((plan) => listLostEntries(plan, planned));
+  return listEndpointsOf(entries, planned);
+}
+
+/** The endpoints that answer for these entries, each once. */
+export function listEndpointsOf(
+  entries: Iterable<Pick<RegionEntry, "group" | "families">>,
+  { groups, strengths, endpoints: index }: PlannedWith,
+): IndexedEndpoint[] {
+  // Thousands of plans may have the same group.
+  const familiesByGroup = new Map<number, number>();
+  for (const { group, families } of entries)
+    familiesByGroup.set(group, families | (familiesByGroup.get(group) ?? 0));
+
+  const answering = [...familiesByGroup].flatMap(([group, families]) =>
+    groups[group]!.endpoints.filter((_, i) => strengths[group]!.shares[i]!.answers & families),
+  );
+  return Array.from(new Set(answering), (at) => index.endpoints[at]!);
+}

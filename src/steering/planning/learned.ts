@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a server has learned while it steered, so that the next one goes on from there: after a
+ * restart, an upgrade or a restart of the control thread. Without it, a server that sheds clients
+ * would take the loads that result from that for the demand, and send them all back.
+ *
+ * Invariants
+ *   R1  After a gap of at most GAP_MS_MAX a target goes on as if there had been none. After a longer
+ *       one its status is provisional, and its first outcome decides (K5 of src/steering/health/track.ts).
+ *   R2  Statuses, loads, demand and shares that are older than AGE_MS_MAX are not used. Capacities,
+ *       scores of strategies and drains by agents are: a running server would still have them, too.
+ *   R3  A status counts only if the list of targets that are down agrees (earlier.ts). That list is
+ *       written at once, and this only now and then.
+ *   R4  A load that is taken over has a new lease, so that its agent has time to answer.
+ */
+
+import type { Track } from "../health/track.ts";
+import type { PlacedLatencies } from "../health/types.ts";
+import { type LearnedBalance, learnedOf } from "../rules/learned.ts";
+import type { EarlierTarget } from "./earlier.ts";
+import { type LearnedLoad, learnedLoads, recallLoads } from "./loads.ts";
+import { type SteeringCore, served } from "./state.ts";
+
+/** R1. Milliseconds. */
+const GAP_MS_MAX = 30_000;
+/** R2: enough for a reboot. Milliseconds. */
+const AGE_MS_MAX = 900_000;
+
+/** Plain values only. Times are on the clock of the server that has learned it. */
+export interface Learned {
+  /** When it was taken. */
+  readonly at: number;
+  readonly tracks: readonly LearnedTrack[];
+  readonly returns: readonly LearnedReturn[];
+  readonly loads: readonly LearnedLoad[];
+  /** Endpoints whose agents want no new clients. */
+  readonly draining: readonly string[];
+  readonly balance: LearnedBalance | null;
+  /** By policy: `AnswerCounts.recent`. */
+  readonly answers: readonly (readonly [policy: string, recent: readonly number[]])[];
+  readonly scores: readonly (readonly [key: string, score: number | null])[];
+  readonly probes: PlacedLatencies | null;
+}
+
+type LearnedTrack = Pick<Track, "against" | "since" | "falls" | "rttMs" | "reason"> & {
+  readonly target: string;
+  readonly status: "up" | "down";
+};
+
+/** An entry of `Judged.returns`. */
+interface LearnedReturn {
+  readonly endpoint: string;
+  readonly at: number | null;
+  /** `from` null: long ago. */
+  readonly leaving: { readonly from: number | null; readonly ms: number } | null;
+}
+
+/** What an earlier server has learned, and how long ago. */
+export interface Recalled {
+  readonly learned: Learned;
+  readonly ageMs: number;
+}
+
+export function learnedBy(core: SteeringCore, now: number): Learned {
+  const { balance } = core.planned;
+  // A server that follows a cluster keeps the table of the cluster instead.
+  const tracks = core.following === null ? [...core.tracks] : [];
+  return {
+    at: now,
+    tracks: tracks.flatMap(([target, { status, against, since, falls, rttMs, reason }]) =>
+      status === "unknown" ? [] : [{ target, status, against, since, falls, rttMs, reason }],
+    ),
+    returns: [...served(core).returns].map(([endpoint, { at, leaving }]) => {
+      if (leaving === undefined) return { endpoint, at, leaving: null };
+      const from = Number.isFinite(leaving.from) ? leaving.from : null;
+      return { endpoint, at, leaving: { from, ms: leaving.ms } };
+    }),
+    loads: learnedLoads(core.loadTable),
+    draining: [...core.loadTable.draining],
+    balance: balance === null ? earlierBalanceOf(core, now) : learnedOf(balance),
+    answers: [...core.answered].flatMap(([policy, { recent, isAsked }]) =>
+      isAsked ? [[policy, [...recent]] as const] : [],
+    ),
+    scores: [...core.scores],
+    probes: core.measured.probes ?? null,
+  };
+}
+
+/** The balance of the server before, until this one has its own or it is too old. */
+export function earlierBalanceOf(core: SteeringCore, now: number): LearnedBalance | null {
+  const { earlierBalance: earlier } = core;
+  return earlier !== null && now < earlier.until ? earlier.balance : null;
+}
+
+/** To be called once, when the targets and loads of the first configuration are known. */
+export function recallLearned(
+  core: SteeringCore,
+  { learned, ageMs }: Recalled,
+  earlier: readonly EarlierTarget[],
+  now: number,
+): void {
+  const isRecent = ageMs <= AGE_MS_MAX;
+  core.scores = new Map(learned.scores);
+  recallLoads(core.loadTable, learned, isRecent ? now : null);
+  if (!isRecent) return;
+  const shift = (time: number): number => time - learned.at + now - ageMs;
+  const down = new Set(earlier.flatMap(({ target, down }) => (down ? [target] : [])));
+  for (const { target, since, ...kept } of learned.tracks) {
+    const track = core.tracks.get(target);
+    if (track === undefined || down.has(target) !== (kept.status === "down")) continue;
+    const provisional = ageMs > GAP_MS_MAX;
+    core.tracks.set(target, { ...track, ...kept, since: shift(since), seenAt: now, provisional });
+  }
+  for (const { endpoint, at, leaving } of learned.returns) {
+    const from = shift(leaving?.from ?? Number.NEGATIVE_INFINITY);
+    const own = leaving === null ? undefined : { from, ms: leaving.ms };
+    for (const { returns } of [core, served(core)]) {
+      returns.set(endpoint, { at: at === null ? null : shift(at), leaving: own });
+    }
+  }
+  const { balance, answers, probes } = learned;
+  core.earlierBalance = balance === null ? null : { balance, until: now + AGE_MS_MAX - ageMs };
+  core.answered = new Map(
+    answers.map(([policy, recent]) => [
+      policy,
+      { totals: null, recent: Float64Array.from(recent), isAsked: true },
+    ]),
+  );
+  core.measured = { ...core.measured, probes };
+}

@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The load reports of endpoints: which endpoints are asked, which reports are accepted, and what
+ * changed.
+ *
+ * `facts` contains an endpoint only while its load is known, so an unknown load cannot be mistaken
+ * for zero. It is brought up to date with each report and each tick.
+ *
+ * One cause often ends the reports of all endpoints: a renamed metric, a lost token. A note for each of
+ * ten thousand endpoints would push everything else out of the list of transitions, so after the first
+ * ones of a minute only their number is noted.
+ */
+import { sameValue } from "../../base/common/same-value.ts";
+import {
+  byResource,
+  expireLoad,
+  factOf,
+  type LoadFact,
+  type LoadRefusal,
+  type LoadTrack,
+  type LoadTrend,
+  newLoadTrack,
+  observeLoad,
+  resumeLoad,
+  trendOf,
+} from "../health/load.ts";
+import { type LoadPlan, planLoads } from "../health/load-targets.ts";
+import type { LoadReading, ProbedConfiguration } from "../health/types.ts";
+import type { TransitionNote } from "./effect.ts";
+
+/** A mutable record with one owner, the step function. */
+export interface LoadTable {
+  plan: LoadPlan;
+  /** By key of the target: the endpoints that share its answer. */
+  users: ReadonlyMap<string, readonly string[]>;
+  /** By key of the target. */
+  readonly tracks: Map<string, LoadTrack>;
+  /** By `pool/endpoint`: known loads. */
+  readonly facts: Map<string, LoadFact>;
+  /** The same for the last that was known of each: a silent agent leaves its machine as large as it was. */
+  readonly lastFacts: Map<string, LoadFact>;
+  /** The same for their latest reports. */
+  readonly trends: Map<string, LoadTrend>;
+  /** On a follower: the last loads of its cluster that it could read, and when they came. */
+  followed: { readonly facts: ReadonlyMap<string, LoadFact>; readonly at: number } | null;
+  /** Endpoints that want no new clients. */
+  readonly draining: Set<string>;
+  /** Changes that were noted since `minuteAt`, and those that were only counted. */
+  noted: number;
+  unnoted: number;
+  minuteAt: number;
+}
+
+/** Notes on single endpoints in a minute. */
+export const NOTES_MAX = 20;
+const MINUTE_MS = 60_000;
+
+export function createLoadTable(): LoadTable {
+  return {
+    plan: planLoads([]),
+    users: new Map(),
+    tracks: new Map(),
+    facts: new Map(),
+    lastFacts: new Map(),
+    trends: new Map(),
+    followed: null,
+    draining: new Set(),
+    noted: 0,
+    unnoted: 0,
+    minuteAt: Number.NEGATIVE_INFINITY,
+  };
+}
+
+/** What is shown of an endpoint; null if it is not asked. */
+export function loadOf(
+  { plan, tracks, facts }: LoadTable,
+  id: string,
+): { readonly fact: LoadFact | null; readonly refusal: LoadRefusal | null } | null {
+  const use = plan.endpoints.get(id);
+  if (use === undefined) return null;
+  const track = tracks.get(use.key ?? "");
+  if (track === undefined) return { fact: null, refusal: NO_ADDRESS };
+  const { load, capacity } = track;
+  const refusal = load.refusal ?? (use.capacity > 0 ? null : capacity.refusal);
+  return { fact: facts.get(id) ?? null, refusal };
+}
+
+/** The follower through which the agent of an endpoint has last begun or ended a drain. */
+export function findDrainFollower({ plan, tracks }: LoadTable, id: string): string | undefined {
+  return tracks.get(plan.endpoints.get(id)?.key ?? "")?.drainFollower;
+}
+
+/** The further resources of an endpoint, also those whose use is unknown. */
+export function resourcesOf({ plan, tracks, facts }: LoadTable, id: string) {
+  const key = plan.endpoints.get(id)?.key ?? "";
+  return Object.keys(plan.targets.get(key)?.load?.resources ?? {}).map((name) => {
+    const fact = facts.get(id)?.resources?.[name] ?? null;
+    const refusal = tracks.get(key)?.resources?.[name]?.load.refusal ?? null;
+    return { name, fact, refusal };
+  });
+}
+
+const NO_ADDRESS: LoadRefusal = {
+  cause: "unanswered",
+  reason: "the endpoint has no address: add probeAddress",
+};
+
+/** Asks what these configurations want, and forgets what was known of other targets. */
+export function wantLoads(
+  table: LoadTable,
+  configurations: readonly ProbedConfiguration[],
+  now: number,
+): void {
+  const plan = planLoads(configurations);
+  if (
+    sameEntries(plan.endpoints, table.plan.endpoints) &&
+    sameEntries(plan.targets, table.plan.targets)
+  )
+    return;
+
+  const users = new Map<string, string[]>([...plan.targets.keys()].map((key) => [key, []]));
+  for (const [id, { key }] of plan.endpoints) if (key !== null) users.get(key)!.push(id);
+  table.plan = plan;
+  table.users = users;
+  for (const key of table.tracks.keys()) if (!users.has(key)) table.tracks.delete(key);
+  table.facts.clear();
+  table.trends.clear();
+  for (const id of table.lastFacts.keys()) if (!plan.endpoints.has(id)) table.lastFacts.delete(id);
+  const drained = new Set(table.draining);
+  table.draining.clear();
+  for (const key of users.keys()) {
+    // Another question to a machine that is drained does not bring its clients back.
+    const draining = users.get(key)!.some((id) => drained.has(id));
+    const track = table.tracks.get(key) ?? { ...newLoadTrack(now), draining };
+    table.tracks.set(key, track);
+    putFacts(table, key, track);
+  }
+}
+
+/** In the same order too, since servers number endpoints by it. */
+function sameEntries<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>): boolean {
+  return a.size === b.size && sameValue([...a], [...b]);
+}
+
+/** A follower begins or ceases to ask by itself: earlier answers would expire as failures. */
+export function forgetAskedLoads({ plan, tracks, trends, users }: LoadTable, now: number): void {
+  for (const [key, { load }] of plan.targets) {
+    if (load?.format === "push") continue;
+    tracks.set(key, newLoadTrack(now));
+    for (const id of users.get(key)!) trends.delete(id);
+  }
+}
+
+/** The last load of an endpoint, for the next server. */
+export interface LearnedLoad extends LoadFact {
+  readonly endpoint: string;
+  /** Its lease has not run out. */
+  readonly isKnown: boolean;
+  /** Key of the target that has reported it; null: it is from a cluster, or not known. */
+  readonly target: string | null;
+}
+
+export function learnedLoads(table: LoadTable): readonly LearnedLoad[] {
+  const { plan, tracks, facts, lastFacts } = table;
+  return [...new Map([...lastFacts, ...facts])].map(([endpoint, fact]) => {
+    const key = plan.endpoints.get(endpoint)?.key ?? "";
+    const target = tracks.get(key)?.status === "known" ? key : null;
+    return { endpoint, ...fact, isKnown: facts.has(endpoint), target };
+  });
+}
+
+/** Takes over what an earlier server knew. `now` null: its loads are too old to count as known. */
+export function recallLoads(
+  table: LoadTable,
+  learned: { readonly loads: readonly LearnedLoad[]; readonly draining: readonly string[] },
+  now: number | null,
+): void {
+  const { plan, tracks } = table;
+  const change = (key: string, to: (track: LoadTrack) => LoadTrack): void => {
+    tracks.set(key, to(tracks.get(key)!));
+    putFacts(table, key, tracks.get(key)!);
+  };
+  for (const endpoint of learned.draining) {
+    const key = plan.endpoints.get(endpoint)?.key ?? null;
+    if (key !== null) change(key, (track) => ({ ...track, draining: true }));
+  }
+  for (const { endpoint, isKnown, target, ...fact } of learned.loads) {
+    const use = plan.endpoints.get(endpoint);
+    if (use === undefined) continue;
+    table.lastFacts.set(endpoint, fact);
+    if (!isKnown || now === null) continue;
+    // A configured capacity is not one that was reported.
+    const reported = {
+      load: fact.load,
+      capacity: use.capacity > 0 ? 0 : fact.capacity,
+      ...byResource(fact.resources, (one, name) =>
+        use.capacities?.[name] ? { ...one, capacity: 0 } : one,
+      ),
+    };
+    if (target === null) table.facts.set(endpoint, fact);
+    else if (target === use.key) change(target, (track) => resumeLoad(track, reported, now));
+  }
+}
+
+export function reportLoads(
+  table: LoadTable,
+  readings: readonly LoadReading[],
+  now: number,
+): readonly TransitionNote[] {
+  const notes: TransitionNote[] = [];
+  for (const reading of readings) {
+    const before = table.tracks.get(reading.key);
+    const target = table.plan.targets.get(reading.key);
+    // It has left meanwhile.
+    if (before === undefined || target?.load === undefined) continue;
+    const { intervalMs } = target.probe;
+    const after = observeLoad(before, reading, { ...target.load, intervalMs });
+    notes.push(...putTrack(table, reading.key, before, after, now));
+  }
+  return notes;
+}
+
+/** Forgets what is too old, and sums up what was not noted. */
+export function ageLoads(table: LoadTable, now: number): readonly TransitionNote[] {
+  const notes: TransitionNote[] = [];
+  for (const [id, fact] of table.facts) table.lastFacts.set(id, fact);
+  for (const [key, before] of table.tracks) {
+    const after = expireLoad(before, now, table.plan.targets.get(key)!.probe.intervalMs);
+    if (after !== before) notes.push(...putTrack(table, key, before, after, now));
+  }
+  if (table.unnoted > 0 && now >= table.minuteAt + MINUTE_MS) {
+    const to = `${table.unnoted} more changes`;
+    const reason = "too many loads became known or unknown within a minute to list them all";
+    notes.push({ subject: "load", name: "endpoints", from: "", to, reason });
+    table.unnoted = 0;
+  }
+  return notes;
+}
+
+function putTrack(
+  table: LoadTable,
+  key: string,
+  before: LoadTrack,
+  after: LoadTrack,
+  now: number,
+): readonly TransitionNote[] {
+  table.tracks.set(key, after);
+  putFacts(table, key, after);
+  const { status: from } = before;
+  const { status: to } = after;
+  // That the first report has come is no news.
+  if (from === to || (from === "waiting" && to === "known")) return [];
+  if (now >= table.minuteAt + MINUTE_MS) {
+    table.minuteAt = now;
+    table.noted = 0;
+  }
+  const reason = to === "known" ? "its reports are accepted" : after.load.refusal!.reason;
+  return table.users.get(key)!.flatMap((name): TransitionNote[] => {
+    if (table.noted === NOTES_MAX) {
+      table.unnoted += 1;
+      return [];
+    }
+    table.noted += 1;
+    return [{ subject: "load", name, from, to, reason }];
+  });
+}
+
+function putFacts(table: LoadTable, key: string, track: LoadTrack): void {
+  const { plan, users, facts, trends, draining } = table;
+  const trend = trendOf(track);
+  for (const id of users.get(key)!) {
+    if (trend === null) trends.delete(id);
+    else trends.set(id, trend);
+    if (track.draining) draining.add(id);
+    else draining.delete(id);
+    const { capacity, capacities } = plan.endpoints.get(id)!;
+    const fact = factOf(track, capacity, capacities);
+    if (fact === null) facts.delete(id);
+    else facts.set(id, fact);
+  }
+}

@@ -1,0 +1,366 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the names that another configuration would leave without addresses, with the present health
+ * and forced states. Plans are made and judged as for the preview of a drain (preview.ts).
+ *
+ * No geographic database is needed. Distance decides only
+ * which endpoint a client gets. Whether it gets one depends on its rows of `match`, so one region for
+ * each location that a row names stands for all clients.
+ */
+
+import type { Page } from "../../base/common/packed-map.ts";
+import { getOrCompute, indexById, remembered } from "../../base/common/remembered.ts";
+import { sameLargeValues } from "../../base/common/same-value.ts";
+import { SHARED_DENIAL } from "../../base/common/scope-text.ts";
+import { createPageSearch } from "../../base/common/sorted-list.ts";
+import { endpointFlags } from "../../base/layout/table.ts";
+import { pointOfPath } from "../geo/regions.ts";
+import type { Region } from "../geo/types.ts";
+import { planTargets, type TargetPlan } from "../health/targets.ts";
+import { newTrack, type Track } from "../health/track.ts";
+import type { ProbeTarget } from "../health/types.ts";
+import { createEndpointJudge, type ForcedState, type JudgedStatus } from "../health/verdict.ts";
+import { findChangedPolicies, reachOf } from "../resource/chain.ts";
+import { createPolicyFinder, resourceOf, zoneChanges } from "../resource/changes.ts";
+import { describeRules } from "../resource/equal-policies.ts";
+import { isPacked, type NameSample, sampleNames } from "../resource/steered-names.ts";
+import type { DesiredState, Policy, SteeredName, Steering, Zone } from "../resource/types.ts";
+import { structuresOf } from "../rules/compose.ts";
+import { indexEndpoints } from "../rules/endpoints.ts";
+import { createGroups } from "../rules/groups.ts";
+import { createPlanner } from "../rules/planner.ts";
+import { type Strength, strengthOf } from "../rules/strength.ts";
+import { forcedTable, overlayForced } from "./forced.ts";
+import { believedTracks } from "./plan.ts";
+import { service, serviceIn } from "./served.ts";
+import type { SteeringCore } from "./state.ts";
+
+export type AddressType = "A" | "AAAA";
+
+/** The id of the policy that answers in the end, or else whether there are records. */
+export type Answer = string | boolean;
+
+export interface Version {
+  /** With its schedules applied. */
+  readonly state: DesiredState;
+  /** For a name that this version does not steer. */
+  answerOf(owner: string, type: AddressType): Answer;
+}
+
+/** What is known of endpoints now. */
+export interface PresentHealth {
+  statusOf(target: ProbeTarget): JudgedStatus;
+  /** By commands and agents; those of the configuration are in each version. */
+  readonly forced: readonly ForcedState[];
+  /** Those in force, which need not be derived again. */
+  readonly targets?: TargetPlan;
+}
+
+export function presentHealth(
+  core: Pick<
+    SteeringCore,
+    "agreed" | "tracks" | "vantages" | "desired" | "forced" | "drains" | "targets"
+  >,
+): PresentHealth {
+  const tracks = believedTracks(core);
+  const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
+  return {
+    targets: core.targets,
+    statusOf: ({ key }) => tracks.get(key)?.status ?? "unknown",
+    forced: forced.filter(({ source }) => source !== "configuration"),
+  };
+}
+
+export interface AddressLoss {
+  readonly text: string;
+  /** False: clients still get addresses, but only of endpoints that are draining or down. */
+  readonly isEmpty: boolean;
+}
+
+/** One loss for all names that lose the same. `others` are compared beside the steered names. */
+export function lostAddresses(
+  before: Version,
+  after: Version,
+  health: PresentHealth,
+  others: Iterable<string> = [],
+): readonly AddressLoss[] {
+  const { names, more } = sampleEndangeredNames(before.state, after.state);
+  const [old, next] = [createJudge(before.state, health), createJudge(after.state, health)];
+  const [was, is] = [steeredTypes(names[0]), steeredTypes(names[1])];
+  const owners = new Set([...was.keys(), ...is.keys(), ...others]);
+  return lossesOf(
+    owners.values().map((owner) => ({ owners: [owner], count: 1 + (more.get(owner) ?? 0) })),
+    ({ owners: [owner] }, type) => [
+      old(...answerAt(before, was, owner!, type)),
+      next(...answerAt(after, is, owner!, type)),
+    ],
+  );
+}
+
+/** The names that have changed, and some of those that keep their steering but may get other answers. */
+function sampleEndangeredNames(before: DesiredState, after: DesiredState): NameSample {
+  if (!sameLargeValues([before.pops, before.probes], [after.pops, after.probes]))
+    return sampleNames(before.zones, after.zones, LISTED_MAX);
+
+  const changed = findChangedPolicies(before, after);
+  const mayLose = (steering: Steering): boolean =>
+    isPartial(steering) || steering.some(({ policy }) => changed.has(policy));
+  // A new policy has answered no name before, so it takes nothing away from the names that stay.
+  const isAnyInUse = changed.values().some((id) => resourceOf(before.policies, id) !== undefined);
+  if (isAnyInUse) return sampleNames(before.zones, after.zones, LISTED_MAX, mayLose);
+
+  const [olds, news] = listChangedZones(before, after);
+  const partial = listPartialZones(before.zones);
+  const gone = new Set(olds);
+  const kept = partial.filter((zone) => !gone.has(zone));
+  return sampleNames(
+    [...olds, ...kept],
+    [...news, ...kept],
+    LISTED_MAX,
+    isPartial,
+    hasPartialValues,
+  );
+}
+
+/** A family that is not steered comes from records, which may have changed. */
+function isPartial(steering: Steering): boolean {
+  return !steering.some(
+    ({ types }) => types.includes("CNAME") || (types.includes("A") && types.includes("AAAA")),
+  );
+}
+
+const hasPartialValues = remembered(({ values }: Page<Steering>) => values.some(isPartial));
+
+const listPartialZones = createPageSearch((zones: readonly Zone[]) =>
+  zones.filter(({ steered }) =>
+    isPacked(steered)
+      ? steered.some((page) => hasPartialValues(page))
+      : steered.some((row) => isPartial([row])),
+  ),
+);
+
+const isNever = (): boolean => false;
+
+/** The old and the new versions of the zones that have come, gone or changed. */
+function listChangedZones(before: DesiredState, after: DesiredState) {
+  return [zoneChanges(after, before).put, zoneChanges(before, after).put] as const;
+}
+
+/** Names that are answered alike: the first of them, and their number. */
+interface Names {
+  readonly owners: readonly string[];
+  readonly count: number;
+}
+
+/** The same for names that need not be steered themselves. The states have their schedules applied. */
+export function lostAnswers<T extends Names>(
+  [before, after]: readonly [DesiredState, DesiredState],
+  health: PresentHealth,
+  groups: Iterable<T>,
+  answersOf: (names: T, type: AddressType) => readonly [before: Answer, after: Answer],
+): readonly AddressLoss[] {
+  const [old, next] = [createJudge(before, health), createJudge(after, health)];
+  return lossesOf(groups, (names, type) => {
+    const [was, is] = answersOf(names, type);
+    return [old(type, was), next(type, is)];
+  });
+}
+
+function lossesOf<T extends Names>(
+  groups: Iterable<T>,
+  sourcesOf: (names: T, type: AddressType) => readonly [Source, Source],
+): readonly AddressLoss[] {
+  const known = new Map<string, readonly AddressLoss[]>();
+  const regionLists: RegionLists = new Map();
+  const found = new Map<string, Names & { readonly isEmpty: boolean }>();
+  for (const names of groups) {
+    for (const type of ADDRESS_TYPES) {
+      const [from, to] = sourcesOf(names, type);
+      const key = `${type} ${from.key} ${to.key}`;
+      const losses = known.get(key) ?? compare(type, from, to, regionLists);
+      known.set(key, losses);
+      for (const { text, isEmpty } of losses) {
+        const { owners = [], count = 0 } = found.get(text) ?? {};
+        const first = [...owners, ...names.owners].slice(0, LISTED_MAX);
+        found.set(text, { isEmpty, owners: first, count: count + names.count });
+      }
+    }
+  }
+  return Array.from(found, ([text, { isEmpty, owners, count }]) => {
+    return { text: `${someOf(owners, count)}: ${text}`, isEmpty };
+  });
+}
+
+function answerAt({ answerOf }: Version, steered: SteeredTypes, owner: string, type: AddressType) {
+  const types = steered.get(owner);
+  // The target of a CNAME stands for addresses of both families.
+  const asked = types?.has("CNAME") ? "CNAME" : type;
+  return [asked, types?.get(asked) ?? answerOf(owner, type)] as const;
+}
+
+/** Names with a type of address that only one of the two steers: `answerOf` is asked for these. */
+export function unevenlySteered(before: DesiredState, after: DesiredState): readonly string[] {
+  const { names } = sampleNames(...listChangedZones(before, after), 1, isNever, isNever);
+  const [old, next] = [steeredTypes(names[0]), steeredTypes(names[1])];
+  return [...new Set([...old.keys(), ...next.keys()])].filter((owner) =>
+    ADDRESS_TYPES.some((type) => isSteered(old, owner, type) !== isSteered(next, owner, type)),
+  );
+}
+
+const ADDRESS_TYPES = ["A", "AAAA"] as const;
+const FLAGS = { A: endpointFlags.V4, AAAA: endpointFlags.V6, CNAME: endpointFlags.OTHER } as const;
+const POOL_ADVICE = "To avoid that, add another pool to the `match` rule of these clients";
+/** Names or locations that a loss lists. */
+const LISTED_MAX = 3;
+
+/** What answers one type of a name: a policy, or the zone file. */
+interface Source {
+  readonly key: string;
+  /** Of its rows of `match`, and those of the policies that it names. */
+  locations(): readonly string[];
+  /** Not all of its endpoints are known yet. */
+  readonly isPending?: boolean | undefined;
+  /** All that its answers depend on. */
+  inputs(): readonly object[];
+  /** One of `service` for each region. */
+  levels(regions: readonly Region[]): readonly number[];
+}
+
+/** By locations. The order of POPs is computed once for each list. */
+type RegionLists = Map<string, readonly Region[]>;
+
+function compare(
+  type: AddressType,
+  from: Source,
+  to: Source,
+  regionLists: RegionLists,
+): readonly AddressLoss[] {
+  if (to.isPending || from === NO_RECORDS) return [];
+  if (from.key === to.key && sameLargeValues(from.inputs(), to.inputs())) return [];
+
+  const locations = [...new Set(["default", ...from.locations(), ...to.locations()])];
+  const regions = getOrCompute(regionLists, locations.join(), () => locations.map(regionAt));
+  const next = to.levels(regions);
+  if (next.every((level) => level === service.HEALTHY)) return [];
+
+  const old = from.levels(regions);
+  const losing = [...locations.keys()].filter((at) => next[at]! < old[at]!);
+  const family = type === "A" ? "IPv4" : "IPv6";
+  const left = [
+    `no ${family} address`,
+    `only ${family} addresses that are down`,
+    `only ${family} addresses that are draining`,
+  ];
+  return [...Map.groupBy(losing, (at) => next[at]!)].map(([level, own]) => {
+    const rows = someOf(own.map((at) => locations[at]!));
+    const who = own.length === locations.length ? "all clients" : `the clients of ${rows}`;
+    const [text, isEmpty] = [`${who} get ${left[level]}`, level === service.NONE];
+    const isPartialDenial = isEmpty && next.some((other) => other !== service.NONE);
+    return { text: isPartialDenial ? `${text}. ${SHARED_DENIAL}. ${POOL_ADVICE}` : text, isEmpty };
+  });
+}
+
+function regionAt(name: string): Region {
+  const location = name === "default" || /^(net|asn)\//.test(name) ? "" : name;
+  // Without a point all POPs would be equally near, and `skip` would leave out all of them.
+  const { latitude, longitude } = pointOfPath(location, new Map()) ?? { latitude: 0, longitude: 0 };
+  return { name, location, latitude, longitude };
+}
+
+function createJudge(state: DesiredState, health: PresentHealth) {
+  const policies = createPolicyFinder(state.policies);
+  const pools = indexById(state.pools);
+  /** Equal policies are compared once, by the id of the first. */
+  const firstIds = new Map<string, string>();
+  const findLevels = createLevelFinder(state, health);
+  return (asked: keyof typeof FLAGS, id: Answer): Source => {
+    if (typeof id === "boolean") return id ? plainSource(true) : NO_RECORDS;
+    const policy = policies.get(id);
+    // It may come with a change that is only tried.
+    if (policy === undefined) return { ...NO_RECORDS, key: "", isPending: true };
+    const reach = () => reachOf(policy, policies);
+    return {
+      key: `${asked}:${getOrCompute(firstIds, describeRules(policy), () => id)}`,
+      isPending: policy.isPending,
+      locations: () =>
+        [...reach().policies].flatMap(({ match }) => match.map((row) => row.location)),
+      inputs() {
+        const used = reach();
+        return [
+          ...used.policies,
+          ...[...used.pools].map((pool) => pools.get(pool)!),
+          state.pops,
+          state.probes,
+        ];
+      },
+      levels: (regions) => findLevels([...reach().policies], regions, FLAGS[asked]),
+    };
+  };
+}
+
+const NO_RECORDS = plainSource(false);
+
+function plainSource(hasRecords: boolean): Source {
+  return {
+    key: String(hasRecords),
+    locations: () => [],
+    inputs: () => [],
+    levels: (regions) => regions.map(() => (hasRecords ? service.HEALTHY : service.NONE)),
+  };
+}
+
+/** Gives how the first of some policies serves the regions in one family, after all slow starts. */
+function createLevelFinder(state: DesiredState, health: PresentHealth) {
+  let judged: ReturnType<typeof judgeEndpoints> | undefined;
+  let strengths: readonly Strength[] = [];
+
+  return (policies: readonly Policy[], regions: readonly Region[], family: number): number[] => {
+    judged ??= judgeEndpoints(state, health);
+    const { table, verdicts } = judged;
+    const structure = structuresOf(policies, () => regions, table)[0]!;
+    if (strengths.length < table.groups.length)
+      strengths = table.groups.map(
+        (group, i) => strengths[i] ?? strengthOf(group, table.index, verdicts, 0),
+      );
+
+    const planOf = createPlanner(structure, strengths, 0);
+    return regions.map((_, region) => serviceIn(family, structure, planOf(region), strengths));
+  };
+}
+
+/** Its own, so that these tracks without a history do not displace the verdicts in force. */
+const judgeEndpoint = createEndpointJudge();
+
+function judgeEndpoints(state: DesiredState, { statusOf, forced, targets }: PresentHealth) {
+  const index = indexEndpoints(state);
+  const plan = planTargets(state, targets);
+  const byStatus = new Map<JudgedStatus, Track>();
+  const findTrack = (status: JudgedStatus) =>
+    getOrCompute(byStatus, status, () => ({ ...newTrack(0), status }));
+  const tracks = new Map(plan.targets.map((target) => [target.key, findTrack(statusOf(target))]));
+  const judged = index.endpoints.map(({ id }) => judgeEndpoint(plan.endpoints.get(id)!, tracks));
+  const verdicts = overlayForced(index, judged, forcedTable(state, forced), null);
+  return { table: createGroups(index), verdicts };
+}
+
+/** By owner and type: the id of the policy. */
+type SteeredTypes = ReadonlyMap<string, ReadonlyMap<string, string>>;
+
+function steeredTypes(names: readonly SteeredName[]): SteeredTypes {
+  const owners = new Map<string, Map<string, string>>();
+  for (const { owner, types, policy } of names) {
+    if (!owners.has(owner)) owners.set(owner, new Map());
+    for (const type of types) owners.get(owner)!.set(type, policy);
+  }
+  return owners;
+}
+
+function isSteered(steered: SteeredTypes, owner: string, type: AddressType): boolean {
+  const types = steered.get(owner);
+  return types !== undefined && (types.has(type) || types.has("CNAME"));
+}
+
+function someOf(list: readonly string[], count = list.length): string {
+  const more = count - LISTED_MAX;
+  return `${list.slice(0, LISTED_MAX).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Puts new plans in force in the core, and says which rows to write and which policies have turned. */
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { planStates } from "../../base/layout/plan.ts";
+import { isBranch } from "../resource/shares.ts";
+import type { RegionPlan } from "../rules/region-plan.ts";
+import { createRowSharer } from "./balanced-rows.ts";
+import type { RowChange, TransitionNote } from "./effect.ts";
+import { isSameRow } from "./plan-contents.ts";
+import type { PolicyRecord, SteeringCore } from "./state.ts";
+
+type Rows = PolicyRecord["rows"];
+type Turn = Pick<TransitionNote, "from" | "to" | "reason">;
+
+/** `isTurned`: the strengths have changed. */
+export function putRecords(
+  core: SteeringCore,
+  records: readonly PolicyRecord[],
+  now: number,
+  isTurned: boolean,
+): { readonly rows: readonly RowChange[]; readonly notes: readonly TransitionNote[] } {
+  const changes: RowChange[] = [];
+  const notes: TransitionNote[] = [];
+  const shareRows = createRowSharer(core.planned, now, isTurned);
+  const compare = createRowComparer(core);
+  core.planned = { ...core.planned, nextChangeAt: undefined };
+
+  for (const record of records) {
+    const { id } = record.structure.policy;
+    const before = core.policies.get(id)!;
+    const next = shareRows(record, before);
+    core.policies.set(id, next);
+    if (next.rows === before.rows) continue;
+
+    const { regions, turn } = compare(before.rows)(next.rows);
+    if (regions.length > 0) changes.push({ policy: id, regions, rows: next.rows });
+    if (turn !== null && !isBranch(id)) notes.push({ subject: "policy", name: id, ...turn });
+  }
+  return { rows: changes, notes };
+}
+
+/** Equal policies have the same lists of rows, which are compared once. */
+function createRowComparer(core: SteeringCore) {
+  const reasons = new Map<string, string>();
+  const explain = (plan: RegionPlan): string =>
+    getOrCompute(reasons, plan.considered.join(), () => explainPlan(core, plan));
+
+  return remembered((before: Rows) =>
+    remembered((after: Rows) => {
+      const regions: number[] = [];
+      let hasTurned = false;
+      after.forEach((plan, region) => {
+        const old = before[region]!;
+        if (isSameRow(old, plan)) return;
+        regions.push(region);
+        hasTurned ||= old.state !== plan.state;
+      });
+      return { regions, turn: hasTurned ? describeTurn(explain, before, after) : null };
+    }),
+  );
+}
+
+/** planStates, the worst last. */
+const BY_SEVERITY: readonly number[] = [
+  planStates.NORMAL,
+  planStates.RECOVERING,
+  planStates.DEGRADED,
+  planStates.ALL_DOWN,
+];
+
+/**
+ * A policy is as well as the worst of its regions. An outage turns one region after the other; that
+ * is one event for its operator.
+ */
+function describeTurn(
+  explain: (plan: RegionPlan) => string,
+  before: readonly RegionPlan[],
+  after: readonly RegionPlan[],
+): Turn | null {
+  const worstOf = (rows: readonly RegionPlan[]): number =>
+    rows.reduce((worst, { state }) => Math.max(worst, BY_SEVERITY.indexOf(state)), 0);
+  const [old, worst] = [worstOf(before), worstOf(after)];
+  if (old === worst) return null;
+  const [from, to] = [stateText(BY_SEVERITY[old]!), stateText(BY_SEVERITY[worst]!)];
+  const rows = after.filter(({ state }) => state === BY_SEVERITY[worst]);
+  const where = worst === 0 ? "" : `${rows.length} of ${after.length} regions: `;
+  return { from, to, reason: where + explain(rows[0]!) };
+}
+
+/** Endpoints that a reason names. */
+const NAMED_MAX = 5;
+
+/** Which endpoints that concern the region are not up, for the log. */
+function explainPlan({ planned }: SteeringCore, { considered }: RegionPlan): string {
+  const { endpoints, verdicts, groups } = planned;
+  const concerned = new Set(considered.flatMap((group) => groups[group]!.endpoints));
+  const parts = [...concerned].flatMap((endpoint) => {
+    const { status, reason } = verdicts[endpoint]!;
+    return status === "up" ? [] : [`${endpoints.endpoints[endpoint]!.id} ${status}: ${reason}`];
+  });
+  if (parts.length === 0) return "all endpoints are up";
+  const more = parts.length - NAMED_MAX;
+  return `${parts.slice(0, NAMED_MAX).join("; ")}${more > 0 ? `; and ${more} more` : ""}`;
+}
+
+function stateText(state: number): string {
+  const found = Object.entries(planStates).find(([, value]) => value === state);
+  return (found?.[0] ?? "?").toLowerCase().replaceAll("_", "-");
+}

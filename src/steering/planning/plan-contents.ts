@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Groups and plans in the form that the publisher writes into plan memory. */
+import { hashText, mixHash } from "../../base/common/hash.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { plainId } from "../../base/common/staged-id.ts";
+import { allDownRules, MACHINES_SHIFT, pickers } from "../../base/layout/plan.ts";
+import { MACHINES_DEFAULT } from "../resource/shares.ts";
+import type { Policy } from "../resource/types.ts";
+import { bundleRings } from "../rules/bundles.ts";
+import { familiesOf } from "../rules/endpoints.ts";
+import type { Group } from "../rules/groups.ts";
+import type { PlanRule } from "../rules/row-values.ts";
+import type { GroupContent, PlansChange, PolicyPlans, RowContent } from "./effect.ts";
+import type { PlannedWith, PlanSet, PolicyRecord } from "./state.ts";
+
+export function plansOf({ planned, policies }: PlanSet): PlansChange {
+  return { groups: groupContents(planned), policies: policyPlans(policies) };
+}
+
+export function groupContents({
+  endpoints,
+  groups,
+  strengths,
+}: PlannedWith): readonly GroupContent[] {
+  return groups.map((group, i) => {
+    const own = group.endpoints.map((endpoint) => endpoints.endpoints[endpoint]!.endpoint);
+    const rings = bundleRings(own);
+    const members = own.map((one, n) => ({
+      endpoint: group.endpoints[n]!,
+      weight: Math.max(1, one.weight),
+      own: familiesOf(one),
+      next: rings[n]!,
+    }));
+    // Others keep the seed of their first member, so that an upgrade moves no clients.
+    const isChanging = own.some(({ from }) => from !== undefined);
+    return { members, shares: strengths[i]!.shares, ...(isChanging && { seed: seedOf(group) }) };
+  });
+}
+
+/** 24 bits, never 0. */
+function seedOf({ pool, pop }: Group): number {
+  return mixHash(hashText(0, `${plainId(pool)} ${pop?.id ?? ""}`)) >>> 8 || 1;
+}
+
+/** How many endpoints an answer has, and how they are picked. */
+export function answerRule(
+  policy: Policy,
+  hasBranches = false,
+): Pick<PlanRule, "picker" | "answers"> {
+  const { picker, answers, machines = MACHINES_DEFAULT } = policy;
+  if (hasBranches) {
+    const sticks = picker === "rendezvous" || picker === "name" || picker === "all";
+    return { picker: sticks ? pickers.SHARES : pickers.SHARES_RANDOM, answers: 1 };
+  }
+  if (picker === "name")
+    return { picker: pickers.NAME, answers: answers | (machines << MACHINES_SHIFT) };
+  return { picker: pickers[picker.toUpperCase() as keyof typeof pickers], answers };
+}
+
+export function policyPlans(policies: ReadonlyMap<string, PolicyRecord>): readonly PolicyPlans[] {
+  return Array.from(policies.values(), (record) => findPolicyPlans(record));
+}
+
+/** By their text. Equal rules are one object, so what follows from them is computed once. There are only some dozens. */
+const plainRules = new Map<string, PolicyPlans["rule"]>();
+
+/** Most records outlast a change of the configuration. */
+const findPolicyPlans = remembered(({ structure, rows }: PolicyRecord): PolicyPlans => {
+  const { id: policy, allDown, isPending, staged, copyOf } = structure.policy;
+  const plain = {
+    ...answerRule(structure.policy),
+    allDown: allDownRules[allDown.toUpperCase() as keyof typeof allDownRules],
+    ...(isPending && { isPending }),
+  };
+  const rule = staged
+    ? { ...plain, staged }
+    : getOrCompute(plainRules, JSON.stringify(plain), () => plain);
+  const hasTurns = [structure.policy, ...(structure.named ?? [])].some(
+    ({ picker }) => picker === "wrr",
+  );
+  return { policy, rule, rows, ...(copyOf && { copyOf }), ...(hasTurns && { hasTurns }) };
+});
+
+/** Whether both have the same words in plan memory. */
+export function isSameRow(a: RowContent, b: RowContent): boolean {
+  if (a === b) return true;
+  if (a.ttlSecs !== b.ttlSecs || a.state !== b.state) return false;
+  if ((a.withheld ?? 0) !== (b.withheld ?? 0)) return false;
+  if (a.by !== b.by && !picksAlike(a.by, b.by)) return false;
+
+  if (a.branches?.length !== b.branches?.length) return false;
+  if (a.branches !== undefined) {
+    return a.branches.every(({ id, weight, families }, i) => {
+      const other = b.branches![i]!;
+      return weight === other.weight && families === other.families && id === other.id;
+    });
+  }
+
+  if (a.entries.length !== b.entries.length || !sameValue(a.trials, b.trials)) return false;
+  return a.entries.every(({ group, families, part }, i) => {
+    const other = b.entries[i]!;
+    return group === other.group && families === other.families && part === other.part;
+  });
+}
+
+function picksAlike(a: Policy | undefined, b: Policy | undefined): boolean {
+  return a?.picker === b?.picker && a?.answers === b?.answers && a?.machines === b?.machines;
+}

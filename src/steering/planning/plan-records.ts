@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Brings the plans of policies up to date. A plan is computed again only if a group that it depends on
+ * has changed, or its own time has come. That holds for a change of health and of the configuration alike.
+ */
+
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Region } from "../geo/types.ts";
+import { describeRules } from "../resource/equal-policies.ts";
+import type { Policy } from "../resource/types.ts";
+import { withItsBranches } from "../rules/branches.ts";
+import { createStructureMaker } from "../rules/compose.ts";
+import { markWithheld } from "../rules/denials.ts";
+import type { Group, GroupTable } from "../rules/groups.ts";
+import type { PolicyStructure } from "../rules/lines.ts";
+import { createPlanners } from "../rules/planner.ts";
+import type { RegionPlan } from "../rules/region-plan.ts";
+import { regionsOfPolicy } from "../rules/site-region.ts";
+import type { Strength } from "../rules/strength.ts";
+import type { PlannedWith, PolicyRecord } from "./state.ts";
+
+/** What is different of a group: anything, or even in which families and ways it lives. */
+const CHANGED = 1;
+const LIVES_OTHERWISE = 2;
+/** It has fallen below `minUpRatio`. That also concerns plans which have looked at only one POP of the pool. */
+const BECAME_THIN = 4;
+
+export function classifyChange(old: Strength, next: Strength): number {
+  if (next.thin && !old.thin) return CHANGED | LIVES_OTHERWISE | BECAME_THIN;
+
+  const livesAlike =
+    next.thin === old.thin &&
+    next.steady === old.steady &&
+    next.partlyDown === old.partlyDown &&
+    next.serves.every((flags, way) => flags === old.serves[way]) &&
+    sameValue(next.absent, old.absent);
+  return livesAlike ? CHANGED : CHANGED | LIVES_OTHERWISE;
+}
+
+/** By group: how it differs in the next configuration. Null if no plan can be kept, as when groups have other numbers. */
+export function compareGroups(old: PlannedWith, next: PlannedWith): Uint8Array | null {
+  if (old.overloadedSince !== next.overloadedSince) return null;
+  if (!sameValue(old.endpoints.pops, next.endpoints.pops)) return null;
+
+  const identify = ({ groups, endpoints: index }: PlannedWith) =>
+    groups.map(({ pool, pop, families, slowStartMs, endpoints }: Group) => {
+      const isStandby = index.endpoints[endpoints[0]!]!.endpoint.weight === 0;
+      return [pool, pop?.id, families, slowStartMs, isStandby];
+    });
+  if (!sameValue(identify(old), identify(next))) return null;
+
+  return Uint8Array.from(next.strengths, (strength, group) => {
+    const before = old.strengths[group]!;
+    return sameValue(before, strength) ? 0 : classifyChange(before, strength);
+  });
+}
+
+/** A policy or a branch of the next configuration. */
+interface Match {
+  readonly policy: Policy;
+  /** Its next structure. If there is a record `before`, it may be that of another policy with the same lines. */
+  readonly model: PolicyStructure;
+  /** Its record in force, if that has the same rules. */
+  readonly before: PolicyRecord | undefined;
+}
+
+/**
+ * Finds the record in force for each policy and branch. Unchanged policies that have shared their lines still do, so
+ * a structure is made only for the first of them. That one adds all their groups to `table`.
+ */
+export function matchRecords(
+  inForce: ReadonlyMap<string, PolicyRecord>,
+  policies: readonly Policy[],
+  regionsOf: (map: string) => readonly Region[],
+  table: GroupTable,
+): Match[] {
+  const makeStructure = createStructureMaker(policies, regionsOf, table);
+  const models = new Map<PolicyStructure["lines"], PolicyStructure>();
+  const matches: Match[] = [];
+
+  for (const policy of policies) {
+    const before = inForce.get(policy.id);
+    const regions = regionsOfPolicy(policy, regionsOf(policy.map));
+    if (before !== undefined && hasSameRules(before.structure, { policy, regions })) {
+      const model = getOrCompute(models, before.structure.lines, () => makeStructure(policy));
+      matches.push({ policy, model, before });
+      continue;
+    }
+
+    // Chains and shares always come here, since their rules include the policies that they name.
+    for (const model of withItsBranches(makeStructure(policy))) {
+      const record = inForce.get(model.policy.id);
+      const isSame = record !== undefined && hasSameRules(record.structure, model);
+      matches.push({ policy: model.policy, model, before: isSame ? record : undefined });
+    }
+  }
+  return matches;
+}
+
+type Rules = Pick<PolicyStructure, "policy" | "regions" | "named">;
+
+function hasSameRules(a: Rules, b: Rules): boolean {
+  return a.regions === b.regions && sameValue(a.policy, b.policy) && sameValue(a.named, b.named);
+}
+
+type Plans = PolicyRecord["plans"];
+
+/**
+ * Gives the record of a policy, before load and scores. `before`: its record from before the groups
+ * have `changed`; without the latter all plans are new.
+ */
+export function createRecordUpdater(
+  { strengths, overloadedSince }: Pick<PlannedWith, "strengths" | "overloadedSince">,
+  changed: Uint8Array | null,
+  now: number,
+): (structure: PolicyStructure, before?: PolicyRecord) => PolicyRecord {
+  const createPlanner = createPlanners(strengths, now, overloadedSince);
+  const byRules = new Map<string, Omit<PolicyRecord, "structure">>();
+  /** Records that needed no visit, and are not in `byRules` yet: one for each list of plans. */
+  const kept = new Map<Plans, PolicyRecord>();
+
+  const isCalm = remembered((groups: readonly number[]) =>
+    groups.every((group) => changed![group] === 0),
+  );
+  /** None of its pools has changed, so its plans need no visit. */
+  const isUntouched = remembered(
+    (lines: PolicyStructure["lines"]): boolean =>
+      changed !== null &&
+      lines.every(
+        ({ own, others, beside = [] }) =>
+          beside.every((group) => changed[group] === 0) &&
+          [...own, ...others].every(({ groups }) => isCalm(groups)),
+      ),
+  );
+
+  const isDue = ({ considered, gates, nextChangeAt }: RegionPlan): boolean => {
+    for (const group of considered) if (changed![group] !== 0) return true;
+    for (const group of gates) if ((changed![group]! & LIVES_OTHERWISE) !== 0) return true;
+    return nextChangeAt <= now;
+  };
+
+  const hasNewThinPool = ({ lines }: PolicyStructure): boolean =>
+    lines.some(({ own, others }) =>
+      [...own, ...others].some(({ whole }) => (changed![whole]! & BECAME_THIN) !== 0),
+    );
+
+  const updatePlans = (structure: PolicyStructure, old: Plans | undefined): Plans => {
+    const plan = createPlanner(structure);
+    if (old === undefined || changed === null || hasNewThinPool(structure))
+      return structure.regions.map((_, region) => plan(region));
+    return old.some(isDue) ? old.map((kept, region) => (isDue(kept) ? plan(region) : kept)) : old;
+  };
+
+  return (structure, before) => {
+    if (before !== undefined && before.nextChangeAt > now && isUntouched(structure.lines)) {
+      if (before.moved === null && !kept.has(before.plans)) kept.set(before.plans, before);
+      return before.structure === structure ? before : { ...before, structure };
+    }
+
+    // A new policy takes the plans of an equal one. Their rows in plan memory are then found once for both.
+    if (before === undefined) {
+      for (const record of kept.values())
+        getOrCompute(byRules, describeRules(record.structure.policy), () => record);
+      kept.clear();
+    }
+
+    const shared = getOrCompute(byRules, describeRules(structure.policy), () => {
+      const plans = markWithheld(structure.policy, updatePlans(structure, before?.plans));
+      let nextChangeAt = Number.POSITIVE_INFINITY;
+      for (const plan of plans) nextChangeAt = Math.min(nextChangeAt, plan.nextChangeAt);
+      return { plans, rows: plans, moved: null, nextChangeAt };
+    });
+    return { ...shared, structure };
+  };
+}

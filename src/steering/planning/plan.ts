@@ -1,0 +1,449 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Computes plans from health: verdicts → rows, and which rows changed.
+ *
+ * Each tick computes everything that may have changed from the present state, and compares it with
+ * the previous result. So a lost message delays a change by one tick, and never leaves a wrong plan.
+ */
+import { nameWithFollower } from "../../base/common/follower-text.ts";
+import { remembered } from "../../base/common/remembered.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import type { Region } from "../geo/types.ts";
+import { agreeOnTracks, listAgreedTracks, speakersOf, targetList } from "../health/agree.ts";
+import { downForOf, isRoutine, regionText } from "../health/endpoint-status.ts";
+import { alignReports, rememberList } from "../health/recent-lists.ts";
+import { computeRoundPeriod, expireTrack, type Track } from "../health/track.ts";
+import type { HealthStatus } from "../health/types.ts";
+import { type EndpointVerdict, VERDICT_UNPROBED } from "../health/verdict.ts";
+import type { Policy } from "../resource/types.ts";
+import { createGroups, type Group } from "../rules/groups.ts";
+import { relieve } from "../rules/relief.ts";
+import { type Strength, strengthOf } from "../rules/strength.ts";
+import { balanceOf, isBalanced, reliefOf, sharedRelief, silentLoads } from "./balance.ts";
+import { createRowSharer } from "./balanced-rows.ts";
+import { delayVerdicts } from "./delays.ts";
+import { agreedBefore, forgetEarlierPlaces } from "./earlier.ts";
+import type { GroupChange, RowChange, TransitionNote } from "./effect.ts";
+import { followOtherFamily } from "./families.ts";
+import { agreeWithFollowed } from "./following.ts";
+import { forcedTable, forceVerdicts } from "./forced.ts";
+import { handOver } from "./handover.ts";
+import { findDrainFollower, type LoadTable } from "./loads.ts";
+import { markNewcomers } from "./newcomers.ts";
+import { judgePlaces } from "./places.ts";
+import { putRecords } from "./plan-changes.ts";
+import {
+  classifyChange,
+  compareGroups,
+  createRecordUpdater,
+  matchRecords,
+} from "./plan-records.ts";
+import { judgeByProbes } from "./probe-verdicts.ts";
+import { judgeStarts } from "./starts.ts";
+import {
+  type Judged,
+  type PlanSet,
+  type PolicyRecord,
+  type SteeringCore,
+  served,
+} from "./state.ts";
+import { judgeUnreached } from "./unreached.ts";
+
+/** Expires old outcomes and judges every endpoint again. Returns a note for each change of status. */
+export function judgeAll(core: SteeringCore, now: number): readonly TransitionNote[] {
+  // On a follower, the health from the cluster does not expire (W1 of following.ts).
+  if (core.following === null) expireTracks(core, now);
+  const tracks = combineTracks(core, now);
+  const wanted = judge(core, core, tracks, now);
+  if (core.serving === null) return wanted;
+
+  // An endpoint of both configurations is reported once, by the one in service.
+  const { at } = core.serving.endpoints;
+  const isNewEndpoint = ({ subject, name }: TransitionNote) =>
+    subject === "endpoint" && !at.has(name);
+  return [...judge(core.serving, core, tracks, now), ...wanted.filter(isNewEndpoint)];
+}
+
+const findShortestPeriod = remembered((probed: SteeringCore["probed"]) =>
+  probed
+    .values()
+    .reduce((ms, { probe }) => Math.min(ms, computeRoundPeriod(probe)), Number.POSITIVE_INFINITY),
+);
+
+function expireTracks({ tracks, probed }: SteeringCore, now: number): void {
+  const shortestMs = findShortestPeriod(probed);
+  tracks.forEach((track, key) => {
+    // A track that is recent even by the shortest period needs no lookup of its probe.
+    if (expireTrack(track, now, shortestMs) === track) return;
+    tracks.set(key, expireTrack(track, now, computeRoundPeriod(probed.get(key)!.probe)));
+  });
+}
+
+/** Whether a target has no outcome yet. */
+export function isAwaitingOutcomes({ tracks }: Pick<SteeringCore, "tracks">): boolean {
+  for (const { status, provisional, abstained, noVerdict } of tracks.values()) {
+    if ((status === "unknown" || provisional) && !abstained && !noVerdict) return true;
+  }
+  return false;
+}
+
+/** first-round of core.ts. */
+export function isFirstRound(core: SteeringCore, now: number): boolean {
+  if (core.firstRoundBy === null) return false;
+  if (now < core.firstRoundBy && isAwaitingOutcomes(core)) return true;
+  core.firstRoundBy = null;
+  return false;
+}
+
+/** The verdicts that plans use: an unknown family follows the other one, and first-round applies. */
+function settledVerdicts(
+  core: SteeringCore,
+  endpoints: Judged["endpoints"],
+  judged: readonly EndpointVerdict[],
+  now: number,
+): readonly EndpointVerdict[] {
+  const verdicts = followOtherFamily(endpoints, judged);
+  if (!isFirstRound(core, now)) return verdicts;
+  const settle = <T>(status: T): T | "unknown" => (status === "up" ? "unknown" : status);
+  return verdicts.map((verdict) => {
+    const isDecidedByProbes = verdict.upSince !== undefined && verdict.forced === null;
+    if (!isDecidedByProbes) return verdict;
+    const { status, v4, v6 } = verdict;
+    return { ...verdict, status: settle(status), v4: settle(v4), v6: settle(v6) };
+  });
+}
+
+/** Combines this server's tracks with the reports of the other servers, if there are any. */
+function combineTracks(core: SteeringCore, now: number): ReadonlyMap<string, Track> {
+  const { tracks, recentLists } = core;
+  if (core.vantages === null) {
+    agreeWithFollowed(core);
+    return tracks;
+  }
+
+  const list = rememberList(recentLists, targetList(core.probed));
+  const vantages = alignReports(core.vantages, list, recentLists);
+  const speakers = speakersOf(list, vantages);
+  const before = agreedBefore(core, speakers === null);
+  core.agreed = agreeOnTracks(list, tracks, vantages, before, now);
+  if (speakers !== null) {
+    core.places = speakers.map(({ place }) => place);
+    forgetEarlierPlaces(core);
+  }
+  return believedTracks(core);
+}
+
+/** The tracks that decide: those that the servers have agreed on, or without a cluster this server's. */
+export function believedTracks({
+  agreed,
+  tracks,
+  vantages,
+}: Pick<SteeringCore, "agreed" | "tracks" | "vantages">): ReadonlyMap<string, Track> {
+  return vantages === null ? tracks : listAgreedTracks(agreed);
+}
+
+/**
+ * Judges the endpoints of one configuration. The steps build on each other: probes, health by region,
+ * new endpoints, delays, reports of browsers, forced states, schedules, machines that have never been up.
+ */
+function judge(
+  of: Judged,
+  core: SteeringCore,
+  tracks: ReadonlyMap<string, Track>,
+  now: number,
+): readonly TransitionNote[] {
+  const before = of.verdicts;
+  const common = judgeByProbes(of, tracks);
+  const placed = judgePlaces(of, core.agreed, core.places, common);
+  of.byProbes = judgeStarts(of.endpoints, core.starts, placed, now);
+  const forced = forcedTable(of.desired, core.forced, of.drains);
+  const delayed = delayVerdicts(of.endpoints, of.byProbes, of.delays, forced, now);
+  of.judged = judgeUnreached(of.endpoints, core.unreached, delayed.judged);
+  of.delays = delayed.delays;
+  const clock = { now, unixOffsetMs: core.unixOffsetMs };
+  const after = withEnds(of, handOver(of, forceVerdicts(of, core.forced, clock)));
+  of.verdicts = markNewcomers(of.endpoints, core.newcomers, after);
+  return noteTransitions(of, before, core.loadTable);
+}
+
+function noteTransitions(
+  judged: Judged,
+  before: Judged["verdicts"],
+  loads: LoadTable,
+): readonly TransitionNote[] {
+  const after = judged.verdicts;
+  const notes: TransitionNote[] = [];
+  if (before === after || before.length !== after.length) return notes;
+
+  judged.endpoints.endpoints.forEach(({ id, endpoint }, i) => {
+    if (before[i] === after[i]) return;
+    const { lingers = 0 } = before[i]!;
+    const { reason, lingers: left = 0 } = after[i]!;
+    const [from, status] = [statusText(before[i]!), statusText(after[i]!)];
+    // With a failover delay, an endpoint first goes down and only later loses its clients.
+    const to = from === "down" && status === "down" && left < lingers ? "out of service" : status;
+    // Discovered endpoints come and go by the hundred, and would push everything else out of the history.
+    if (from === to || (endpoint.from && isRoutine(before[i]!, after[i]!))) return;
+
+    const [wasByAgent, isByAgent] = [before, after].map(
+      (all) => all[i]!.forced?.source === "agent",
+    );
+    const follower = wasByAgent === isByAgent ? undefined : findDrainFollower(loads, id);
+    const why = reason || (follower === undefined ? "probes pass" : "its agent ended the drain");
+    notes.push({
+      subject: "endpoint",
+      name: id,
+      from,
+      to,
+      reason: nameWithFollower(why, follower),
+    });
+  });
+  return notes.length === 0 ? notes : [...notes, ...notePops(judged, before)];
+}
+
+/** `up`, `down for EU`. */
+function statusText(verdict: EndpointVerdict): string {
+  const regions = downForOf(verdict).map(({ region }) => regionText(region));
+  return regions.length === 0 ? verdict.status : `down for ${regions.join(", ")}`;
+}
+
+/** Sets the end of the schedule for each endpoint in service. */
+function withEnds(
+  { endpoints, ends }: Judged,
+  verdicts: readonly EndpointVerdict[],
+): readonly EndpointVerdict[] {
+  if (ends.size === 0) return verdicts;
+  return verdicts.map((verdict, i) => {
+    const endsAt = ends.get(endpoints.endpoints[i]!.id);
+    return endsAt === undefined || verdict.forced !== null ? verdict : { ...verdict, endsAt };
+  });
+}
+
+/** One note for each POP whose status has changed. */
+function notePops({ endpoints, verdicts }: Judged, before: Judged["verdicts"]): TransitionNote[] {
+  const written = endpoints.endpoints
+    .keys()
+    .filter((i) => endpoints.endpoints[i]!.parent === undefined);
+  const places = Map.groupBy(written, (i) => endpoints.endpoints[i]!.pop.id);
+  return [...places].flatMap(([name, members]): TransitionNote[] => {
+    if (members.every((i) => verdicts[i] === before[i])) return [];
+    const own = members.map((i) => verdicts[i]!);
+    const from = popText(members.map((i) => before[i]!));
+    const to = popText(own);
+    if (from === to) return [];
+    const up = own.filter(({ status }) => status === "up").length;
+    const counts = `${up} of ${members.length} endpoints are up`;
+    const reason = own.every(({ downFor }) => downFor !== undefined) ? own[0]!.reason : counts;
+    return [{ subject: "pop", name, from, to, reason }];
+  });
+}
+
+/** The status of a POP, or `down for EU` if all its endpoints are down for the same regions. */
+function popText(endpoints: readonly EndpointVerdict[]): string {
+  const [text, ...others] = new Set(endpoints.map(statusText));
+  const isDivided = others.length === 0 && endpoints[0]!.downFor !== undefined;
+  return isDivided ? text! : popStatus(endpoints.map(({ status }) => status));
+}
+
+/**
+ * A POP with serving endpoints is up, or degraded if any is down, degraded or draining. Without
+ * serving ones it is unknown, down or draining, in this order.
+ */
+export function popStatus(endpoints: readonly HealthStatus[]): HealthStatus {
+  const is = (status: HealthStatus): boolean => endpoints.includes(status);
+  const isOut = is("down") || is("draining");
+  if (is("up") || is("degraded")) return isOut || is("degraded") ? "degraded" : "up";
+  if (is("unknown")) return "unknown";
+  return is("down") ? "down" : "draining";
+}
+
+/** Groups, structure and rows of every policy of a configuration, for publication. */
+export function planAll(
+  core: SteeringCore,
+  now: number,
+  { desired, endpoints, verdicts: judged }: Judged = core,
+  regionsOf: (map: string) => readonly Region[] = (map) => core.mapFacts.get(map)!.regions,
+): PlanSet {
+  const table = createGroups(endpoints);
+  const matches = matchRecords(core.policies, desired.policies, regionsOf, table);
+  const { groups } = table;
+  const verdicts = settledVerdicts(core, endpoints, judged, now);
+  const silent = silentLoads(core, { endpoints, verdicts });
+  const relief =
+    core.loads.size === 0
+      ? null
+      : (sharedRelief(core, endpoints) ?? relieve(groups, endpoints, core.loads, null, silent));
+  const strengths = groups.map((group) => strengthOf(group, endpoints, verdicts, now, relief));
+  const { overloadedSince } = core;
+  const state = { relief, balance: null, overloadedSince };
+  const planned = { endpoints, verdicts, groups, strengths, ...state };
+
+  const changed = compareGroups(core.planned, planned);
+  const update = createRecordUpdater(planned, changed, now);
+  const hasSameGroups = changed !== null && sameValue(core.planned.groups, groups);
+  const known = matches.map(({ policy, model, before }) => {
+    if (before === undefined) return null;
+    return update(hasSameGroups ? before.structure : { ...model, policy }, before);
+  });
+  // New policies come last, so that they find the plans of all others.
+  const records = known.map((record, i) => record ?? update(matches[i]!.model));
+
+  const shared = { ...planned, balance: balanceOf(core, planned, records, now) };
+  const policies = new Map<string, PolicyRecord>();
+  const shareRows = createRowSharer(shared, now, false);
+  matches.forEach(({ policy, before }, i) => {
+    const record = records[i]!;
+    policies.set(policy.id, shareRows(record, record === before ? before : undefined));
+  });
+  return { policies, planned: shared };
+}
+
+/** The verdicts, indexed as in the published plans. A removed endpoint keeps its last verdict. */
+function plannedVerdicts(core: SteeringCore): readonly EndpointVerdict[] {
+  const { endpoints, verdicts } = core.planned;
+  const serving = served(core);
+  if (endpoints === serving.endpoints) return serving.verdicts;
+
+  return endpoints.endpoints.map(({ id }, i) => {
+    const at = serving.endpoints.at.get(id);
+    return (at === undefined ? undefined : serving.verdicts[at]) ?? verdicts[i] ?? VERDICT_UNPROBED;
+  });
+}
+
+function sameVerdict(a: EndpointVerdict | undefined, b: EndpointVerdict): boolean {
+  if (a === b) return true;
+  return (
+    a !== undefined &&
+    a.status === b.status &&
+    a.v4 === b.v4 &&
+    a.v6 === b.v6 &&
+    a.phase === b.phase &&
+    a.isNew === b.isNew &&
+    a.suspect === b.suspect &&
+    a.lingers === b.lingers &&
+    a.returnMs === b.returnMs &&
+    a.upSince === b.upSince &&
+    a.endsAt === b.endsAt &&
+    sameValue(a.leaving, b.leaving) &&
+    a.recoveredAt === b.recoveredAt &&
+    a.returnedAt === b.returnedAt &&
+    a.forced?.state === b.forced?.state &&
+    sameValue(a.downFor, b.downFor)
+  );
+}
+
+/** Brings the strengths up to date, and returns the changes of each group. */
+function updateStrengths(
+  core: SteeringCore,
+  now: number,
+): { readonly groups: readonly GroupChange[]; readonly changed: Uint8Array } {
+  const { endpoints, groups, strengths: before } = core.planned;
+  const verdicts = settledVerdicts(core, endpoints, plannedVerdicts(core), now);
+  const hasTurned = (i: number): boolean => !sameVerdict(core.planned.verdicts[i], verdicts[i]!);
+  const relief = reliefOf(core, now);
+  const isRelieved = (i: number): boolean => relief?.[i] !== core.planned.relief?.[i];
+  const hasSameFacts = verdicts === core.planned.verdicts && relief === core.planned.relief;
+  const isDue = (group: Group, strength: Strength): boolean =>
+    strength.nextStepAt <= now ||
+    (!hasSameFacts &&
+      group.endpoints.some((endpoint) => hasTurned(endpoint) || isRelieved(endpoint)));
+
+  const changed = new Uint8Array(groups.length);
+  const changes: GroupChange[] = [];
+  const strengths = groups.map((group, i) => {
+    const old = before[i]!;
+    if (!isDue(group, old)) return old;
+    const next = strengthOf(group, endpoints, verdicts, now, relief);
+    changed[i] = classifyChange(old, next);
+    if (!sameShares(old, next)) changes.push({ group: i, shares: next.shares });
+    return next;
+  });
+
+  const isSame = changed.every((change) => change === 0);
+  core.planned = { ...core.planned, verdicts, relief, strengths: isSame ? before : strengths };
+  return { groups: changes, changed };
+}
+
+function sameShares(a: Strength, b: Strength): boolean {
+  return a.shares.every(({ ramp, answers }, i) => {
+    const other = b.shares[i]!;
+    return ramp === other.ramp && answers === other.answers;
+  });
+}
+
+/** Records the start of an overload, or its end (null). The next tick adjusts the TTLs. */
+export function noteOverload(core: SteeringCore, since: number | null): TransitionNote {
+  core.overloadedSince = since;
+  const about = { subject: "table", name: "queries" } as const;
+  return since === null
+    ? {
+        ...about,
+        from: "too many",
+        to: "answered in time",
+        reason: "no query was dropped recently",
+      }
+    : {
+        ...about,
+        from: "answered in time",
+        to: "too many",
+        reason: "queries are being dropped, so steered answers get longer TTLs",
+      };
+}
+
+/**
+ * Recomputes the strengths and rows that may have changed, and returns the differences. A row is
+ * visited only if one of its groups has changed, or its timer is due. So a failed machine costs one
+ * group, and a failed POP the regions that it served.
+ */
+export function replan(
+  core: SteeringCore,
+  now: number,
+): {
+  readonly groups: readonly GroupChange[];
+  readonly rows: readonly RowChange[];
+  readonly notes: readonly TransitionNote[];
+} {
+  const { groups, changed } = updateStrengths(core, now);
+  const { strengths } = core.planned;
+  const { overloadedSince } = core;
+  const hasOverloadChanged = overloadedSince !== core.planned.overloadedSince;
+  const hasChanges = hasOverloadChanged || changed.some((change) => change !== 0);
+  if (!hasChanges && isAtRest(core, now)) return { groups, rows: [], notes: [] };
+
+  const update = createRecordUpdater(
+    { strengths, overloadedSince },
+    hasOverloadChanged ? null : changed,
+    now,
+  );
+  const present = [...core.policies.values()];
+  const records = present.map((record) => update(record.structure, record));
+  const balance = balanceOf(core, core.planned, records, now);
+  const isAll = hasChanges || balance !== core.planned.balance;
+  core.planned = { ...core.planned, balance, overloadedSince };
+  const due = isAll ? records : records.filter((record, i) => record !== present[i]);
+  return { groups, ...putRecords(core, due, now, hasChanges) };
+}
+
+/** True if no timer is due and load sharing is steady. Most ticks end here, without visiting a policy. */
+function isAtRest(core: SteeringCore, now: number): boolean {
+  const { balance, nextChangeAt } = core.planned;
+  if (balance === null ? core.loads.size > 0 : !isBalanced(core, balance, now)) return false;
+  if (nextChangeAt !== undefined) return now < nextChangeAt;
+  let next = Number.POSITIVE_INFINITY;
+  for (const record of core.policies.values()) next = Math.min(next, record.nextChangeAt);
+  core.planned = { ...core.planned, nextChangeAt: next };
+  return now < next;
+}
+
+/** Recomputes the plans of the policies whose TTLs have changed (retime.ts). */
+export function retime(
+  core: SteeringCore,
+  now: number,
+  retimed: readonly Policy[],
+): ReturnType<typeof replan> {
+  const update = createRecordUpdater(core.planned, null, now);
+  const records = retimed.map((policy) =>
+    update({ ...core.policies.get(policy.id)!.structure, policy }),
+  );
+  return { groups: [], ...putRecords(core, records, now, false) };
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Recognises a configuration that only has other TTLs, and so needs no publication.
+ *
+ * TTLs are words of plans, and the table has none of them. So the plans of these policies are
+ * computed again (`retime` of plan.ts), and no other policy is touched.
+ */
+
+import { sameValue } from "../../base/common/same-value.ts";
+import { policyChanges } from "../resource/changes.ts";
+import type { DesiredState, Policy } from "../resource/types.ts";
+import type { SteeringCore } from "./state.ts";
+
+/** The policies of `state` with other TTLs than those in force; null if anything else of steering differs. */
+export function retimedPolicies(core: SteeringCore, state: DesiredState): readonly Policy[] | null {
+  const { desired, policies } = core;
+  if (core.serving !== null || core.saved !== null) return null;
+  const parts = ["pops", "pools", "maps"] as const;
+  if (!parts.every((part) => sameValue(desired[part], state[part], "drain", "phase"))) return null;
+  const { removed, put } = policyChanges(desired, state);
+  const inForce = ({ id }: Policy): Policy | undefined => policies.get(id)?.structure.policy;
+  const changed = put.filter((policy) => !sameValue(inForce(policy), policy));
+  const isRetimed = (policy: Policy): boolean =>
+    sameValue(withoutTtls(inForce(policy)), withoutTtls(policy)) && !policy.skip;
+  if (removed.length > 0 || changed.length === 0 || !changed.every(isRetimed)) return null;
+  // Like a policy with `skip`, one that others name is a part of lines, which would keep the old one.
+  const ids = new Set(changed.map(({ id }) => id));
+  for (const { structure } of policies.values()) {
+    if (structure.named?.some(({ id }) => ids.has(id))) return null;
+  }
+  return changed;
+}
+
+function withoutTtls(policy: Policy | undefined): Partial<Policy> | undefined {
+  if (policy === undefined) return undefined;
+  const { ttlSecs, ttlDegradedSecs, ttlMinSecs, ttlMaxSecs, ttlHoldSecs, ...others } = policy;
+  return others;
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the clients of a plan get: from which POPs and pools, and how healthy that is. Previews compare two of these. */
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { planStates } from "../../base/layout/plan.ts";
+import { endpointFlags } from "../../base/layout/table.ts";
+import type { EndpointIndex } from "../rules/endpoints.ts";
+import { only } from "../rules/overlay.ts";
+import type { RegionEntry, RegionPlan } from "../rules/region-plan.ts";
+import { type Strength, ways } from "../rules/strength.ts";
+import type { PolicyRecord } from "./state.ts";
+
+/** What clients get, the worst first. */
+export const service = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
+
+const FAMILIES = [
+  { flag: endpointFlags.V4, name: "IPv4" },
+  { flag: endpointFlags.V6, name: "IPv6" },
+] as const;
+
+/** A group may have thousands of endpoints, and is the same for thousands of plans. */
+export function createServedFinder(index: EndpointIndex, strengths: readonly Strength[]) {
+  const byGroups = new Map<string, Served>();
+  return (structure: PolicyRecord["structure"], plan: RegionPlan): Served => {
+    const groups = answering(structure, plan).map(({ group, families }) => `${group}.${families}`);
+    const key = `${plan.state} ${plan.failed} ${plan.left === undefined} ${groups.join()}`;
+    return getOrCompute(byGroups, key, () => servedBy(structure, plan, strengths, index));
+  };
+}
+
+/** What the clients of a region get. */
+export interface Served {
+  readonly pops: readonly string[];
+  readonly pools: readonly string[];
+  /** The plan leaves out its best POPs. */
+  readonly isSecond: boolean;
+  /** One of `service`. */
+  readonly level: number;
+  /** The same for each of FAMILIES. */
+  readonly levels: readonly number[];
+  /** Some answers are names, which stand for addresses of both families. */
+  readonly named: boolean;
+}
+
+function servedBy(
+  structure: PolicyRecord["structure"],
+  plan: RegionPlan,
+  strengths: readonly Strength[],
+  index: EndpointIndex,
+): Served {
+  const entries = answering(structure, plan);
+  const level = serviceOf(plan, entries, strengths);
+  const levels = FAMILIES.map(({ flag }) =>
+    ((plan.failed ?? 0) & flag) === 0
+      ? serviceOf(plan, only(entries, flag), strengths)
+      : service.DOWN,
+  );
+  const isSecond = plan.left !== undefined;
+  return { ...placesOf(structure, entries, strengths, index), level, levels, isSecond };
+}
+
+export interface Loss {
+  /** What is left: one of `service`. */
+  readonly level: number;
+  /** Null: in all answers. */
+  readonly family: "IPv4" | "IPv6" | null;
+}
+
+/** What is left for clients who had better; nothing if they lose nothing. */
+export function lossesOf(old: Served, next: Served): readonly Loss[] {
+  // Clients of a second name still have the first one, with the POP that is left out here.
+  if (next.isSecond) return [];
+  if (next.level < old.level) return [{ level: next.level, family: null }];
+  const levelOf = ({ level, levels, named }: Served, i: number) => (named ? level : levels[i]!);
+  return FAMILIES.flatMap(({ name: family }, i) => {
+    const level = levelOf(next, i);
+    return level < levelOf(old, i) ? [{ level, family }] : [];
+  });
+}
+
+/** The groups whose addresses are given: none if everything is down and the policy then gives none. */
+function answering(
+  { policy }: PolicyRecord["structure"],
+  { state, entries }: RegionPlan,
+): readonly RegionEntry[] {
+  return state === planStates.ALL_DOWN && policy.allDown !== "all" ? [] : entries;
+}
+
+function serviceOf(
+  { state }: RegionPlan,
+  entries: readonly RegionEntry[],
+  strengths: readonly Strength[],
+): number {
+  if (entries.length === 0) return service.NONE;
+  if (state === planStates.ALL_DOWN) return service.DOWN;
+  const isHealthy = entries.some(({ group, families }) => {
+    const { serves } = strengths[group]!;
+    return ((serves[ways.up]! | serves[ways.unknown]!) & families) !== 0;
+  });
+  return isHealthy ? service.HEALTHY : service.DRAINING;
+}
+
+/** How a plan serves the clients that ask for one of endpointFlags: one of `service`. */
+export function serviceIn(
+  family: number,
+  structure: PolicyRecord["structure"],
+  plan: RegionPlan,
+  strengths: readonly Strength[],
+): number {
+  const own = answering(structure, plan).filter(({ families }) => (families & family) !== 0);
+  const lives = (way: number): boolean =>
+    own.some(({ group }) => (strengths[group]!.serves[way]! & family) !== 0);
+  if (lives(ways.up) || lives(ways.unknown)) return service.HEALTHY;
+  if (lives(ways.draining)) return service.DRAINING;
+  return own.length === 0 ? service.NONE : service.DOWN;
+}
+
+/** POPs and pools of the endpoints that answer, and whether one of them is a name. */
+function placesOf(
+  { groups }: PolicyRecord["structure"],
+  entries: readonly RegionEntry[],
+  strengths: readonly Strength[],
+  index: EndpointIndex,
+): {
+  readonly pops: readonly string[];
+  readonly pools: readonly string[];
+  readonly named: boolean;
+} {
+  const serving = entries.flatMap(({ group, families }) =>
+    groups[group]!.endpoints.flatMap((endpoint, i) =>
+      (strengths[group]!.shares[i]!.answers & families) === 0 ? [] : [index.endpoints[endpoint]!],
+    ),
+  );
+  return {
+    pops: [...new Set(serving.map(({ pop }) => pop.id))].sort(),
+    pools: [...new Set(serving.map(({ pool }) => pool))].sort(),
+    named: serving.some(({ endpoint }) => endpoint.target !== null),
+  };
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks one field of a JSON body. */
+import { atPath } from "../../../base/common/json-path.ts";
+import type { JsonCheck, JsonScalar } from "../../../base/common/probe.ts";
+
+/** Characters. Reasons reach the log and all readers of the API, and a longer text may be a secret. */
+const SHOWN_MAX = 16;
+
+/** Why the body fails the check; null if it passes. */
+export function jsonFailure({ path, oneOf, min, max }: JsonCheck, body: string): string | null {
+  let value: unknown;
+  try {
+    // RFC 8259 §8.1 allows a parser to ignore a byte order mark.
+    value = atPath(JSON.parse(body.replace(/^\uFEFF/, "")), path);
+  } catch {
+    return "the body is not JSON";
+  }
+  if (value === undefined) return `the body has no field ${path}`;
+  const found = `${path} is ${valueText(value)}`;
+  if (oneOf !== undefined && !oneOf.includes(value as JsonScalar)) {
+    return `${found}, not ${oneOf.map((one) => JSON.stringify(one)).join(" or ")}`;
+  }
+  if (min === undefined && max === undefined) return null;
+  if (typeof value !== "number") return `${found}, not a number`;
+  if (min !== undefined && value < min) return `${found}, less than ${min}`;
+  return max !== undefined && value > max ? `${found}, more than ${max}` : null;
+}
+
+function valueText(value: unknown): string {
+  if (Array.isArray(value)) return "a list";
+  if (typeof value === "object" && value !== null) return "a mapping";
+  if (typeof value !== "string") return String(value);
+  const isShown = value.length <= SHOWN_MAX && /^[ -~]*$/.test(value);
+  return isShown ? JSON.stringify(value) : `a text of ${value.length} characters`;
+}

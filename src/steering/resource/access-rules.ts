@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Compares access lists. */
+import { addressFromText } from "../../base/common/address.ts";
+import type { AccessRule } from "./types.ts";
+
+/** The rules with clients that no single rule of `others` admits. */
+export function listUncovered(
+  rules: readonly AccessRule[],
+  others: readonly AccessRule[],
+): AccessRule[] {
+  if (rules === others) return [];
+  return rules.filter((rule) => !others.some((wide) => covers(wide, rule)));
+}
+
+/** Whether `wide` allows every client of `rule`. */
+function covers(wide: AccessRule, rule: AccessRule): boolean {
+  if ((wide.tls && !rule.tls) || (wide.key !== null && wide.key !== rule.key)) return false;
+  const name = wide.certificate === "any" ? (rule.certificate ?? "any") : wide.certificate;
+  if (name !== undefined && name !== rule.certificate) return false;
+  if (wide.prefix === null || wide.prefix === rule.prefix) return true;
+  return rule.prefix !== null && prefixBits(rule.prefix).startsWith(prefixBits(wide.prefix));
+}
+
+/** For 10.0.0.0/8 this is "4 00001010". The size in front keeps an IPv4 prefix from covering an IPv6 one. */
+function prefixBits(prefix: string): string {
+  const [address = "", length = "128"] = prefix.split("/");
+  const octets = [...(addressFromText(address) ?? [])];
+  const bits = octets.map((octet) => octet.toString(2).padStart(8, "0")).join("");
+  return `${octets.length} ${bits.slice(0, Number(length))}`;
+}

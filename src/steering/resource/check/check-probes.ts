@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Checks how pools and endpoints use probes. Also warns of probes and load requests that probably always
+ * fail: they use TLS on a port that normally has none, or the other way round, or expect an unusual
+ * certificate. Those are no errors: a port is only a number, and there are certificates for addresses.
+ */
+import { hasTls, type ProbeChoice, probeChoiceOf } from "../../../base/common/probe.ts";
+import { type Path, valueAt } from "../place.ts";
+import { PROBE_KEY_KINDS } from "../schema/schema-probes.ts";
+import type { Endpoint, Pool, Probe } from "../types.ts";
+import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
+
+/** Kinds with and without TLS that ask the same. */
+const TWINS: Readonly<Partial<Record<Probe["kind"], Probe["kind"]>>> = {
+  http: "https",
+  https: "http",
+  grpc: "grpcs",
+  grpcs: "grpc",
+};
+
+/** Keys about endpoints that fail. */
+const NEED_PROBES = ["failoverDelaySecs", "failbackDelaySecs", "manualResume"] as const;
+
+type Probes = ReadonlyMap<string, Probe>;
+
+/** Ids of the probes of a pool and of its endpoints. */
+export function probesNamedBy({ probes, endpoints }: Pool): readonly string[] {
+  return [...probes, ...endpoints.flatMap((one) => one.probes ?? [])];
+}
+
+export function checkProbeUse(context: CheckContext): void {
+  const { probes, pools } = context.decoded.state;
+  const byId = new Map(probes.map((probe) => [probe.id, probe]));
+  for (const pool of pools) {
+    const path = ["pools", pool.id];
+    const isJudged = probesNamedBy(pool).some((id) => !byId.get(id)?.observe);
+    for (const key of isJudged ? [] : NEED_PROBES) {
+      if (!pool[key]) continue;
+      const detail = `pool ${pool.id}: ${key} has no effect without probes`;
+      addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
+    }
+    checkChoice(pool, pool.probes, byId, path, context);
+    for (const endpoint of pool.endpoints) {
+      if ((endpoint.probes ?? endpoint.probesUpMin ?? endpoint.probe) === undefined) continue;
+      const at = [...path, "endpoints", endpoint.id];
+      const ids = probeChoiceOf(pool, endpoint).probes;
+      checkChoice(endpoint, ids, byId, at, context);
+      checkOwnSettings(endpoint, ids, byId, at, context);
+    }
+  }
+}
+
+/** `ids`: the probes that apply, which an endpoint may have from its pool. */
+function checkChoice(
+  { probes = [], probesUpMin = 0 }: ProbeChoice,
+  ids: readonly string[],
+  byId: Probes,
+  path: Path,
+  context: CheckContext,
+): void {
+  for (const [i, id] of probes.entries()) refer(context, "probes", id, [...path, "probes", i]);
+  const count = new Set(ids.filter((id) => !byId.get(id)?.observe)).size;
+  if (probesUpMin <= count) return;
+  const detail = `${path.at(-1)}: probesUpMin is ${probesUpMin}, but the number of probes without observe is ${count}`;
+  add(context, "CONFIG_RANGE", [...path, "probesUpMin"], detail);
+}
+
+function checkOwnSettings(
+  { id, probe = {} }: Endpoint,
+  ids: readonly string[],
+  byId: Probes,
+  path: Path,
+  context: CheckContext,
+): void {
+  const kinds = ids.map((one) => byId.get(one)?.kind);
+  for (const key of Object.keys(probe)) {
+    if (kinds.some((kind) => kind === undefined || PROBE_KEY_KINDS[key]!.includes(kind))) continue;
+    const detail = `endpoint ${id}: ${key} has no effect, because none of its probes has this setting`;
+    addAtKey(context, "CONFIG_NO_EFFECT", [...path, "probe", key], detail);
+  }
+}
+
+export function checkProbeTls(context: CheckContext): void {
+  const { probes, loads = [], pools } = context.decoded.state;
+  for (const { id, tls, verify, host, ca } of loads) {
+    if (!tls || !verify || host !== "" || ca !== "") continue;
+    addAtKey(context, "CONFIG_PROBE_HOST", ["loads", id], hostDetail(`load ${id}`));
+  }
+  for (const probe of probes) {
+    const path = ["probes", probe.id];
+    checkPort(probe, probe.port, [...path, "port"], context);
+    if (!hasTls(probe.kind) || !probe.verify || probe.ca !== "") continue;
+    if (probe.host !== "" || probe.sni !== undefined || !asksByAddress(probe, pools)) continue;
+    addAtKey(context, "CONFIG_PROBE_HOST", path, hostDetail(`probe ${probe.id}`));
+  }
+  const byId = new Map(probes.map((probe) => [probe.id, probe]));
+  for (const pool of pools) {
+    for (const endpoint of pool.endpoints) {
+      if (endpoint.probePort === 0) continue;
+      const at = ["pools", pool.id, "endpoints", endpoint.id];
+      for (const id of probeChoiceOf(pool, endpoint).probes) {
+        const probe = byId.get(id);
+        if (probe === undefined) continue;
+        checkPort(probe, endpoint.probePort, [...at, "probePort"], context);
+        checkPort(probe, endpoint.probePort, [...at, "probe", "port"], context);
+      }
+    }
+  }
+}
+
+/** False if the probe has endpoints, and each of them brings a name for its certificate. */
+function asksByAddress({ id, forceHost }: Probe, pools: readonly Pool[]): boolean {
+  const users = pools.flatMap((pool) =>
+    pool.endpoints.filter((one) => probeChoiceOf(pool, one).probes.includes(id)),
+  );
+  const hasName = ({ v4, v6, probeAddress, probe }: Endpoint) =>
+    (probe?.host ?? probe?.sni) !== undefined ||
+    (!forceHost && (v4 ?? v6 ?? probeAddress) === null);
+  return users.length === 0 || !users.every(hasName);
+}
+
+function hostDetail(name: string): string {
+  const need =
+    "the certificate must contain the IP address of the endpoint, which is rare: set host to a name in the certificate";
+  return `${name} has no host, so ${need}`;
+}
+
+/** `at` is where the port is written, if it is. */
+function checkPort(probe: Probe, port: number, at: Path, context: CheckContext): void {
+  const twin = TWINS[probe.kind];
+  const isWrong = hasTls(probe.kind) ? port === 80 : port === 443;
+  if (twin === undefined || !isWrong || valueAt(context.raw, at) === undefined) return;
+  const speaks = hasTls(probe.kind) ? "uses TLS" : "does not use TLS";
+  const detail = `probe ${probe.id} has port ${port} and ${speaks}; did you mean kind: ${twin}?`;
+  add(context, "CONFIG_PROBE_PORT", at, detail);
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * How the members of a catalog are served: a template for all, and others by group (RFC 9432 §4.4.2).
+ *
+ * Missing options of a template come from the next more general one: a group inherits from
+ * `members`, and `members` from the catalog's own row. So with `catalog: true` alone, members are
+ * served like the catalog itself, and a group lists only its differences.
+ *
+ * At the end: the catalogs that this server produces.
+ */
+import { fault } from "../../../base/common/faults.ts";
+import { nameFromText } from "../../../dns/protocol/names.ts";
+import { zoneAt } from "../changes.ts";
+import type { Path } from "../place.ts";
+import type {
+  CatalogFields,
+  ProducedCatalogFields,
+  ZoneDefaultsFields,
+} from "../schema/schema-transfer.ts";
+import { dnssecOf } from "../signing.ts";
+import type { CatalogTemplates, MemberTemplate, ProducedCatalog, Zone } from "../types.ts";
+import { byCode, canonicalName } from "./decode-rows.ts";
+import type { DnssecDecoder } from "./decode-signing.ts";
+import { type AccessDefaults, decodeTransfer, type TransferContext } from "./decode-transfer.ts";
+
+interface Decoders {
+  readonly transfer: TransferContext;
+  readonly decodeDnssec: DnssecDecoder;
+}
+
+/** Null for a zone that is no catalog. `own`: the settings of the catalog zone itself. */
+export function decodeCatalog(
+  fields: boolean | CatalogFields,
+  own: MemberTemplate,
+  path: Path,
+  decoders: Decoders,
+): CatalogTemplates | null {
+  if (fields === false) return null;
+  const { faults, placeOf } = decoders.transfer;
+  const { members: common, groups: rows } = fields === true ? EMPTY : fields;
+  // Members are not changed by UPDATE, even where the catalog is.
+  const base = { ...own, transfer: { ...own.transfer, allowUpdate: [] } };
+  const members = templateOf(common, base, [...path, "members"], decoders);
+  const groups = Object.entries(rows).map(([group, row]) => {
+    return { group, template: templateOf(row, members, [...path, "groups", group], decoders) };
+  });
+  const all = [members, ...groups.map(({ template }) => template)];
+  if (all.every(({ transfer }) => transfer.primaries.length === 0)) {
+    const detail =
+      "the member zones have no primaries: set primaries for the catalog zone, or in catalog.members";
+    faults.push(fault("CONFIG_CATALOG_PRIMARIES", placeOf(path), detail));
+  }
+  return { members, groups };
+}
+
+const EMPTY: CatalogFields = { members: {}, groups: {} };
+
+function templateOf(
+  fields: CatalogFields["members"],
+  behind: MemberTemplate,
+  path: Path,
+  { transfer: context, decodeDnssec }: Decoders,
+): MemberTemplate {
+  const { notify, notifyNs, steered, zonemd, ...lists } = behind.transfer;
+  const defaults = { notify: [...notify], notifyNs, transferSteered: steered, zonemd };
+  const transfer = decodeTransfer(fields, defaults, lists, path, context);
+  const primaries = fields.primaries ?? behind.transfer.primaries;
+  const dnssec = decodeDnssec(fields, path, dnssecOf(behind));
+  return {
+    transfer: { ...transfer, primaries },
+    strict: fields.strict ?? behind.strict,
+    ...dnssec,
+  };
+}
+
+/** Octets of the longest name of a catalog that leaves room for `group.<id>.zones`. */
+const APEX_SIZE_MAX = 200;
+
+/** Sorted by apex. Of `zoneDefaults` a catalog takes only what its own row could say. */
+export function decodeProduced(
+  rows: ReadonlyMap<string, ProducedCatalogFields>,
+  zones: readonly Zone[],
+  { defaults, lists }: { readonly defaults: ZoneDefaultsFields; readonly lists: AccessDefaults },
+  context: TransferContext,
+): readonly ProducedCatalog[] {
+  const catalogs = new Map<string, ProducedCatalog>();
+  for (const [written, { zones: members, exceptZones = [], ...fields }] of rows) {
+    const path = ["catalogs", written];
+    const place = context.placeOf(path, "key");
+    const size = nameFromText(written)?.length ?? 0;
+    if (size < 2 || size > APEX_SIZE_MAX) {
+      const detail = `${JSON.stringify(written)} is not a domain name of at most ${APEX_SIZE_MAX} bytes`;
+      context.faults.push(fault("CONFIG_NAME", place, detail));
+      continue;
+    }
+    const apex = canonicalName(written);
+    if (catalogs.has(apex) || zoneAt({ zones }, apex) !== undefined) {
+      context.faults.push(fault("CONFIG_ZONE_TWICE", place, `there is already a zone ${apex}`));
+      continue;
+    }
+    const closed = { ...lists, allowNotify: [], allowUpdate: [], allowUpdateForwarding: [] };
+    const transfer = decodeTransfer(fields, { notify: defaults.notify }, closed, path, context);
+    catalogs.set(apex, {
+      apex,
+      zones: members,
+      exceptZones,
+      transfer: { ...transfer, isProduced: true },
+    });
+  }
+  return [...catalogs.values()].sort((a, b) => byCode(a.apex, b.apex));
+}

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Converts the sources `file`, `url`, `srv`, `kubernetes` and `consul`, and checks keys that depend on each other. */
+import { type FaultKey, fault } from "../../../base/common/faults.ts";
+import { absoluteHost } from "../host.ts";
+import type {
+  ConsulLookup,
+  FileLookup,
+  HttpSettings,
+  KubernetesLookup,
+  SrvLookup,
+  UrlLookup,
+} from "../listings.ts";
+import type { Path } from "../place.ts";
+import type {
+  ConsulFields,
+  FileFields,
+  KubernetesFields,
+  SrvFields,
+  UrlFields,
+} from "../schema/schema-listings.ts";
+import type { RowContext } from "./decode-rows.ts";
+
+export interface ListingContext extends RowContext {
+  /** Of the fields: `sources`, the id, the kind. */
+  readonly path: Path;
+  readonly labels: readonly string[];
+}
+
+/** Files are watched. This is for file systems that report no changes. */
+const FILE_INTERVAL_MS = 5000;
+
+function add({ faults, placeOf, path }: ListingContext, key: FaultKey, at: Path, detail: string) {
+  faults.push(fault(key, placeOf([...path, ...at]), `source ${path[1]}: ${detail}`));
+}
+
+function resolved(file: string | undefined, { resolvePath }: ListingContext): string {
+  return file === undefined ? "" : resolvePath(file);
+}
+
+export function decodeFile(fields: FileFields, context: ListingContext): FileLookup {
+  const written = [fields].flat();
+  if (written.some((path) => /[*?].*\//.test(path))) {
+    add(context, "CONFIG_VALUE", [], "only the last part of a path may be a glob");
+  }
+  const paths = written.map((path) => context.resolvePath(path));
+  return { kind: "file", paths, labels: context.labels, intervalMs: FILE_INTERVAL_MS };
+}
+
+function decodeHttp(fields: UrlFields | ConsulFields, context: ListingContext): HttpSettings {
+  const url = URL.parse(fields.address);
+  const ofTls = (["ca", "certificate", "key"] as const).find((key) => fields[key] !== undefined);
+  if (url === null || !/^https?:$/.test(url.protocol)) {
+    add(context, "CONFIG_VALUE", ["address"], "address must begin with http:// or https://");
+  } else if (url.username + url.password !== "") {
+    const detail = "address may not contain a user or password; use tokenFile";
+    add(context, "CONFIG_VALUE", ["address"], detail);
+  } else if (url.protocol === "http:" && ofTls !== undefined) {
+    add(context, "CONFIG_KEYS_EXCLUSIVE", [ofTls], `${ofTls} has no effect without https://`);
+  }
+  if ((fields.certificate === undefined) !== (fields.key === undefined)) {
+    const [given, other] =
+      fields.key === undefined ? ["certificate", "key"] : ["key", "certificate"];
+    add(context, "CONFIG_KEY_MISSING", [given!], `${given} is given without ${other}`);
+  }
+  return {
+    url: url?.href ?? "",
+    tokenFile: resolved(fields.tokenFile, context),
+    ca: resolved(fields.ca, context),
+    certificate: resolved(fields.certificate, context),
+    keyFile: resolved(fields.key, context),
+    timeoutMs: fields.timeoutSecs * 1000,
+  };
+}
+
+export function decodeUrl(fields: UrlFields, context: ListingContext): UrlLookup {
+  return {
+    kind: "url",
+    ...decodeHttp(fields, context),
+    tokenScheme: fields.tokenScheme,
+    labels: context.labels,
+    intervalMs: fields.intervalSecs * 1000,
+  };
+}
+
+export function decodeConsul(fields: ConsulFields, context: ListingContext): ConsulLookup {
+  const { service, tags, onlyPassing, filter = "", taggedAddress = "" } = fields;
+  const { datacenter = "", namespace = "", partition = "" } = fields;
+  return {
+    kind: "consul",
+    ...decodeHttp(fields, context),
+    service,
+    tags,
+    filter,
+    datacenter,
+    namespace,
+    partition,
+    taggedAddress,
+    onlyPassing,
+    staleMaxMs: fields.staleMaxSecs * 1000,
+    labels: context.labels,
+    intervalMs: fields.waitSecs * 1000,
+  };
+}
+
+export function decodeKubernetes(
+  fields: KubernetesFields,
+  context: ListingContext,
+): KubernetesLookup {
+  const { role, namespace = "", service = "", selector = "", port = "" } = fields;
+  if (service + selector === "") {
+    add(context, "CONFIG_KEY_MISSING", [], "service or selector is missing");
+  }
+  const { name } = fields;
+  const isNamed = role === "ingress" || role === "gateway";
+  if (isNamed && name === undefined) {
+    add(context, "CONFIG_KEY_MISSING", ["role"], `name is missing: give the name of the ${role}`);
+  } else if (!isNamed && name !== undefined) {
+    add(context, "CONFIG_KEYS_EXCLUSIVE", ["name"], `name has no effect with the role ${role}`);
+  }
+  if (fields.context !== undefined && fields.kubeconfig === undefined) {
+    add(context, "CONFIG_KEY_MISSING", ["context"], "context is given without kubeconfig");
+  }
+  return {
+    kind: "kubernetes",
+    kubeconfig: resolved(fields.kubeconfig, context),
+    context: fields.context ?? "",
+    stateFolder: context.learnedFolder,
+    role,
+    ...(name && { name }),
+    namespace,
+    service,
+    selector,
+    port,
+    labels: context.labels,
+    intervalMs: fields.waitSecs * 1000,
+    timeoutMs: fields.timeoutSecs * 1000,
+  };
+}
+
+export function decodeSrv({ name, pattern }: SrvFields, { labels }: ListingContext): SrvLookup {
+  // Names of labels keep their case.
+  const lower = pattern?.replace(/\{\w+\}|[A-Z]/g, (one) =>
+    one.length > 1 ? one : one.toLowerCase(),
+  );
+  const parts = lower?.replace(/\.$/, "").split(".") ?? [];
+  return { kind: "srv", name: absoluteHost(name)!, pattern: parts, labels };
+}

@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Converts the fields of a probe, and the probe settings of an endpoint, to their values. The value of
+ * a header is never quoted in a fault.
+ */
+
+import { type Fault, type FaultKey, fault } from "../../../base/common/faults.ts";
+import {
+  type DnsQuery,
+  type EndpointProbe,
+  hasHeaders,
+  hasTls,
+  type JsonCheck,
+  type ProbeKind,
+  type ProbeSettings,
+  type SecretHeader,
+} from "../../../base/common/probe.ts";
+import { isMetaType, RCODES, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { rdataToText } from "../../../dns/protocol/rdata.ts";
+import { asciiAuthority, asciiHost } from "../host.ts";
+import { type Path, type PlaceOf, valueAt } from "../place.ts";
+import { readRecord } from "../records.ts";
+import {
+  type EndpointProbeFields,
+  PROBE_KEY_KINDS,
+  type ProbeFields,
+} from "../schema/schema-probes.ts";
+import { decodeVerdictKeys } from "../schema/schema-verdicts.ts";
+import type { Endpoint, Probe } from "../types.ts";
+
+interface Findings {
+  readonly placeOf: PlaceOf;
+  /** Findings are added here. */
+  readonly faults: Fault[];
+}
+
+interface ProbeContext extends Findings {
+  readonly raw: unknown;
+  readonly resolvePath: (path: string) => string;
+}
+
+/** Adds a finding at a path inside the probe. */
+type Report = (key: FaultKey, at: Path, detail: string) => void;
+
+function reportAt(path: Path, { placeOf, faults }: Findings): Report {
+  return (key, at, detail) => void faults.push(fault(key, placeOf([...path, ...at]), detail));
+}
+
+const DEFAULT_PORTS: Partial<Record<ProbeKind, number>> = { dns: 53, icmp: 0 };
+/** Of each row one key must be written. */
+const NEEDED_KEYS: Partial<Record<ProbeKind, readonly (readonly string[])[]>> = {
+  udp: [["port"], ["send", "sendHex"]],
+  dns: [["query"]],
+};
+
+export function decodeProbe(id: string, fields: ProbeFields, context: ProbeContext): Probe {
+  const { sni, headers, trustedHosts, json, query, file, maxAgeSecs, otherwise, command, ...rest } =
+    fields;
+  const {
+    headerFiles: _files,
+    tokenFile: _token,
+    send: _send,
+    sendHex: _hex,
+    expectHex: _wanted,
+    ...plain
+  } = rest;
+  const { kind, verify } = fields;
+  const report = reportAt(["probes", id], context);
+  const isWritten = (key: string) => valueAt(context.raw, ["probes", id, key]) !== undefined;
+  for (const [key, kinds] of Object.entries(PROBE_KEY_KINDS)) {
+    if (kinds.includes(kind) || !isWritten(key)) continue;
+    report("CONFIG_KEYS_EXCLUSIVE", [key], `a ${kind} probe has no ${key}`);
+  }
+  const bodyKey = fields.expect !== "" && hasHeaders(kind) ? "expect" : json && "json";
+  if (bodyKey !== undefined && fields.method === "HEAD" && isWritten("method")) {
+    const detail = `\`${bodyKey}\` needs method GET, because an answer to HEAD has no body`;
+    report("CONFIG_KEYS_EXCLUSIVE", ["method"], detail);
+  }
+  if (!verify && fields.ca !== undefined) {
+    const detail = "ca has no effect with verify: false, because the certificate is not verified";
+    report("CONFIG_KEYS_EXCLUSIVE", ["ca"], detail);
+  }
+  const statuses = decodeStatuses(fields.statuses, report);
+  const host = fields.host === "" ? "" : asciiAuthority(fields.host);
+  if (host === null) {
+    // Release 0.1.0 sent any text as it was. It had no other kind with a host.
+    const key = kind === "http" ? "CONFIG_PROBE_HOST_FORM" : "CONFIG_VALUE";
+    report(key, ["host"], `${JSON.stringify(fields.host)} is not a host, or host and port`);
+  }
+  for (const keys of NEEDED_KEYS[kind] ?? []) {
+    if (keys.some(isWritten)) continue;
+    report("CONFIG_KEY_MISSING", ["kind"], `a ${kind} probe needs ${keys.join(" or ")}`);
+  }
+  const secrets = decodeSecrets(fields, context.resolvePath, report);
+  return {
+    id,
+    ...plain,
+    ...decodeVerdictKeys(
+      { kind, file, maxAgeSecs, otherwise, command },
+      { ...context, isWritten, report },
+    ),
+    statuses,
+    host: host ?? fields.host,
+    port: fields.port ?? DEFAULT_PORTS[kind] ?? (hasTls(kind) ? 443 : 80),
+    method: bodyKey === undefined ? fields.method : "GET",
+    ca: fields.ca === undefined ? "" : context.resolvePath(fields.ca),
+    ...(sni !== undefined && { sni: decodeName(sni, ["sni"], report) }),
+    ...(headers && { headers: decodeHeaders(headers, report) }),
+    ...(secrets.length > 0 && { secrets }),
+    ...(trustedHosts && { trustedHosts: decodePatterns(trustedHosts, report) }),
+    ...(json && { json: decodeJson(json, report) }),
+    ...(query && { query: decodeQuery(query, report) }),
+    ...decodeDialogue(fields, report),
+  };
+}
+
+/** The part of the endpoint at `path` that these keys give. */
+export function decodeEndpointProbe(
+  { probe, probes, probesUpMin, probePort }: EndpointProbeFields & { readonly probePort: number },
+  path: Path,
+  context: Findings,
+): Partial<Endpoint> {
+  const choice = { ...(probes && { probes }), ...(probesUpMin && { probesUpMin }) };
+  if (probe === undefined) return choice;
+  const report = reportAt([...path, "probe"], context);
+  const { host, sni, port = probePort, headers, statuses } = probe;
+  if (probe.port !== undefined && probePort !== 0) {
+    report("CONFIG_KEYS_EXCLUSIVE", ["port"], "give either probePort or probe.port, not both");
+  }
+  const own: EndpointProbe = {
+    ...(host !== undefined && { host: asciiAuthority(host) ?? "" }),
+    ...(sni !== undefined && { sni: decodeName(sni, ["sni"], report) }),
+    ...(probe.path !== undefined && { path: probe.path }),
+    ...(headers && { headers: decodeHeaders(headers, report) }),
+    ...(statuses && { statuses: decodeStatuses(statuses, report) }),
+  };
+  return { ...choice, probePort: port, ...(Object.keys(own).length > 0 && { probe: own }) };
+}
+
+function decodeStatuses(all: ProbeFields["statuses"], report: Report): ProbeSettings["statuses"] {
+  return all.map((written, i) => {
+    if (typeof written === "number") return [written, written];
+    const [from, to] = written.split("-").map(Number) as [number, number];
+    if (from > to) report("CONFIG_VALUE", ["statuses", i], `${written} ends before it begins`);
+    return [from, to];
+  });
+}
+
+function decodeName(text: string, at: Path, report: Report): string {
+  const name = text.includes("*") ? null : asciiHost(text);
+  if (name === null) report("CONFIG_VALUE", at, `${JSON.stringify(text)} is not a host name`);
+  return name ?? text;
+}
+
+function decodePatterns(patterns: readonly string[], report: Report): readonly string[] {
+  return patterns.map((text, i) => {
+    const star = text.startsWith("*.") ? "*." : "";
+    return star + decodeName(text.slice(star.length), ["trustedHosts", i], report);
+  });
+}
+
+const HEADERS_MAX = 32;
+/** RFC 9110 §5.1. */
+const HEADER_NAME = /^[!#$%&'*+.^`|~\w-]{1,128}$/;
+const HEADER_VALUE = /^[\t -~]{0,4096}$/;
+/** They belong to the connection or frame the message (RFC 9110 §7.6.1, RFC 9113 §8.2.2). */
+const OWN_HEADERS =
+  /^(connection|content-length|http2-settings|keep-alive|proxy-connection|te|transfer-encoding|upgrade)$/;
+
+/** The names in lower case, sorted, each with the name as it is written. */
+function headerNames(written: object, key: string, report: Report): readonly [string, string][] {
+  const names = new Map<string, string>();
+  for (const text of Object.keys(written)) {
+    const name = text.toLowerCase();
+    const refuse = (detail: string) => report("CONFIG_VALUE", [key, text], detail);
+    // Not quoted: without its colon a name takes in the value.
+    if (!HEADER_NAME.test(name)) refuse("this is not the name of a header: write name: value");
+    else if (name === "host") refuse("write the Host header as `host` of the probe");
+    else if (OWN_HEADERS.test(name)) refuse(`the header ${name} cannot be set`);
+    else if (names.has(name)) refuse(`the header ${name} is given twice`);
+    else names.set(name, text);
+  }
+  if (names.size > HEADERS_MAX) report("CONFIG_RANGE", [key], `more than ${HEADERS_MAX} headers`);
+  return [...names].sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+function decodeHeaders(
+  written: NonNullable<ProbeFields["headers"]>,
+  report: Report,
+): Readonly<Record<string, string>> {
+  const entries = headerNames(written, "headers", report).map(([name, text]) => {
+    const value = String(written[text]);
+    const refuse = (detail: string) => report("CONFIG_VALUE", ["headers", text], detail);
+    if (name === "authorization" || name === "proxy-authorization") {
+      refuse(
+        `${name} is a secret, but the API shows headers to all readers: use tokenFile or headerFiles of a probe`,
+      );
+    } else if (!HEADER_VALUE.test(value)) {
+      refuse(`the value of ${name} must be one line of at most 4096 ASCII characters`);
+    }
+    return [name, value];
+  });
+  return Object.fromEntries(entries);
+}
+
+function decodeSecrets(
+  { headers = {}, headerFiles = {}, tokenFile, trustedHosts }: ProbeFields,
+  resolvePath: (path: string) => string,
+  report: Report,
+): readonly SecretHeader[] {
+  const secretOf = (header: string, written: string) => ({
+    header,
+    file: resolvePath(written),
+    written,
+  });
+  const taken = new Set(Object.keys(headers).map((name) => name.toLowerCase()));
+  if (tokenFile !== undefined) taken.add("authorization");
+  const secrets: SecretHeader[] = headerNames(headerFiles, "headerFiles", report).map(
+    ([name, text]) => {
+      const detail = `the header ${name} is given twice`;
+      if (taken.has(name)) report("CONFIG_KEYS_EXCLUSIVE", ["headerFiles", text], detail);
+      return secretOf(name, headerFiles[text]!);
+    },
+  );
+  if (tokenFile !== undefined)
+    secrets.push({ ...secretOf("authorization", tokenFile), isToken: true });
+  if (trustedHosts !== undefined && secrets.length === 0) {
+    const detail = "trustedHosts has no effect without tokenFile or headerFiles";
+    report("CONFIG_NO_EFFECT", ["trustedHosts"], detail);
+  }
+  return secrets;
+}
+
+function decodeJson(fields: NonNullable<ProbeFields["json"]>, report: Report): JsonCheck {
+  const { path, equals, min, max } = fields;
+  const oneOf = equals === undefined ? fields.oneOf : [equals];
+  const ways = [equals, fields.oneOf, min ?? max].filter((one) => one !== undefined);
+  if (ways.length > 1) {
+    report("CONFIG_KEYS_EXCLUSIVE", ["json"], "give only one of equals, oneOf, and min with max");
+  }
+  if (min !== undefined && max !== undefined && min > max) {
+    report("CONFIG_VALUE", ["json", "max"], "max is less than min");
+  }
+  return {
+    path,
+    ...(oneOf && { oneOf }),
+    ...(min !== undefined && { min }),
+    ...(max !== undefined && { max }),
+  };
+}
+
+function decodeDialogue(
+  { send, sendHex, expect, expectHex }: ProbeFields,
+  report: Report,
+): Pick<ProbeSettings, "sendHex" | "expectHex"> {
+  const exclude = (key: string) =>
+    report("CONFIG_KEYS_EXCLUSIVE", [`${key}Hex`], `give either ${key} or ${key}Hex, not both`);
+  if (send !== undefined && sendHex !== undefined) exclude("send");
+  if (expect !== "" && expectHex !== undefined) exclude("expect");
+  const tight = (hex: string) => hex.replaceAll(" ", "").toLowerCase();
+  const octets = [...new TextEncoder().encode(send)];
+  const request = sendHex ?? octets.map((octet) => octet.toString(16).padStart(2, "0")).join("");
+  return {
+    ...(request !== "" && { sendHex: tight(request) }),
+    ...(expectHex !== undefined && { expectHex: tight(expectHex) }),
+  };
+}
+
+function decodeQuery(fields: NonNullable<ProbeFields["query"]>, report: Report): DnsQuery {
+  const name = nameToText(lowerName(nameFromText(fields.name)!));
+  const rcodes = fields.rcodes.map((text, i) => {
+    const code = text.toUpperCase();
+    const isKnown = RCODES.some(({ mnemonic }) => mnemonic === code);
+    if (!isKnown) report("CONFIG_VALUE", ["query", "rcodes", i], `${text} is not a response code`);
+    return code;
+  });
+  const type = typeNumber(fields.type);
+  if (type < 0 || isMetaType(type)) {
+    report("CONFIG_VALUE", ["query", "type"], `${fields.type} is not a record type`);
+    return fields;
+  }
+  const data = fields.data.map((text, i) => {
+    const rdata = readRecord(type, text);
+    if (typeof rdata !== "string") return rdataToText(type, rdata);
+    report("CONFIG_RECORD", ["query", "data", i], `${typeText(type)} ${text}: ${rdata}`);
+    return text;
+  });
+  return { ...fields, name, type: typeText(type), rcodes, data };
+}

@@ -1,0 +1,342 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Converts the fields of one resource to its value, after their shape was checked: short forms are
+ * expanded, and addresses and names get their canonical form.
+ *
+ * Errors that concern two keys of one resource are found here, because only here it is still known
+ * which keys were written.
+ */
+
+import { addressText } from "../../../base/common/address.ts";
+import { type Fault, type FaultKey, fault } from "../../../base/common/faults.ts";
+import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
+import { parseAddress, parsePrefix, printPrefix } from "../../geo/prefix.ts";
+import { absoluteHost } from "../host.ts";
+import { keysOf } from "../issues.ts";
+import { parseMoment } from "../moment.ts";
+import { type Path, type PlaceOf, valueAt } from "../place.ts";
+import { decodeRecords } from "../records.ts";
+import {
+  type EndpointFields,
+  type MapFields,
+  mapFields,
+  type NetworkFields,
+  type PolicyFields,
+  type PoolFields,
+  policyFields,
+} from "../schema/schema.ts";
+import { decodeSteps } from "../schema/schema-shares.ts";
+import { hasMistyped } from "../suggest.ts";
+import type {
+  AsnRule,
+  Endpoint,
+  EndpointRecords,
+  GeoMap,
+  GeoMatch,
+  NetworkRule,
+  Period,
+  Policy,
+  Pool,
+  Weekly,
+} from "../types.ts";
+import { parseWeekly } from "../weekly.ts";
+import { decodeEndpointProbe } from "./decode-probes.ts";
+
+const DAY_MS = 86_400_000;
+
+export interface RowContext {
+  readonly raw: Readonly<Record<string, unknown>>;
+  readonly placeOf: PlaceOf;
+  readonly resolvePath: (path: string) => string;
+  readonly defaultCountryFile: string;
+  /** Where the server keeps what it learns: absolute. */
+  readonly learnedFolder: string;
+  /** Id of the only map; "" if there are none or several. */
+  readonly soleMap: string;
+  /** Findings are added here. */
+  readonly faults: Fault[];
+}
+
+/** `popRecords`: records that endpoints have from their POPs. */
+export function decodePool(
+  id: string,
+  fields: PoolFields,
+  popRecords: ReadonlyMap<string, readonly EndpointRecords[]>,
+  context: Pick<RowContext, "placeOf" | "faults">,
+): Pool {
+  const { placeOf, faults } = context;
+  const endpoints = Object.keys(fields.endpoints)
+    .sort(byCode)
+    .map((name) => {
+      const row = fields.endpoints[name]!;
+      const path = ["pools", id, "endpoints", name];
+      const own = decodeRecords(row.records ?? {}, [...path, "records"], placeOf, faults);
+      const endpoint = decodeEndpoint(name, row, withPop(own, popRecords.get(row.pop) ?? []));
+      return Object.assign(endpoint, decodeEndpointProbe(row, path, context));
+    });
+  const { endpoints: _endpoints, load = null, active, discover, ...plain } = fields;
+  const pool = { id, ...plain, endpoints, load, ...periodOf(active) };
+  if (discover === undefined) return pool;
+  const ofPops = [...popRecords].flatMap(([pop, records]) =>
+    records.length > 0 ? { pop, records } : [],
+  );
+  return {
+    ...pool,
+    discover: [...new Set([discover].flat())],
+    ...(ofPops.length > 0 && { popRecords: ofPops }),
+  };
+}
+
+/** `active`, if it is given. */
+export function periodOf(active: PoolFields["active"]): { readonly active?: Period } {
+  if (active === undefined) return {};
+  const { weekly, except = [], timeZone = "UTC" } = active;
+  const msOf = (text: string | undefined) =>
+    text === undefined ? null : parseMoment(text, timeZone);
+  const period = { fromMs: msOf(active.from), untilMs: msOf(active.until) };
+  if (weekly === undefined) return { active: period };
+  const spans = [weekly].flat().flatMap((text) => parseWeekly(text) as Weekly["spans"]);
+  const days = [except].flat().map((text) => parseMoment(text)! / DAY_MS);
+  const exceptions = days.length === 0 ? {} : { except: days };
+  return { active: { ...period, weekly: { timeZone, spans, ...exceptions } } };
+}
+
+/** An endpoint's own records, and those of its POP for the types of which it has none. */
+function withPop(
+  own: readonly EndpointRecords[],
+  ofPop: readonly EndpointRecords[],
+): readonly EndpointRecords[] {
+  if (ofPop.length === 0) return own;
+  const others = ofPop.filter(({ type }) => own.every((one) => one.type !== type));
+  return [...own, ...others].sort((a, b) => byCode(a.type, b.type));
+}
+
+function decodeEndpoint(
+  id: string,
+  fields: EndpointFields,
+  records: readonly EndpointRecords[],
+): Endpoint {
+  return {
+    id,
+    pop: fields.pop,
+    v4: canonicalAddress(fields.v4),
+    v6: canonicalAddress(fields.v6),
+    target: fields.target === undefined ? null : canonicalName(fields.target),
+    ...(fields.host === undefined ? {} : { host: absoluteHost(fields.host)! }),
+    ...(records.length === 0 ? {} : { records }),
+    weight: fields.weight,
+    capacity: fields.capacity,
+    ...(fields.capacities && { capacities: fields.capacities }),
+    probeAddress: canonicalAddress(fields.probeAddress),
+    probePort: fields.probePort,
+    loadPort: fields.loadPort,
+    ...periodOf(fields.active),
+    drain: fields.drain,
+  };
+}
+
+export function decodeMap(id: string, fields: MapFields, context: RowContext): GeoMap {
+  const path = ["maps", id];
+  if (fields.city !== undefined && fields.country !== undefined) {
+    const detail = "give either a city database or a country database, not both";
+    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "country"], detail);
+  }
+  const { database } = fields;
+  if (database !== undefined && (fields.city ?? fields.country) !== undefined) {
+    const detail = "give either database, or city or country";
+    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "database"], detail);
+  }
+  const isMistyped = hasMistyped(
+    valueAt(context.raw, path),
+    ["default", "database"],
+    keysOf(mapFields),
+  );
+  if (
+    database === undefined &&
+    valueAt(context.raw, [...path, "default"]) === undefined &&
+    !isMistyped
+  ) {
+    const place = context.placeOf(path, "key");
+    context.faults.push(fault("CONFIG_MAP_NO_DEFAULT", place, `maps.${id}.default is missing`));
+  }
+  if (fields.asn === undefined && Object.keys(fields.asns).length > 0) {
+    const detail = "asns need an ASN database: add the key asn";
+    add(context, "CONFIG_KEY_MISSING", [...path, "asns"], detail);
+  }
+  const resolve = (file: string | undefined) =>
+    file === undefined ? "" : context.resolvePath(file);
+  const isBuiltin = database === "builtin";
+  const isDefault = fields.country === "default";
+  return {
+    id,
+    cityFile: isBuiltin ? "" : resolve(database ?? fields.city),
+    ...(isBuiltin && { isBuiltin }),
+    ...(database !== undefined && { isRouted: true }),
+    ...(fields.geofeeds?.length && { feedFiles: fields.geofeeds.map(resolve) }),
+    countryFile: isDefault ? context.defaultCountryFile : resolve(fields.country),
+    asnFile: resolve(fields.asn),
+    ...(fields.latency === undefined ? {} : { latencyFile: resolve(fields.latency) }),
+    ...(fields.latencySmoothing === undefined ? {} : { latencySmoothing: fields.latencySmoothing }),
+    ...(fields.reachability && { reachability: fields.reachability }),
+    ...resolversOf(id, fields, context),
+    ...((fields.latency ?? fields.resolvers ?? fields.geofeeds) === undefined && !isBuiltin
+      ? {}
+      : { listFolder: context.learnedFolder }),
+    granularity: fields.granularity ?? (database === undefined ? "country" : "subdivision"),
+    networks: decodeNetworks(fields.networks, [...path, "networks"], context),
+    asns: decodeAsns(fields.asns, [...path, "asns"], context),
+    defaultLocation: fields.default ?? "",
+  };
+}
+
+function resolversOf(
+  id: string,
+  { resolvers }: MapFields,
+  { resolvePath, learnedFolder }: RowContext,
+): Pick<GeoMap, "resolverFile" | "learnsResolvers"> {
+  if (resolvers === undefined) return {};
+  if (resolvers !== "learned") return { resolverFile: resolvePath(resolvers) };
+  return { resolverFile: `${learnedFolder}/resolvers-${id}.csv`, learnsResolvers: true };
+}
+
+function decodeNetworks(
+  rules: MapFields["networks"],
+  path: Path,
+  context: RowContext,
+): NetworkRule[] {
+  return Object.keys(rules)
+    .sort(byCode)
+    .map((name) => {
+      const fields = rules[name]!;
+      return {
+        name,
+        prefixes: fields.prefixes.map(canonicalPrefix),
+        ...whereOf(fields, [...path, name], context),
+      };
+    });
+}
+
+function decodeAsns(rules: MapFields["asns"], path: Path, context: RowContext): AsnRule[] {
+  return Object.keys(rules)
+    .sort(byCode)
+    .map((name) => {
+      const fields = rules[name]!;
+      const asns = fields.asns.map((asn) =>
+        typeof asn === "number" ? asn : Number(asn.slice("AS".length)),
+      );
+      return { name, asns, ...whereOf(fields, [...path, name], context) };
+    });
+}
+
+function whereOf(
+  fields: Pick<NetworkFields, "location" | "latitude" | "longitude">,
+  path: Path,
+  context: RowContext,
+): Pick<NetworkRule, "location" | "latitude" | "longitude"> {
+  if ((fields.latitude === undefined) !== (fields.longitude === undefined)) {
+    const [given, other] =
+      fields.latitude === undefined ? ["longitude", "latitude"] : ["latitude", "longitude"];
+    add(context, "CONFIG_KEY_MISSING", [...path, given!], `${given} is given without ${other}`);
+  }
+  return {
+    location: fields.location ?? null,
+    latitude: fields.latitude ?? null,
+    longitude: fields.longitude ?? null,
+  };
+}
+
+/** What each preset means in parts. */
+const PRESETS = {
+  nearest: { scorer: "distance", allocator: "water-fill" },
+  fastest: { scorer: "rtt", allocator: "water-fill" },
+  spread: { scorer: "geo-latency-inverse", allocator: "wrr" },
+  "least-loaded": { scorer: "health-latency", allocator: "wrr-least-loaded" },
+  wrr: { scorer: "health-latency", allocator: "wrr" },
+  "top3-rotate": { scorer: "rtt", allocator: "top3-rotate" },
+} as const satisfies Record<
+  NonNullable<PolicyFields["preset"]>,
+  Required<Pick<Policy, "scorer" | "allocator">>
+>;
+
+export function decodePolicy(id: string, fields: PolicyFields, context: RowContext): Policy {
+  const path = ["policies", id];
+  if (fields.map === undefined && context.soleMap === "") {
+    const detail = `policies.${id}.map is missing; it may be left out only if there is exactly one map`;
+    context.faults.push(fault("CONFIG_KEY_MISSING", context.placeOf(path, "key"), detail));
+  }
+  const { map: _map, match: _match, pool: _pool, pools: _pools, sticky, ...rest } = fields;
+  const { preset, learn = "off", shares: _shares, overflow: _overflow, ...plain } = rest;
+  return {
+    id,
+    ...(learn === "on" && PRESETS.fastest),
+    ...(learn !== "off" && { learn }),
+    ...(preset === undefined ? {} : PRESETS[preset]),
+    ...plain,
+    map: fields.map ?? context.soleMap,
+    match: decodeMatch(id, fields, context),
+    stickyV4Bits: sticky.v4,
+    stickyV6Bits: sticky.v6,
+  };
+}
+
+const SHORT_KEYS = ["pool", "pools", "shares"] as const;
+const MATCH_KEYS = ["match", ...SHORT_KEYS];
+const POLICY_KEYS = keysOf(policyFields);
+
+/** Rows in order of location. `pool`, `pools` and `shares` are a row `default`. */
+function decodeMatch(id: string, fields: PolicyFields, context: RowContext): GeoMatch[] {
+  const path = ["policies", id];
+  const rows = Object.entries(fields.match ?? {}).map(([at, steps]) => decodeSteps(at, steps));
+  // Another letter case is a fault of its own, and so is a key such as `Pool`.
+  const hasDefault = rows.some((row) => row.location.toLowerCase() === "default");
+  const isMistyped = hasMistyped(valueAt(context.raw, path), MATCH_KEYS, POLICY_KEYS);
+  const [key, second] = SHORT_KEYS.filter((one) => fields[one] !== undefined);
+  const { overflow = [] } = fields;
+  if (fields.overflow !== undefined && fields.shares === undefined) {
+    const detail =
+      "`overflow` can be used only with `shares`; without shares, put the overflow pools at the end of the list of pools";
+    add(context, "CONFIG_KEY_MISSING", [...path, "overflow"], detail);
+  }
+  if (second !== undefined) {
+    const detail = `give either ${key} or ${second}, not both`;
+    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, second], detail);
+  } else if (key !== undefined && hasDefault) {
+    const detail = `give either ${key} or match.default, not both`;
+    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, key], detail);
+  } else if (key !== undefined) {
+    rows.push(decodeSteps("default", [fields[key]!, overflow].flat()));
+  } else if (!hasDefault && !isMistyped) {
+    const place = context.placeOf(fields.match === undefined ? path : [...path, "match"], "key");
+    const detail = `policy ${id} has no default in match`;
+    context.faults.push(fault("CONFIG_POLICY_NO_DEFAULT", place, detail));
+  }
+  return rows.sort((a, b) => byCode(a.location, b.location));
+}
+
+/** RFC 5952 for IPv6, so that equal addresses are equal texts. */
+function canonicalAddress(text: string | undefined): string | null {
+  const address = text === undefined ? null : parseAddress(text);
+  return address === null ? null : addressText(address.octets);
+}
+
+function canonicalPrefix(text: string): string {
+  // IPv4 has only one form that is accepted.
+  if (!text.includes(":")) return text;
+  const prefix = parsePrefix(text);
+  return typeof prefix === "string" ? text : printPrefix(prefix);
+}
+
+/** Lower case, absolute, with its final dot; escapes as the zone's text would have them. */
+export function canonicalName(text: string): string {
+  const name = nameFromText(text);
+  return name === null ? text : nameToText(lowerName(name));
+}
+
+/** Order of code units, which is the same on every machine, unlike that of a locale. */
+export function byCode(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0;
+}
+
+function add(context: RowContext, key: FaultKey, path: Path, detail: string): void {
+  context.faults.push(fault(key, context.placeOf(path), detail));
+}

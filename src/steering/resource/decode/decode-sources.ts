@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Converts the rows of `sources`, and `allowAddresses`, to their values. */
+import { append } from "../../../base/common/append.ts";
+import { fault } from "../../../base/common/faults.ts";
+import { hashText, mixHash, NAME_HASH_ROOT } from "../../../base/common/hash.ts";
+import { type Prefix, parseNetwork, printPrefix } from "../../geo/prefix.ts";
+import { check } from "../issues.ts";
+import type { Listing } from "../listings.ts";
+import { valueAt } from "../place.ts";
+import { allowAddressesField, SOURCE_KINDS, type SourceFields } from "../schema/schema-sources.ts";
+import type { DesiredState } from "../types.ts";
+import type { DiscoverySource } from "../types-sources.ts";
+import { canonicalText } from "../written.ts";
+import {
+  decodeConsul,
+  decodeFile,
+  decodeKubernetes,
+  decodeSrv,
+  decodeUrl,
+} from "./decode-listings.ts";
+import type { RowContext } from "./decode-rows.ts";
+
+/** `fields` has exactly one kind. */
+function listingOf(
+  id: string,
+  fields: SourceFields,
+  labels: readonly string[],
+  context: RowContext,
+): Listing {
+  const at = (kind: string) => ({ ...context, path: ["sources", id, kind], labels });
+  if (fields.kubernetes) return decodeKubernetes(fields.kubernetes, at("kubernetes"));
+  if (fields.consul) return decodeConsul(fields.consul, at("consul"));
+  if (fields.srv) return decodeSrv(fields.srv, at("srv"));
+  if (fields.url) return decodeUrl(fields.url, at("url"));
+  return decodeFile(fields.file!, at("file"));
+}
+
+/** Null if it does not have exactly one kind. */
+export function decodeSource(
+  id: string,
+  fields: SourceFields,
+  context: RowContext,
+): DiscoverySource | null {
+  const { raw, placeOf, faults } = context;
+  const path = ["sources", id];
+  const [kind, other] = SOURCE_KINDS.filter((key) => valueAt(raw, [...path, key]) !== undefined);
+  if (kind === undefined || other !== undefined) {
+    const key = kind === undefined ? "CONFIG_KEY_MISSING" : "CONFIG_KEYS_EXCLUSIVE";
+    const detail = `source ${id} needs exactly one of ${SOURCE_KINDS.join(", ")}`;
+    faults.push(fault(key, placeOf(other === undefined ? path : [...path, other], "key"), detail));
+    return null;
+  }
+  // Its shape is wrong, which is reported already.
+  if (fields[kind] === undefined) return null;
+  const { pop = null, weight, capacity, labels, pops, probeTargetPort = kind === "srv" } = fields;
+  const { holdBelowRatio, holdSecs, identity } = fields;
+  const ofIdentity = identity === undefined || identity === "address" ? [] : [identity];
+  const names = [...new Set([...Object.values(labels), ...ofIdentity])].sort();
+  const written = canonicalText([kind, valueAt(raw, [...path, kind]), names]);
+  const key = `${id} ${(mixHash(hashText(NAME_HASH_ROOT, written)) >>> 0).toString(16)}`;
+  const lookup = { ...listingOf(id, fields, names, context), key };
+  const rules = { pop, weight, capacity, labels, pops, probeTargetPort, holdBelowRatio, holdSecs };
+  return { id, lookup, ...rules, ...(identity && { identity }) };
+}
+
+export function readAllowed({
+  raw,
+  placeOf,
+  faults,
+}: RowContext): Pick<DesiredState, "allowAddresses"> {
+  const { allowAddresses: written = null } = raw;
+  if (written === null) return {};
+  const result = check(allowAddressesField, written, ["allowAddresses"], placeOf);
+  append(faults, result.faults);
+  const networks = (result.value ?? []).map((text) => printPrefix(parseNetwork(text) as Prefix));
+  return networks.length === 0 ? {} : { allowAddresses: networks.sort() };
+}

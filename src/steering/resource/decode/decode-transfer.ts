@@ -1,0 +1,339 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decodes keys, other servers and access lists. Short forms are expanded, and remotes in access
+ * lists are replaced by their addresses and keys, so that checking a request needs no lookups.
+ *
+ * No error message or other text made here contains a secret.
+ */
+
+import { addressText } from "../../../base/common/address.ts";
+import { type Fault, type FaultKey, fault } from "../../../base/common/faults.ts";
+import { isBase64 } from "../../../base/common/text.ts";
+import { parseAddress, parsePrefix, printPrefix } from "../../geo/prefix.ts";
+import { DEFAULTS, withDefaults } from "../added-lists.ts";
+import { asciiHost } from "../host.ts";
+import type { Path, PlaceOf } from "../place.ts";
+import type {
+  AccessFields,
+  KeyFields,
+  RemoteFields,
+  ZoneDefaultsFields,
+} from "../schema/schema-transfer.ts";
+import { parseServer, type ServerAddress } from "../server-address.ts";
+import { suggestionText } from "../suggest.ts";
+import type { AccessRule, NsNotify, Remote, TsigKey, Zone, ZoneTransfer } from "../types.ts";
+import { canonicalName } from "./decode-rows.ts";
+
+export interface TransferContext {
+  readonly placeOf: PlaceOf;
+  readonly resolvePath: (path: string) => string;
+  /** Findings are added here. */
+  readonly faults: Fault[];
+  /** Those that are sound. */
+  readonly remotes: ReadonlyMap<string, Remote>;
+  /** All ids that are written, broken ones too. */
+  readonly remoteIds: ReadonlySet<string>;
+  readonly keyIds: ReadonlySet<string>;
+}
+
+type Finding = Pick<TransferContext, "placeOf" | "faults">;
+
+/** RFC 8945 §8: a secret should be as long as the output of the hash. */
+const SECRET_OCTETS_MIN = 16;
+
+export function decodeKey(
+  id: string,
+  fields: KeyFields,
+  context: Finding & { readonly resolvePath: (path: string) => string },
+): TsigKey {
+  const { algorithm, secret, secretFile, rights, fromApi = false } = fields;
+  const path = ["keys", id];
+  if ([secret !== "", secretFile !== undefined, fromApi].filter(Boolean).length !== 1) {
+    add(
+      context,
+      "CONFIG_KEYS_EXCLUSIVE",
+      path,
+      fromApi
+        ? `key ${id} has fromApi, so it cannot have secret or secretFile`
+        : `key ${id} needs either secret or secretFile`,
+      true,
+    );
+  }
+  if (secret !== "" && !isBase64(secret)) {
+    add(
+      context,
+      "CONFIG_SECRET",
+      [...path, "secret"],
+      `the secret of key ${id} is not valid base64`,
+    );
+  } else if (secret !== "" && octetsOfBase64(secret) < SECRET_OCTETS_MIN) {
+    const detail = `the secret of key ${id} has fewer than ${SECRET_OCTETS_MIN} bytes`;
+    add(context, "CONFIG_SECRET_SHORT", [...path, "secret"], detail);
+  }
+  if (algorithm === "hmac-md5") {
+    const detail = `key ${id} uses hmac-md5; change to hmac-sha256 when its peers can`;
+    add(context, "CONFIG_KEY_MD5", [...path, "algorithm"], detail);
+  }
+  return {
+    id,
+    name: canonicalName(fields.name ?? id),
+    algorithm,
+    secret,
+    secretFile: secretFile === undefined ? "" : context.resolvePath(secretFile),
+    ...(fromApi && { isFromApi: true }),
+    ...(rights === undefined ? {} : { rights }),
+  };
+}
+
+function octetsOfBase64(text: string): number {
+  return (text.length / 4) * 3 - (/=*$/.exec(text)?.[0].length ?? 0);
+}
+
+export function decodeRemote(
+  id: string,
+  fields: RemoteFields,
+  context: Finding & { readonly resolvePath: (path: string) => string },
+): Remote {
+  const { resolvePath } = context;
+  const { key, source, tls } = fields;
+  const port = tls === undefined ? 53 : 853;
+  const addresses = fields.addresses
+    .map((text) => parseServer(text, port))
+    .filter((server): server is ServerAddress => typeof server !== "string");
+  const ca = tls?.ca === undefined ? null : resolvePath(tls.ca);
+
+  const own =
+    tls?.certificate === undefined || tls.key === undefined
+      ? null
+      : { own: { certificate: resolvePath(tls.certificate), key: resolvePath(tls.key) } };
+  if (own === null && (tls?.certificate ?? tls?.key) !== undefined) {
+    const missing = tls!.key === undefined ? "key" : "certificate";
+    add(context, "CONFIG_KEY_MISSING", ["remotes", id, "tls"], `${missing} is missing`);
+  }
+
+  return {
+    id,
+    addresses,
+    key: key ?? null,
+    source: source ?? null,
+    tls:
+      tls === undefined ? null : { hostname: asciiHost(tls.hostname) ?? tls.hostname, ca, ...own },
+  };
+}
+
+const PLAIN_NS_NOTIFY: NsNotify = { port: 53, primary: false };
+
+/** The default permissions of zones. */
+export type AccessDefaults = Pick<
+  ZoneTransfer,
+  ClosedList | "allowQuery" | "allowUpdateForwarding"
+>;
+
+/** The lists that admit nobody if they are not given. */
+type ClosedList = "allowTransfer" | "allowNotify" | "allowUpdate";
+
+/**
+ * What a zone's row says, with the defaults of all zones where it says nothing; `lists` are those of
+ * `defaults`, decoded. What a catalog says of others is the business of decode-catalog.ts.
+ */
+export function decodeTransfer(
+  fields: ZoneDefaultsFields & { primaries?: readonly string[] | undefined },
+  defaults: ZoneDefaultsFields,
+  lists: AccessDefaults,
+  path: Path,
+  context: TransferContext,
+): ZoneTransfer {
+  const { primaries = [] } = fields;
+  const notify = withDefaults(fields, defaults).notify ?? defaults.notify ?? [];
+  primaries.forEach((id, i) => {
+    referRemote(id, [...path, "primaries", i], context);
+  });
+  const list = (key: ClosedList): readonly AccessRule[] => {
+    const own = fields[key];
+    if (own === undefined) return lists[key];
+    const rows = key === "allowTransfer" ? own.filter((row) => row !== DEFAULTS) : own;
+    const rules = accessOf(rows, [...path, key], context);
+    return rows.length < own.length ? [...rules, ...lists[key]] : rules;
+  };
+  fields.notify?.forEach((id, i) => {
+    if (id !== DEFAULTS) referRemote(id, [...path, "notify", i], context);
+  });
+  const allowUpdate = list("allowUpdate");
+  const free = allowUpdate.findIndex((rule) => rule.key === null);
+  if (free >= 0) {
+    const at = fields.allowUpdate === undefined ? ["zoneDefaults"] : path;
+    const detail = `allowUpdate[${free}] has no key, so anybody who can forge an address could change the zone`;
+    add(context, "CONFIG_UPDATE_OPEN", [...at, "allowUpdate", free], detail);
+  }
+  if (primaries.length > 0 && allowUpdate.length > 0) {
+    const detail =
+      "a zone with primaries cannot have allowUpdate, because it accepts changes only from its primaries";
+    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "primaries"], detail);
+  }
+  const notifyNs = fields.notifyNs ?? defaults.notifyNs ?? false;
+  const groups = [...new Set(fields.catalogGroups ?? defaults.catalogGroups)].sort();
+  const zonemd = fields.zonemd ?? defaults.zonemd ?? "off";
+  const allowQuery =
+    fields.allowQuery === undefined
+      ? lists.allowQuery
+      : decodeQueryList(fields.allowQuery, path, context);
+  return {
+    primaries,
+    notify,
+    ...(allowQuery && { allowQuery }),
+    ...(notifyNs === false ? {} : { notifyNs: notifyNs === true ? PLAIN_NS_NOTIFY : notifyNs }),
+    ...(groups.length === 0 ? {} : { catalogGroups: groups }),
+    ...(zonemd !== "off" && { zonemd }),
+    catalog: null,
+    allowUpdate,
+    ...decodeForwarding(fields, lists, path, context),
+    allowTransfer: list("allowTransfer"),
+    allowNotify: list("allowNotify"),
+    steered: fields.transferSteered ?? defaults.transferSteered ?? "refuse",
+  };
+}
+
+/** The defaults are checked and decoded once, and not for each zone. */
+export function decodeDefaults(
+  defaults: ZoneDefaultsFields,
+  context: TransferContext,
+): AccessDefaults {
+  defaults.notify?.forEach((id, i) => {
+    referRemote(id, ["zoneDefaults", "notify", i], context);
+  });
+  const list = (key: ClosedList): readonly AccessRule[] =>
+    accessOf(defaults[key] ?? [], ["zoneDefaults", key], context);
+  const allowTransfer = list("allowTransfer");
+  const allowNotify = list("allowNotify");
+  const allowQuery = decodeQueryList(defaults.allowQuery, ["zoneDefaults"], context);
+  const allowUpdate = list("allowUpdate");
+  const forwarding = decodeForwarding(defaults, {}, ["zoneDefaults"], context);
+  return {
+    allowTransfer,
+    allowNotify,
+    allowUpdate,
+    ...forwarding,
+    ...(allowQuery && { allowQuery }),
+  };
+}
+
+type UpdateForwarding = Pick<ZoneTransfer, "allowUpdateForwarding">;
+
+function decodeForwarding(
+  { allowUpdateForwarding: rows }: ZoneDefaultsFields,
+  { allowUpdateForwarding: inherited = [] }: UpdateForwarding,
+  path: Path,
+  context: TransferContext,
+): UpdateForwarding {
+  const rules = rows ? accessOf(rows, [...path, "allowUpdateForwarding"], context) : inherited;
+  return rules.length === 0 ? {} : { allowUpdateForwarding: rules };
+}
+
+/** Undefined if everybody may query: such a zone is public, and costs the kernels nothing. */
+function decodeQueryList(
+  rows: ZoneDefaultsFields["allowQuery"],
+  path: Path,
+  context: TransferContext,
+): readonly AccessRule[] | undefined {
+  if (rows === undefined) return undefined;
+
+  const rules = accessOf(rows, [...path, "allowQuery"], context);
+  const admitsAll = (network: string): boolean =>
+    rules.some(({ prefix, key, tls }) => (prefix ?? network) === network && key === null && !tls);
+  return admitsAll("0.0.0.0/0") && admitsAll("::/0") ? undefined : rules;
+}
+
+export function listsWithRemotes(
+  {
+    allowQuery,
+    allowTransfer,
+    allowNotify,
+    allowUpdate,
+    allowUpdateForwarding,
+  }: ZoneDefaultsFields,
+  remoteIds: ReadonlySet<unknown>,
+): Pick<Zone, "writtenLists"> {
+  const all = { allowQuery, allowTransfer, allowNotify, allowUpdate, allowUpdateForwarding };
+  const lists = Object.entries(all).filter(([, rows]) => rows?.some((row) => remoteIds.has(row)));
+  return lists.length === 0 ? {} : { writtenLists: Object.fromEntries(lists) };
+}
+
+export function accessOf(
+  list: readonly (string | AccessFields)[],
+  path: Path,
+  context: TransferContext,
+): readonly AccessRule[] {
+  return list.flatMap((row, i) =>
+    typeof row === "string"
+      ? shortRules(row, [...path, i], context)
+      : [ruleOf(row, [...path, i], context)],
+  );
+}
+
+function ruleOf(fields: AccessFields, path: Path, context: TransferContext): AccessRule {
+  const { prefix, key, tls, certificate } = fields;
+  if (key !== undefined && !context.keyIds.has(key)) {
+    const meant = suggestionText(key, context.keyIds);
+    add(
+      context,
+      "CONFIG_REFERENCE",
+      [...path, "key"],
+      `there is no key ${JSON.stringify(key)}${meant}`,
+    );
+  }
+  const parsed = prefix === undefined ? null : parsePrefix(prefix);
+  const canonical = parsed === null || typeof parsed === "string" ? null : printPrefix(parsed);
+  const rule = { prefix: canonical, key: key ?? null, tls };
+  if (certificate === undefined) return rule;
+
+  const name = (asciiHost(certificate) ?? certificate).toLowerCase().replace(/\.$/, "");
+  return { ...rule, tls: true, certificate: name };
+}
+
+/** `any`, an address, a network, or a remote: each of its addresses with its key. */
+function shortRules(text: string, path: Path, context: TransferContext): readonly AccessRule[] {
+  if (text === "any") return [{ prefix: null, key: null, tls: false }];
+  const address = parseAddress(text);
+  if (address !== null) return [{ prefix: hostPrefix(address.octets), key: null, tls: false }];
+  if (text.includes("/")) {
+    const prefix = parsePrefix(text);
+    if (typeof prefix !== "string") return [{ prefix: printPrefix(prefix), key: null, tls: false }];
+    add(context, "CONFIG_PREFIX", path, `${JSON.stringify(text)}: ${prefix}`);
+    return [];
+  }
+  const remote = context.remotes.get(text);
+  if (remote === undefined) {
+    referRemote(text, path, context);
+    return [];
+  }
+  if (remote.tls !== null && path.at(-2) === "allowTransfer") {
+    const detail = `remote ${text} has tls, but may also transfer in clear text; to require TLS, write a rule with prefix, key and \`tls: true\``;
+    add(context, "CONFIG_TRANSFER_CLEAR", path, detail);
+  }
+
+  return remote.addresses.map(({ host }) => ({
+    prefix: hostPrefix(parseAddress(host)!.octets),
+    key: remote.key,
+    tls: false,
+  }));
+}
+
+function hostPrefix(octets: Uint8Array): string {
+  return `${addressText(octets)}/${octets.length * 8}`;
+}
+
+function referRemote(id: string, path: Path, context: TransferContext): void {
+  if (context.remoteIds.has(id)) return;
+  const meant = suggestionText(id, context.remoteIds);
+  add(context, "CONFIG_REFERENCE", path, `there is no remote ${JSON.stringify(id)}${meant}`);
+}
+
+function add(
+  { placeOf, faults }: Finding,
+  key: FaultKey,
+  path: Path,
+  detail: string,
+  atKey = false,
+): void {
+  faults.push(fault(key, placeOf(path, atKey ? "key" : undefined), detail));
+}

@@ -1,0 +1,294 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Converts the operator's configuration to the desired state: shapes checked, defaults filled in,
+ * short forms expanded, names absolute, addresses in their canonical form, lists sorted by id.
+ *
+ * Each resource is checked by itself and not the document as a whole, because one bad endpoint must
+ * not hide the errors of all others. A resource with a wrong shape is listed in `broken`, so that
+ * references to it are not reported as missing. Its valid parts are in the state, so that they are
+ * checked too. A state with anything broken is never returned to callers.
+ *
+ * Invariants
+ *   R1  Nothing is thrown for any `raw`. Every error becomes a fault.
+ *   R2  The state depends on the content alone: not on the order of keys, nor on short forms.
+ */
+
+import { append } from "../../../base/common/append.ts";
+import { type Fault, fault } from "../../../base/common/faults.ts";
+import { type CountryHint, countryRefusal, replacementOf } from "../country.ts";
+import { check, describe, salvage } from "../issues.ts";
+import { markLearningMaps } from "../learning-maps.ts";
+import { type PlaceOf } from "../place.ts";
+import { decodeRecords } from "../records.ts";
+import {
+  type MapFields,
+  type PolicyFields,
+  type PoolFields,
+  type PopFields,
+  type SectionName,
+  sections,
+  type ZoneFields,
+} from "../schema/schema.ts";
+import type { LoadFields } from "../schema/schema-load.ts";
+import type { ProbeFields } from "../schema/schema-probes.ts";
+import type { SigningFields } from "../schema/schema-signing.ts";
+import type { SourceFields } from "../schema/schema-sources.ts";
+import { zoneTemplateFields } from "../schema/schema-template.ts";
+import {
+  type KeyFields,
+  type ProducedCatalogFields,
+  type RemoteFields,
+  type ZoneDefaultsFields,
+  zoneDefaultsFields,
+} from "../schema/schema-transfer.ts";
+import { shownKey, shownValue } from "../secrets.ts";
+import type { PlainState } from "../types.ts";
+import { decodeProduced } from "./decode-catalog.ts";
+import { decodeLoad } from "./decode-load.ts";
+import { decodeProbe } from "./decode-probes.ts";
+import {
+  byCode,
+  decodeMap,
+  decodePolicy,
+  decodePool,
+  periodOf,
+  type RowContext,
+} from "./decode-rows.ts";
+import { createDnssecDecoder, decodeSigning } from "./decode-signing.ts";
+import { decodeSource, readAllowed } from "./decode-sources.ts";
+import {
+  decodeDefaults,
+  decodeKey,
+  decodeRemote,
+  type TransferContext,
+} from "./decode-transfer.ts";
+import { decodeZones, type FoundZone, type WrittenSteer } from "./decode-zones.ts";
+
+export interface DecodeOptions {
+  readonly placeOf: PlaceOf;
+  /** Makes a path of the text absolute. */
+  readonly resolvePath: (path: string) => string;
+  /** What `country: default` stands for. */
+  readonly defaultCountryFile: string;
+  /** Zones that zone folders and globs led to. */
+  readonly foundZones: readonly FoundZone[];
+  /** Where zones are kept that come from elsewhere: absolute. */
+  readonly zonesFolder: string;
+  /** Where the server keeps what it learns: absolute. */
+  readonly learnedFolder: string;
+  /** For a part of a configuration: the id of its only map, or "". Not given: by the maps of `raw`. */
+  readonly soleMap?: string;
+}
+
+/** The state, and what the checks of `check.ts` need besides. */
+export interface Decoded {
+  readonly state: PlainState;
+  /** Ids of resources with a broken shape, by section. Of them the state has a part or nothing. */
+  readonly broken: Readonly<Record<SectionName, ReadonlySet<string>>>;
+  /** Steered names as written, with the paths of their keys. */
+  readonly steers: readonly WrittenSteer[];
+}
+
+/** Reads the sections of the resources; other keys of `raw` are none of its business. */
+export function decodeState(
+  raw: Readonly<Record<string, unknown>>,
+  options: DecodeOptions,
+): { decoded: Decoded; faults: readonly Fault[] } {
+  const faults: Fault[] = [];
+  const { placeOf, resolvePath } = options;
+  const pops = readSection<PopFields>("pops", raw, placeOf, faults);
+  const probes = readSection<ProbeFields>("probes", raw, placeOf, faults);
+  const loads = readSection<LoadFields>("loads", raw, placeOf, faults);
+  const pools = readSection<PoolFields>("pools", raw, placeOf, faults);
+  const maps = readSection<MapFields>("maps", raw, placeOf, faults);
+  const policies = readSection<PolicyFields>("policies", raw, placeOf, faults);
+  const zones = readSection<ZoneFields>("zones", raw, placeOf, faults);
+  const keys = readSection<KeyFields>("keys", raw, placeOf, faults);
+  const remotes = readSection<RemoteFields>("remotes", raw, placeOf, faults);
+  const keyRows = rowsOf(keys.rows, (id, fields) => decodeKey(id, fields, { ...options, faults }));
+  const remoteRows = rowsOf(remotes.rows, (id, row) =>
+    decodeRemote(id, row, { ...options, faults }),
+  );
+  const defaults = readDefaults(raw, placeOf, faults);
+  const transfer: TransferContext = {
+    placeOf,
+    resolvePath,
+    faults,
+    remotes: new Map(remoteRows.map((remote) => [remote.id, remote])),
+    remoteIds: new Set([...remotes.rows.keys(), ...remotes.broken]),
+    keyIds: new Set([...keys.rows.keys(), ...keys.broken]),
+  };
+  const lists = decodeDefaults(defaults, transfer);
+  const signing = readSection<SigningFields>("signing", raw, placeOf, faults);
+  const signingRows = rowsOf(signing.rows, (id, row) => decodeSigning(id, row, transfer));
+  const decodeDnssec = createDnssecDecoder(signingRows, signing.broken, transfer);
+  const ofZones = { ...options, raw, defaults, lists, transfer, decodeDnssec };
+  const zonesDecoded = decodeZones(zones.rows, ofZones);
+  append(faults, zonesDecoded.faults);
+  const produced = readSection<ProducedCatalogFields>("catalogs", raw, placeOf, faults);
+  const catalogs = decodeProduced(produced.rows, zonesDecoded.zones, { defaults, lists }, transfer);
+
+  const context = { soleMap: soleIdOf(raw["maps"]), ...options, faults, raw };
+  const popRecords = new Map(
+    rowsOf(pops.rows, (id, { records = {} }) => {
+      return [id, decodeRecords(records, ["pops", id, "records"], placeOf, faults)] as const;
+    }),
+  );
+  const sources = readSources(context);
+  const state: PlainState = {
+    pops: rowsOf(pops.rows, (id, fields) => {
+      const { active, records: _records, ...plain } = fields;
+      const country = replacementOf(fields.country, fields) ?? fields.country;
+      return { id, ...plain, ...periodOf(active), country };
+    }),
+    probes: rowsOf(probes.rows, (id, fields) => decodeProbe(id, fields, context)),
+    loads: rowsOf(loads.rows, (id, fields) => decodeLoad(id, fields, context)),
+    ...sources.parts,
+    pools: rowsOf(pools.rows, (id, fields) => decodePool(id, fields, popRecords, context)),
+    ...decodeMapsAndPolicies(maps, policies, context),
+    keys: keyRows,
+    remotes: remoteRows,
+    ...(signingRows.length > 0 && { signing: signingRows }),
+    zones: zonesDecoded.zones,
+    ...(catalogs.length === 0 ? {} : { catalogs }),
+    ...(Object.keys(defaults).length > 0 && { zoneDefaults: defaults }),
+    ...readTemplate(raw, placeOf, faults),
+  };
+  const read = { pops, probes, loads, pools, maps, policies, keys, remotes, signing, zones };
+  const broken = brokenIn({ ...read, sources, catalogs: produced });
+  return { decoded: { state, broken, steers: zonesDecoded.steers }, faults };
+}
+
+function decodeMapsAndPolicies(
+  mapSection: Section<MapFields>,
+  policySection: Section<PolicyFields>,
+  context: RowContext,
+): Pick<PlainState, "maps" | "policies"> {
+  const maps = rowsOf(mapSection.rows, (id, fields) => decodeMap(id, fields, context));
+  const policies = rowsOf(policySection.rows, (id, fields) => decodePolicy(id, fields, context));
+  return { maps: markLearningMaps(maps, policies), policies };
+}
+
+function readSources(context: RowContext) {
+  const section = readSection<SourceFields>(
+    "sources",
+    context.raw,
+    context.placeOf,
+    context.faults,
+  );
+  const rows = rowsOf(section.rows, (id, fields) => decodeSource(id, fields, context) ?? id);
+  const sources = rows.filter((row) => typeof row !== "string");
+  const broken = new Set([...section.broken, ...rows.filter((row) => typeof row === "string")]);
+  const parts = { ...(sources.length > 0 && { sources }), ...readAllowed(context) };
+  return { ...section, broken, parts };
+}
+
+function brokenIn(read: Readonly<Record<SectionName, Section<unknown>>>): Decoded["broken"] {
+  const entries = Object.entries(read).map(([name, { broken }]) => [name, broken]);
+  return Object.fromEntries(entries);
+}
+
+/** The section `zoneDefaults`; empty where it is broken. */
+function readDefaults(
+  raw: Readonly<Record<string, unknown>>,
+  placeOf: PlaceOf,
+  faults: Fault[],
+): ZoneDefaultsFields {
+  const result = check(zoneDefaultsFields, raw["zoneDefaults"] ?? {}, ["zoneDefaults"], placeOf);
+  append(faults, result.faults);
+  return result.value ?? {};
+}
+
+function readTemplate(
+  { zoneTemplate: written = null }: Readonly<Record<string, unknown>>,
+  placeOf: PlaceOf,
+  faults: Fault[],
+): Pick<PlainState, "zoneTemplate"> {
+  if (written === null) return {};
+  const result = check(zoneTemplateFields, written, ["zoneTemplate"], placeOf);
+  append(faults, result.faults);
+  return result.value === null ? {} : { zoneTemplate: result.value };
+}
+
+interface Section<T> {
+  readonly rows: ReadonlyMap<string, T>;
+  readonly broken: ReadonlySet<string>;
+}
+
+/** One section, each row by itself. A section without a value is an empty section. */
+function readSection<T>(
+  name: SectionName,
+  raw: Readonly<Record<string, unknown>>,
+  placeOf: PlaceOf,
+  faults: Fault[],
+): Section<T> {
+  const rows = new Map<string, T>();
+  const broken = new Set<string>();
+  const written = raw[name];
+  if (written === undefined || written === null) return { rows, broken };
+  if (typeof written !== "object" || Array.isArray(written)) {
+    const detail = `${name} is ${describe(shownValue([name], written))}, but must be a mapping`;
+    faults.push(fault("CONFIG_TYPE", placeOf([name]), detail));
+    return { rows, broken };
+  }
+  let plain: object | null = null;
+  for (const [id, row] of Object.entries(written)) {
+    const file = name === "zones" ? fileAlone(row) : null;
+    if (file !== null && plain !== null) {
+      rows.set(id, { ...plain, file } as T);
+      continue;
+    }
+    const path = [name, id];
+    const keyFaults = name === "zones" || name === "catalogs" ? [] : idFaults(id, path, placeOf);
+    const result = check(sections[name], row, path, placeOf, (issue) =>
+      name === "pops" && issue.path[0] === "country" ? explainCountry(id, row, placeOf) : null,
+    );
+    append(faults, [...keyFaults, ...result.faults]);
+    if (result.value === null || keyFaults.length > 0) broken.add(id);
+    const value = result.value ?? salvage(sections[name], row, result.issues);
+    if (value !== null && keyFaults.length === 0) rows.set(id, value as T);
+    if (file !== null) plain = result.value;
+  }
+  return { rows, broken };
+}
+
+const PLAIN_PATH = /^[\w./-]{1,255}$/;
+
+/**
+ * The file of a zone's row that says nothing else; null if it does. A server with many zones has
+ * thousands of such rows, and what the schema makes of one of them it makes of all.
+ */
+function fileAlone(row: unknown): string | null {
+  if (typeof row !== "object" || row === null) return null;
+  for (const key in row) if (key !== "file") return null;
+  const { file } = row as { readonly file?: unknown };
+  return typeof file === "string" && PLAIN_PATH.test(file) ? file : null;
+}
+
+export const ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+
+function idFaults(id: string, path: readonly string[], placeOf: PlaceOf): Fault[] {
+  if (ID_PATTERN.test(id)) return [];
+  const detail = `${JSON.stringify(shownKey(path, id))} is not an id: use letters, digits, dot, hyphen and underscore`;
+  return [fault("CONFIG_VALUE", placeOf(path, "key"), detail)];
+}
+
+/** A POP whose country is no code at all deserves a finding of its own. */
+function explainCountry(id: string, row: unknown, placeOf: PlaceOf): Fault | null {
+  // Coordinates that are no numbers only lead to no suggestion.
+  const { country, ...hint } = Object(row) as CountryHint & { readonly country?: unknown };
+  if (typeof country !== "string") return null;
+  const place = placeOf(["pops", id, "country"]);
+  return fault("CONFIG_COUNTRY", place, countryRefusal(id, country, hint));
+}
+
+/** The id of the only map, which policies then need not name; "" if there are none or several. */
+function soleIdOf(written: unknown): string {
+  if (typeof written !== "object" || written === null) return "";
+  const ids = Object.keys(written);
+  return ids.length === 1 ? ids[0]! : "";
+}
+
+function rowsOf<F, T>(rows: ReadonlyMap<string, F>, make: (id: string, fields: F) => T): T[] {
+  return [...rows.keys()].sort(byCode).map((id) => make(id, rows.get(id)!));
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds what policies have in common, so that it is computed and stored once. */
+import { remembered } from "../../base/common/remembered.ts";
+import { createKindCounter, type Kind } from "../../base/common/sorted-list.ts";
+import { namedBy } from "./chain.ts";
+import { hasShares } from "./shares.ts";
+import type { Policy } from "./types.ts";
+
+/** All that decides the plans of a policy, but for its `match`. */
+export const describeOptions = remembered(
+  ({ id, match, copyOf, target, staged, ...options }: Policy) => JSON.stringify(options),
+);
+
+/** Policies with the same text have the same plans. Plans of chains and shares name their policy. */
+export const describeRules = remembered((policy: Policy): string => {
+  if (hasShares(policy) || namedBy(policy).length > 0) return policy.id;
+  return describeOptions(policy) + JSON.stringify(policy.match);
+});
+
+/** Equal for policies that differ only in their ids. Most have a text for that already. */
+function describeKind(policy: Policy): string {
+  const rules = describeRules(policy);
+  const isComplete = rules !== policy.id && !(policy.copyOf ?? policy.target ?? policy.staged);
+  return isComplete ? rules : describeWhole(policy);
+}
+
+const describeWhole = remembered((policy: Policy) => JSON.stringify({ ...policy, id: "" }));
+
+const countKinds = createKindCounter<Policy>(({ id }) => id, describeKind);
+
+/**
+ * The policies that differ in more than their ids, each with the number of its equals. Sums over all policies are
+ * taken from here, so a change visits only the policies that it touches.
+ */
+export const listPolicyKinds: (policies: readonly Policy[]) => readonly Kind<Omit<Policy, "id">>[] =
+  remembered(countKinds);
+
+/** The plan rows of all policies: one for each of their regions. */
+export function countPolicyRows(
+  policies: readonly Policy[],
+  countRegions: (policy: Omit<Policy, "id">) => number,
+): number {
+  return countPlanRows(
+    listPolicyKinds(policies),
+    ({ sample, count }) => count * countRegions(sample),
+  );
+}
+
+const LARGE_ROWS_MIN = 65_536;
+const LARGE_POLICIES_MIN = 32;
+
+/**
+ * Whether policies share rows of plan memory, and their load is estimated together. Smaller configurations
+ * would gain little, and after a rollback a release before 0.5.0 could not start from their saved table.
+ */
+export function isLarge<T>(policies: readonly T[], countRegions: (policy: T) => number): boolean {
+  return (
+    policies.length >= LARGE_POLICIES_MIN && countPlanRows(policies, countRegions) >= LARGE_ROWS_MIN
+  );
+}
+
+export function countPlanRows<T>(
+  policies: readonly T[],
+  countRegions: (policy: T) => number,
+): number {
+  return policies.reduce((sum, policy) => sum + countRegions(policy), 0);
+}

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The keys of steering resources, and the row that the store has for a resource that was changed by API. The fields of
+ * these rows are released state. src/state/merge/steering sets their flags.
+ */
+
+import type { Place } from "../../../base/common/faults.ts";
+import type { Path } from "../place.ts";
+import { canonicalText, writtenSections } from "../written.ts";
+
+export const resourceKinds = [...writtenSections, "endpoints", "names"] as const;
+export type ResourceKind = (typeof resourceKinds)[number];
+
+export interface ResourceKey {
+  readonly kind: ResourceKind;
+  /** The pool of an endpoint, the apex of a steered name, or else "". */
+  readonly parent: string;
+  /** Of a steered name: its owner. Names are absolute and in lower case. */
+  readonly id: string;
+}
+
+/** One changed resource. A pool has its settings here, and each endpoint is a resource of its own. */
+export interface Override {
+  /** As in azimuth.yaml; null if it was deleted. */
+  readonly value: unknown;
+  /** The value in the files when it was changed (`baseOf`); "" if they lacked it. Null: the row has ended. */
+  readonly base: string | null;
+  /**
+   * A second base, for the revisions of a cluster from `from` up to, but not including, `until`. If `from` is 0, it is
+   * for servers that do not have the latest revision yet. Else it is for a revision that was being rolled out.
+   */
+  readonly other?: {
+    readonly base: string;
+    readonly from: number;
+    readonly until: number;
+    /** The value that is served with this base. Missing if it is the value of the row. */
+    readonly value?: unknown;
+    /** Both values before the first change during the rollout. */
+    readonly began?: readonly [inForce: unknown, staged: unknown];
+  };
+  /** Its earlier changes that exported files have taken up, the oldest first. */
+  readonly taken?: readonly TakenChange[];
+  /** The revision of the cluster for which the row was written. */
+  readonly revision?: number;
+  /** Kept for the client that has made the change. */
+  readonly note?: string;
+}
+
+/** `base` is the canonical text of the value before the change; "" for a new resource. */
+export interface Change {
+  readonly base: string;
+  readonly value: unknown;
+}
+
+/** When the files of a cluster have taken a change up. src/state/merge/uptake.ts has an example. */
+export interface Uptake {
+  /** The first revision that had the change. */
+  readonly revision?: number;
+  /** The revisions that went back past it, and forward again, by turns. Files that were made in between lack it. */
+  readonly crossings?: readonly number[];
+}
+
+/**
+ * A remembered change. A merge puts those that are ahead last, and an open one at the very end. An open change is
+ * always ahead.
+ */
+export interface TakenChange extends Change, Uptake {
+  /** The number of the first files that had the change. While it is open: that of the files in force. */
+  readonly exportNumber: number;
+  /**
+   * Later files have taken the change back, so files that lose their number by accident do not restore it. Only a
+   * cluster stores such a change; a single server forgets it.
+   *
+   * Example: the API adds an endpoint, export 1 takes it up, and an edit removes it. A rollback to the revision
+   * before the export brings it back. An edit that drops the export line does not.
+   */
+  readonly isUndone?: boolean;
+  /**
+   * The files in force have not seen the change, which is served from the store again.
+   *
+   * Example: the API adds an endpoint with `.2`, export 1 takes it up, and an edit of the export sets `.3`. A rollback
+   * to the files before the export serves `.2`. When the edited export returns, its `.3` is no conflict.
+   */
+  readonly isAhead?: boolean;
+  /**
+   * No export has the change yet. It is remembered for its base, which the files in force do not show.
+   *
+   * Example: an endpoint has `.1` in revision 1 and `.2` in revision 2. The API sets `.1`. After a rollback to revision
+   * 1 the row equals the files, and only the open change shows that the API has set it. So `.1` is still served when
+   * revision 2 returns.
+   */
+  readonly isOpen?: boolean;
+}
+
+/** False for a row that equals the files, and is kept for its note or for a rollback. */
+export const isChange = ({ base, value }: Override): boolean => base !== canonicalText(value);
+
+/** Both by `keyText`. */
+export interface Overrides {
+  readonly rows: ReadonlyMap<string, Override>;
+  /** Resources of the files that rows depend on, as they were served last. Pools are whole. */
+  readonly copies: ReadonlyMap<string, unknown>;
+  /** Not stored. Rows that the export in the files was written with, so that its edits override nothing. */
+  readonly inExport?: ReadonlySet<string>;
+}
+
+export const NO_OVERRIDES: Overrides = { rows: new Map(), copies: new Map() };
+
+/** The key of a row in the store, such as `endpoints edge fra1`. Neither ids nor names in text form have a space. */
+export function keyText({ kind, parent, id }: ResourceKey): string {
+  return `${kind} ${parent} ${id}`;
+}
+
+/** The reverse of `keyText`. */
+export function keyOf(text: string): ResourceKey {
+  const [kind, parent = "", id = ""] = text.split(" ");
+  return { kind: kind as ResourceKind, parent, id };
+}
+
+/** The pool of an endpoint, or else the resource itself. */
+export function wholeOf(key: ResourceKey): ResourceKey {
+  return key.kind === "endpoints" ? { kind: "pools", parent: "", id: key.parent } : key;
+}
+
+/** As operators write it: `edge`, `edge/fra1`, `www.example.org.`. */
+export function fullId({ kind, parent, id }: ResourceKey): string {
+  return kind === "endpoints" ? `${parent}/${id}` : id;
+}
+
+export const KIND_WORDS: Readonly<Record<ResourceKind, string>> = {
+  pops: "POP",
+  probes: "probe",
+  maps: "map",
+  pools: "pool",
+  endpoints: "endpoint",
+  policies: "policy",
+  names: "steered name",
+};
+
+/** For messages, such as `endpoint edge/fra1`. */
+export function resourceText(key: ResourceKey): string {
+  return `${KIND_WORDS[key.kind]} ${fullId(key)}`;
+}
+
+/** Where a resource stands in azimuth.yaml. */
+export function pathOfKey({ kind, parent, id }: ResourceKey): Path {
+  if (kind === "endpoints") return ["pools", parent, "endpoints", id];
+  return kind === "names" ? ["zones", parent, "steer", id] : [kind, id];
+}
+
+export type PathPlace = Place & { readonly path: Path };
+
+/** A change by API has no file, so its findings keep their paths. */
+export const placeAtPath = (path: Path): PathPlace => ({ file: "", line: 0, column: 0, path });
+
+/** The resource that a path leads into; null if there is none. */
+export function keyAt(path: Path): ResourceKey | null {
+  const [section, id, part, innerId] = path.map(String);
+  if (id === undefined) return null;
+
+  if (innerId !== undefined) {
+    if (part === "steer") return { kind: "names", parent: id, id: innerId };
+    if (section === "pools" && part === "endpoints")
+      return { kind: "endpoints", parent: id, id: innerId };
+  }
+
+  const kind = writtenSections.find((name) => name === section);
+  return kind === undefined ? null : { kind, parent: "", id };
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Converts the records of endpoints and POPs from the configuration to the form of a zone file.
+ *
+ * Two things differ from a zone file, since a record here belongs to no zone:
+ *
+ * - Names are complete, with or without a final dot. A single label is a host name that a zone file
+ *   would complete, so here it needs the dot.
+ * - A TXT is the text itself, with all its spaces and semicolons. In a zone file they would end a
+ *   string or begin a comment, and few people write quotes inside the quotes of YAML. A text that
+ *   begins with a quote is read as in a zone file.
+ */
+
+import { addressFromText } from "../../base/common/address.ts";
+import { type Fault, fault } from "../../base/common/faults.ts";
+import { ENDPOINT_RECORDS_SIZE_MAX } from "../../base/layout/limits.ts";
+import { Type, typeNumber, typeText } from "../../dns/protocol/iana.ts";
+import { labelCount, nameToText, ROOT_NAME } from "../../dns/protocol/names.ts";
+import { awaitsHints, rdataNames, rdataToText, writeRdata } from "../../dns/protocol/rdata.ts";
+import { rdataFromText } from "../../dns/protocol/rdata-text.ts";
+import { createSink } from "../../dns/protocol/sink.ts";
+import { createTokenList, TOKEN_QUOTED } from "../../dns/protocol/tokens.ts";
+import { STEERED_TYPES_MAX, typeRefusal } from "./fields.ts";
+import type { Path, PlaceOf } from "./place.ts";
+import type { EndpointRecords } from "./types.ts";
+
+/** Octets of a record in an answer in front of its data. */
+const RR_HEAD_SIZE = 12;
+
+const NO_VALUE =
+  "this key has no value; if a record between { and } contains a comma, put the record in quotes";
+
+/** Where an address or a target stands instead. */
+const OTHER_KEYS: Readonly<Record<string, string>> = { A: "v4", AAAA: "v6", CNAME: "target" };
+
+/** The records at `path` in order of their types; what is wrong is added to `faults`. */
+export function decodeRecords(
+  written: Readonly<Record<string, readonly string[] | null>>,
+  path: Path,
+  placeOf: PlaceOf,
+  faults: Fault[],
+): readonly EndpointRecords[] {
+  const found = new Map<string, EndpointRecords>();
+  for (const [key, texts] of Object.entries(written)) {
+    const at = [...path, key];
+    const refusal = texts === null ? NO_VALUE : keyRefusal(key, found);
+    if (texts === null || refusal !== null) {
+      faults.push(fault("CONFIG_RECORD", placeOf(at, "key"), `${key}: ${refusal}`));
+      continue;
+    }
+    const number = typeNumber(key);
+    const type = typeText(number);
+    const data = new Set<string>();
+    let size = 0;
+    for (const [i, text] of texts.entries()) {
+      const rdata = readRecord(number, text);
+      if (typeof rdata === "string") {
+        faults.push(fault("CONFIG_RECORD", placeOf([...at, i]), `${type}: ${rdata}`));
+        continue;
+      }
+      data.add(rdataToText(number, rdata));
+      size += RR_HEAD_SIZE + rdata.length;
+    }
+    if (size > ENDPOINT_RECORDS_SIZE_MAX) {
+      const detail = `${type}: ${size} bytes of records exceed the maximum of ${ENDPOINT_RECORDS_SIZE_MAX}`;
+      faults.push(fault("CONFIG_RECORD", placeOf(at), detail));
+    }
+    // Even if none of them is right: nobody is to be told that there are none.
+    found.set(type, { type, data: [...data].sort() });
+  }
+  return [...found.values()].sort((a, b) => (a.type < b.type ? -1 : 1));
+}
+
+function keyRefusal(key: string, found: ReadonlyMap<string, EndpointRecords>): string | null {
+  const refusal = typeRefusal(key);
+  if (refusal !== null) return refusal;
+  const type = typeText(typeNumber(key));
+  const other = OTHER_KEYS[type];
+  if (other !== undefined) return `write ${other} instead`;
+  if (found.has(type)) return "this type is listed twice";
+  return found.size < STEERED_TYPES_MAX ? null : `more than ${STEERED_TYPES_MAX} types`;
+}
+
+/** The data of one record; or what is wrong with it, in words. */
+export function readRecord(type: number, text: string): Uint8Array | string {
+  const isText = type === Type.TXT || type === Type.SPF;
+  if (isText && !text.trimStart().startsWith('"')) return plainText(type, text.trimEnd());
+  const read = rdataFromText(type, text.trim(), ROOT_NAME);
+  if ("error" in read) return read.error;
+  const { rdata } = read;
+  if (awaitsHints(type, rdata)) {
+    return "`auto` hints are for zone files: write the address, or leave the hint out";
+  }
+  return nameRefusal(type, text, rdata) ?? rdata;
+}
+
+/** A text as it is, in as many strings as it takes. */
+function plainText(type: number, text: string): Uint8Array | string {
+  const tokens = createTokenList(new TextEncoder().encode(text), 1);
+  tokens.end[0] = tokens.octets.length;
+  tokens.flags[0] = TOKEN_QUOTED;
+  tokens.count = 1;
+  const sink = createSink(ROOT_NAME, 0);
+  const size = writeRdata(type, tokens, 0, sink);
+  return size < 0 ? sink.error : sink.octets.slice(0, size);
+}
+
+/** A zone of one label: names that it completes are those without a final dot. */
+const ANY_ZONE = Uint8Array.of(1, 0x2a, 0);
+
+function nameRefusal(type: number, text: string, rdata: Uint8Array): string | null {
+  const names = rdataNames(type, rdata).map(({ at }) => rdata.subarray(at));
+  const address = names.map((name) => nameToText(name)).find(isAddress);
+  if (address !== undefined)
+    return `${address.slice(0, -1)} is an IP address, but the record needs a domain name there`;
+  const single = names.find((name) => labelCount(name) === 1);
+  if (single === undefined) return null;
+  const completed = rdataFromText(type, text.trim(), ANY_ZONE);
+  const isWhole = "rdata" in completed && completed.rdata.length === rdata.length;
+  if (isWhole) return null;
+  const name = nameToText(single);
+  return `${name.slice(0, -1)} is not a complete name: write it with its domain, or as ${name}`;
+}
+
+function isAddress(name: string): boolean {
+  return addressFromText(name.slice(0, -1)) !== null;
+}

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides what a token, a client certificate or a TSIG key with `rights` may do in a zone.
+ *
+ * Invariants
+ *   R1  The first rule that matches zone, name and type decides. Without one the change is refused.
+ *   R2  Managing a zone includes all its records, so an earlier rule that denies any of them prevents it.
+ *   R3  The deletion of all records of a name needs the right for each type that the name has, as in
+ *       BIND. A rule that denies the type ANY refuses it in any case, as Knot does with `update-type`.
+ */
+import { Type, typeNumber, typeText } from "../../dns/protocol/iana.ts";
+import { lowerName, nameToText } from "../../dns/protocol/names.ts";
+import {
+  type Labels,
+  labelsOf,
+  matchesInZone,
+  type NamePattern,
+  parsePattern,
+  zoneTest,
+} from "./name-pattern.ts";
+import type { Rights, RightsRule } from "./types.ts";
+
+export interface Target {
+  readonly owner: Uint8Array;
+  readonly type: number;
+}
+
+export interface ZoneRights {
+  /** Whether it may see the zone and its records. */
+  readonly mayRead: boolean;
+  /** Whether it may create and delete the zone, and change its settings. */
+  readonly mayManage: boolean;
+  /** The first of these that it may not change, in words; null if there is none. */
+  firstDenied(targets: Iterable<Target>, typesOf?: TypesOf): string | null;
+}
+
+/** The types that a name has now. Without it, a target of the type ANY needs the right for all types. */
+type TypesOf = (owner: Uint8Array) => readonly number[];
+
+/** `apex` and the names that are asked for may be in any case. */
+export function rightsIn(rights: Rights, apex: Uint8Array): ZoneRights {
+  const zone = labelsOf(apex);
+  const rules = rights.filter(({ zones }) => zoneTest(zones)(zone));
+  const isWhole = (rule: RightsRule): boolean => rule.names === undefined && isUntyped(rule);
+  const forReading = rules.find((rule) => !rule.deny || isWhole(rule));
+  return {
+    mayRead: forReading !== undefined && !forReading.deny,
+    mayManage: rules.find(({ deny, manage }) => deny || manage)?.manage === true,
+    firstDenied(targets, typesOf) {
+      for (const target of targets) {
+        const owner = lowerName(target.owner);
+        const labels = labelsOf(owner);
+        const named = rules.filter((rule) => hasName(rule, labels, zone));
+        const denied = deniedType(named, target.type, typesOf && (() => typesOf(owner)));
+        if (denied !== undefined) return `${nameToText(owner)} ${typeText(denied)}`;
+      }
+      return null;
+    },
+  };
+}
+
+function deniedType(
+  rules: readonly RightsRule[],
+  type: number,
+  present: (() => readonly number[]) | undefined,
+): number | undefined {
+  const ruleFor = (one: number) => rules.find((rule) => hasType(rule, one));
+  const isDenied = (one: number): boolean => {
+    const rule = ruleFor(one);
+    return rule === undefined || rule.deny === true;
+  };
+  if (type !== Type.ANY) return isDenied(type) ? type : undefined;
+  if (present === undefined) {
+    const first = rules.find((rule) => rule.deny || isUntyped(rule));
+    return first === undefined || first.deny ? type : undefined;
+  }
+  // R3: only a rule that denies can list ANY.
+  return ruleFor(type)?.types === undefined ? present().find(isDenied) : type;
+}
+
+const isUntyped = ({ types, exceptTypes }: RightsRule): boolean =>
+  types === undefined && exceptTypes === undefined;
+
+const patterns = new WeakMap<readonly string[], readonly NamePattern[]>();
+
+function hasName({ names }: RightsRule, labels: Labels, zone: Labels): boolean {
+  if (names === undefined) return true;
+  const parsed = patterns.get(names) ?? names.map((text) => parsePattern(text) as NamePattern);
+  patterns.set(names, parsed);
+  return parsed.some((pattern) => matchesInZone(pattern, labels, zone));
+}
+
+function hasType({ types, exceptTypes }: RightsRule, type: number): boolean {
+  const isMeant = (text: string): boolean => typeNumber(text) === type;
+  return (types?.some(isMeant) ?? true) && !exceptTypes?.some(isMeant);
+}

@@ -1,0 +1,515 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The schema of every resource. Defaults, bounds, units and meanings of all fields are defined only
+ * here.
+ *
+ * It describes the text of the configuration, not the values of `types.ts`: short forms are not
+ * expanded and names may be relative. `decode.ts` converts one to the other. Errors of a single
+ * field are found here, and errors that concern several resources in `check.ts`.
+ */
+
+import * as z from "zod";
+import { deferStrictObject } from "../../../base/common/deferred-object.ts";
+import {
+  ANSWERS_MAX,
+  ENDPOINT_RECORDS_MAX,
+  SPREAD_MAX,
+  WEIGHT_MAX,
+} from "../../../base/layout/limits.ts";
+import {
+  addressField,
+  datesField,
+  decimal,
+  flag,
+  hostNameField,
+  idField,
+  integer,
+  momentField,
+  nameField,
+  oneOf,
+  pathField,
+  pattern,
+  prefixField,
+  recordTypeField,
+  reference,
+  referenceList,
+  STEERED_TYPES_MAX,
+  text,
+  timeZoneField,
+  weeklyField,
+} from "../fields.ts";
+import { aliasesField } from "./schema-aliases.ts";
+import { loadFields, resourceName } from "./schema-load.ts";
+import { endpointProbeShape, probeFields, probesUpMinField } from "./schema-probes.ts";
+import { reachabilityFields } from "./schema-reachability.ts";
+import { rowField, sharesField, stepsField } from "./schema-shares.ts";
+import { signingFields } from "./schema-signing.ts";
+import { sourceFields } from "./schema-sources.ts";
+import {
+  catalogFields,
+  forwardShape,
+  keyFields,
+  primariesField,
+  producedCatalogFields,
+  remoteFields,
+  transferShape,
+} from "./schema-transfer.ts";
+
+const CAPACITY_MAX = 1e12;
+/** A week. RFC 2181 §8 would allow 68 years; a steered answer that old is a mistake. */
+const TTL_SECS_MAX = 604_800;
+const DAY_SECS = 86_400;
+/** Clients of a POP that is dead for longer than this should not still be sent there. */
+const FAILOVER_DELAY_SECS_MAX = 3600;
+
+const latitude = decimal({
+  min: -90,
+  max: 90,
+  unit: "degrees",
+  doc: "Geographic latitude, north is positive.",
+});
+const longitude = decimal({
+  min: -180,
+  max: 180,
+  unit: "degrees",
+  doc: "Geographic longitude, east is positive.",
+});
+const capacity = decimal({
+  min: 0,
+  max: CAPACITY_MAX,
+  doc: "Maximum load, in the same unit for all POPs and endpoints. 0 means not set.",
+});
+
+const capacities = z.record(resourceName, capacity).meta({
+  description: "Maximum use of the additional `resources` of a load, such as `bandwidth`.",
+  "x-type": "numbers by name",
+});
+
+const active = deferStrictObject(() => ({
+  from: momentField("Start of service.").optional(),
+  until: momentField("End of service.").optional(),
+  weekly: weeklyField(
+    "Weekly times of service, such as `Mon-Fri 18:00-23:00`, `weekends` or `Fri 22:00-04:00`.",
+  ).optional(),
+  except: datesField("Days on which `weekly` does not apply, such as holidays.").optional(),
+  timeZone: timeZoneField(
+    "Time zone of `weekly`, and of `from` and `until` if they have no offset: a name such as Europe/Berlin, or UTC.",
+  ).optional(),
+})).meta({
+  description: "Times of service. At other times, the POP, pool or endpoint is drained.",
+});
+
+const record = z.string().min(1).max(65_535);
+const recordsField = (doc: string) =>
+  z
+    // Null is what YAML makes of the text behind a comma; decodeRecords says so.
+    .record(z.string(), z.array(record).min(1).max(ENDPOINT_RECORDS_MAX).nullable())
+    .meta({ description: doc, "x-type": "records by type" });
+
+export const popFields = deferStrictObject(() => ({
+  latitude,
+  longitude,
+  country: pattern(/^(?:[A-Z]{2})?$/, "write two letters such as DE")
+    .default("")
+    .meta({ description: "ISO 3166-1 alpha-2 code in upper case.", "x-type": "country code" }),
+  capacity: capacity.default(0),
+  capacities: capacities.optional(),
+  bias: integer({
+    min: -99,
+    max: 99,
+    unit: "percent",
+    doc: "Makes the POP serve a larger area, or a smaller one if negative: 50 halves its distance to clients, -50 doubles it.",
+  }).optional(),
+  costKm: decimal({
+    min: 0,
+    max: 20_000,
+    unit: "kilometres",
+    doc: "Kilometres added to the POP's distance from every client, so that other POPs are preferred unless they are that much farther away.",
+  }).optional(),
+  records: recordsField(
+    "Records for endpoints of the POP that have none of the same type themselves.",
+  ).optional(),
+  active: active.optional(),
+  drain: flag("Take the POP out of service. It gets no new clients.").default(false),
+})).meta({ description: "A point of presence (POP): a place with endpoints." });
+
+export const endpointFields = deferStrictObject(() => ({
+  pop: reference("POP of the endpoint."),
+  v4: addressField(4, "IPv4 address for answers.").optional(),
+  v6: addressField(6, "IPv6 address for answers.").optional(),
+  host: hostNameField(
+    "Name whose addresses are probed and answered, instead of `v4` and `v6`.",
+  ).optional(),
+  target: nameField("CNAME target for answers.").optional(),
+  records: recordsField(
+    "Records for answers of other types, such as `TXT`, `MX`, `SRV` and `HTTPS`: one or a list for each type, written as in a zone file but with fully qualified names.",
+  ).optional(),
+  weight: integer({
+    min: 0,
+    max: WEIGHT_MAX,
+    doc: "Share of the clients, relative to the weights of the other endpoints. 0 is a standby, which is used only if no other endpoint is left.",
+  }).default(100),
+  capacity: capacity.default(0),
+  capacities: capacities.optional(),
+  probeAddress: addressField(
+    0,
+    "Address for probes and load requests, instead of the one in answers.",
+  ).optional(),
+  probePort: integer({
+    min: 0,
+    max: 65_535,
+    doc: "Port for probes; 0 for the port of the probe.",
+  }).default(0),
+  ...endpointProbeShape,
+  loadPort: integer({
+    min: 0,
+    max: 65_535,
+    doc: "Port for load requests; 0 for the port of the pool's `load`.",
+  }).default(0),
+  active: active.optional(),
+  drain: flag("Take the endpoint out of service. It gets no new clients.").default(false),
+})).meta({
+  description:
+    "A destination for clients: an IPv4 and an IPv6 address, the addresses of a host name, a CNAME target, or other records.",
+});
+
+export const poolFields = deferStrictObject(() => ({
+  probes: z.array(reference("Id.")).max(16).default([]).meta({
+    description: "Probes of each endpoint. Without probes, endpoints are considered up.",
+    "x-type": "list of ids",
+  }),
+  probesUpMin: probesUpMinField,
+  targetRatio: decimal({
+    min: 0.05,
+    max: 1,
+    doc: "Fraction of its capacity up to which a POP is filled before clients get the next one; 0.7 if not given.",
+  }).optional(),
+  load: reference(
+    "How endpoints report their load: an id of `loads`. If not given, they are not asked.",
+  ).optional(),
+  minUpRatio: decimal({
+    min: 0,
+    max: 1,
+    doc: "Fraction of the pool's weight that must be up. If less is up, the next pools of a `match` rule come first.",
+  }).optional(),
+  failoverDelaySecs: integer({
+    min: 0,
+    max: FAILOVER_DELAY_SECS_MAX,
+    unit: "seconds",
+    doc: "How long all endpoints of the pool at a POP must be down before their clients get another POP; 0 if not given.",
+  }).optional(),
+  failbackDelaySecs: integer({
+    min: 0,
+    max: DAY_SECS,
+    unit: "seconds",
+    doc: "How long an endpoint that was down must be up before it gets clients again; 0 if not given.",
+  }).optional(),
+  manualResume: flag(
+    "An endpoint that was down gets clients again only after `azimuth resume`.",
+  ).optional(),
+  active: active.optional(),
+  drain: flag("Take the pool out of service. It gets no new clients.").default(false),
+  discover: referenceList("Sources that list more endpoints: ids of `sources`.").optional(),
+  endpoints: z
+    .record(idField, endpointFields)
+    .default({})
+    .meta({ description: "Endpoints by id." }),
+})).meta({ description: "Endpoints that offer the same service." });
+
+const location = text({
+  max: 200,
+  doc: "Location of these clients, from which distances are measured: a location path or a POP.",
+});
+
+export const networkFields = deferStrictObject(() => ({
+  prefixes: z
+    .array(prefixField)
+    .min(1)
+    .meta({ description: "Networks of these clients.", "x-type": "list of prefixes" }),
+  location: location.optional(),
+  latitude: latitude.optional(),
+  longitude: longitude.optional(),
+})).meta({
+  description:
+    "Your own networks. They have priority over everything else in the map. Each entry is the region `net/<id>`.",
+});
+
+const asn = z.union([
+  integer({ min: 1, max: 4_294_967_295, doc: "AS number." }),
+  pattern(/^AS[1-9]\d{0,9}$/, "write an AS number, such as 64500 or AS64500"),
+]);
+
+export const asnFields = deferStrictObject(() => ({
+  asns: z
+    .array(asn)
+    .min(1)
+    .meta({ description: "AS numbers: 64500 or AS64500.", "x-type": "list of AS numbers" }),
+  location: location.optional(),
+  latitude: latitude.optional(),
+  longitude: longitude.optional(),
+})).meta({
+  description:
+    "Clients by the AS number of their network. Each entry is the region `asn/<id>`. Needs `asn`.",
+});
+
+export const mapFields = deferStrictObject(() => ({
+  database: pathField(
+    "`builtin`, or a database (MMDB) of countries or cities. The built-in one knows the states of large countries; its data is by DB-IP (db-ip.com), under CC BY 4.0. Distances follow the main cables.",
+  ).optional(),
+  geofeeds: z.array(pathField("File.")).max(64).optional().meta({
+    description:
+      "Geofeeds (RFC 8805): files in which network operators publish the locations of their prefixes. They override the database, and later files override earlier ones.",
+  }),
+  country: pathField(
+    "Country database (MMDB), instead of `database`. Distances are great circles. `default` is the included one, with data of the NRO (nro.net) under CC BY 4.0.",
+  ).optional(),
+  city: pathField(
+    "City database (MMDB), instead of `database`. Distances are great circles.",
+  ).optional(),
+  asn: pathField("ASN database (MMDB).").optional(),
+  latency: pathField(
+    "File with latencies that clients have measured, for scorers that compare latency. Each line has an address or network, a POP and milliseconds.",
+  ).optional(),
+  latencySmoothing: decimal({
+    min: 0,
+    max: 0.999,
+    doc: "Weight that a region's previous latency keeps after one minute of new measurements (the λ of an EWMA); 0.85 if not given, 0 for none.",
+  }).optional(),
+  reachability: reachabilityFields.optional(),
+  resolvers: pathField(
+    "File with resolvers whose users are elsewhere. Each line has the address or network of a resolver and the location path of its users, or the addresses of a resolver and a user. With `learned`, the server makes the list from reports of browsers.",
+  ).optional(),
+  granularity: oneOf(
+    ["continent", "country", "subdivision", "city"],
+    "Smallest areas that the map distinguishes. The database may be less detailed. If not given: `subdivision` with `database`, and else `country`.",
+  ).optional(),
+  networks: z.record(idField, networkFields).default({}).meta({
+    description: "Your own networks, by id.",
+  }),
+  asns: z.record(idField, asnFields).default({}).meta({
+    description: "Groups of AS numbers, by id.",
+  }),
+  default: text({
+    max: 200,
+    doc: "Location path of all other clients, such as EU. With `database` it may be left out: they then get any POP.",
+  }).optional(),
+})).meta({ description: "Where clients are, and how they are grouped into regions." });
+
+const stickyFields = deferStrictObject(() => ({
+  v4: integer({
+    min: 0,
+    max: 32,
+    unit: "bits",
+    doc: "Prefix length of IPv4 networks. All clients of a network get the same answer.",
+  }).default(24),
+  v6: integer({
+    min: 0,
+    max: 64,
+    unit: "bits",
+    doc: "Prefix length of IPv6 networks. All clients of a network get the same answer.",
+  }).default(56),
+})).meta({ description: "Size of the networks whose clients get the same answer." });
+
+const ttl = (doc: string) => integer({ min: 0, max: TTL_SECS_MAX, unit: "seconds", doc });
+const span = (doc: string) => integer({ min: 0, max: DAY_SECS, unit: "seconds", doc });
+
+export const policyFields = deferStrictObject(() => ({
+  map: reference("Map that locates the clients. Not needed if there is only one.").optional(),
+  match: z
+    .record(text({ max: 200, doc: "Location." }), rowField("Pools in failover order."))
+    .optional()
+    .meta({
+      description:
+        "Pools of each region, in failover order. Regions are locations such as `EU/DE`, and `net/<id>`, `asn/<id>` and `default`. `policy:<id>` in a list stands for the answer of that policy, and `{ own: 90, rented: 10 }` for shares.",
+    }),
+  pool: reference("Pool for all clients. Short for `match` with only `default`.").optional(),
+  pools: stepsField("Pools for all clients, in failover order.").optional(),
+  shares: sharesField(
+    "Pools or policies that share all clients, such as `{ own: 90%, rented: 10% }`. 0 is a standby. Short for `pools` with these shares as its only entry.",
+  ).optional(),
+  overflow: referenceList(
+    "With `shares`: pools or policies, in order, that take clients when a branch is full or all branches are down.",
+  ).optional(),
+  order: oneOf(
+    ["nearest", "weight"],
+    "`nearest`: clients get the nearest POP of a pool. `weight`: all endpoints of a pool share the clients by weight.",
+  ).default("nearest"),
+  spread: integer({
+    min: 1,
+    max: SPREAD_MAX,
+    unit: "POPs",
+    doc: "With `nearest`: number of nearest POPs that share the clients of a region.",
+  }).default(1),
+  skip: integer({
+    min: 0,
+    max: 7,
+    unit: "POPs",
+    doc: "With `nearest`: number of best POPs that are left out of answers. Use it for a second name that clients try when the first one fails.",
+  }).optional(),
+  toleranceRatio: decimal({
+    min: 0,
+    max: 10,
+    doc: "With `nearest`: distances within this fraction of the best count as equal.",
+  }).default(0.05),
+  preset: oneOf(
+    ["nearest", "fastest", "spread", "least-loaded", "wrr", "top3-rotate"],
+    "How POPs are compared and clients are shared. Each preset stands for a `scorer` and an `allocator`.",
+  ).optional(),
+  scorer: oneOf(
+    ["distance", "rtt", "health-latency", "geo-latency-inverse", "static"],
+    "How the POPs of a pool are compared for a region; `distance` if neither this nor `preset` is given.",
+  ).optional(),
+  allocator: oneOf(
+    ["water-fill", "top1", "top3-rotate", "wrr", "least-loaded", "wrr-least-loaded"],
+    "How clients are shared among the POPs of a pool. `water-fill` fills the best one up to its limit, and then the next.",
+  ).optional(),
+  strategy: idField
+    .optional()
+    .meta({ description: "Strategy that scores the POPs: a file in `node.strategies`." }),
+  distanceWeight: decimal({
+    min: 0,
+    max: 1,
+    doc: "Weight of the distance in the scorer `geo-latency-inverse`; 0.4 if not given.",
+  }).optional(),
+  latencyWeight: decimal({
+    min: 0,
+    max: 1,
+    doc: "Weight of the latency in the scorer `geo-latency-inverse`; 0.6 if not given.",
+  }).optional(),
+  raw: flag(
+    "The scorer `geo-latency-inverse` adds `distanceWeight` ÷ kilometres and `latencyWeight` ÷ milliseconds as they are, instead of comparing each with the best POP.",
+  ).optional(),
+  picker: oneOf(
+    ["rendezvous", "wrr", "random", "independent", "all", "name"],
+    "How an endpoint is chosen if several are equally good.",
+  ).default("rendezvous"),
+  machines: integer({
+    min: 1,
+    max: ANSWERS_MAX,
+    doc: "With `picker: name`: number of endpoints of a POP that one name uses; 2 if not given.",
+  }).optional(),
+  answers: integer({
+    min: 1,
+    max: ANSWERS_MAX,
+    doc: "Maximum number of records in an answer.",
+  }).default(1),
+  allDown: oneOf(
+    ["all", "none", "servfail"],
+    "Answer when all endpoints of the policy are down. `all`: as if all were up. `none`: no data. `servfail`: SERVFAIL.",
+  ).default("all"),
+  families: oneOf(
+    ["apart", "together"],
+    "`apart`: A and AAAA each return the best working endpoint. `together`: both return endpoints of the same POP, as long as one works in both.",
+  ).default("apart"),
+  fence: z.boolean().default(false).meta({
+    description:
+      "Never send the clients of one `match` rule to the pools of another rule, even if all their own endpoints are down.",
+    "x-type": "true or false",
+  }),
+  learn: oneOf(
+    ["on", "preview", "off"],
+    "`on`: find the fastest POP of each region, and use it. Where agents report latencies, up to 1.6 % of a region's networks try other POPs. `preview`: try and measure, but move no region. `off` if not given.",
+  ).optional(),
+  moveMaxRatio: decimal({
+    min: 0.001,
+    max: 1,
+    doc: "Largest fraction of a region's clients that may move to another working POP in a minute, for any reason; all if not given.",
+  }).optional(),
+  popsOutMax: integer({
+    min: 1,
+    max: 1000,
+    unit: "POPs",
+    doc: "Commands do not take more POPs than this out of service at a time, unless they use --force.",
+  }).optional(),
+  ttlSecs: ttl("TTL in normal operation.").default(300),
+  ttlDegradedSecs: ttl("TTL after an endpoint fails at a POP that the clients use.").default(60),
+  ttlMinSecs: ttl(
+    "Lowest TTL. The TTL is lowered before an endpoint's `active` takes it out of service, and to match the TTL of a `host`; `ttlDegradedSecs` if not given.",
+  ).optional(),
+  ttlMaxSecs: ttl(
+    "Highest TTL while no endpoint fails. The TTL doubles with each hour in which all probes pass, and with each minute in which the server gets more queries than it can answer. `ttlSecs` if not given.",
+  ).optional(),
+  ttlHoldSecs: span("How long `ttlDegradedSecs` applies after a recovery.").default(120),
+  slowStartSecs: span("Time from the recovery of an endpoint to its full weight.").default(60),
+  sticky: stickyFields.prefault({}),
+  client: oneOf(
+    ["ecs", "resolver", "site"],
+    "How the client is located. `ecs`: the client subnet of the query, or the resolver if there is none. `resolver`: always the resolver. `site`: the client subnet, or the location of this server (`node.location`) if there is none.",
+  ).default("ecs"),
+  negativeTtlSecs: ttl("Largest TTL of a negative answer for a steered name.").default(5),
+})).meta({ description: "Which pools serve which clients, and how an endpoint is chosen." });
+
+export const steerFields = deferStrictObject(() => ({
+  policy: reference("Policy that answers for the name."),
+  types: z.array(recordTypeField).min(1).max(STEERED_TYPES_MAX).default(["A", "AAAA"]).meta({
+    description:
+      "Types that the policy answers. Types other than A, AAAA and CNAME need `records`.",
+    "x-type": "list of record types",
+  }),
+})).meta({ description: "A steered name. The id of a policy is the short form." });
+
+export const zoneFields = deferStrictObject(() => ({
+  file: pathField("Zone file (RFC 1035). Not needed if a zone folder has it.").optional(),
+  steer: z
+    .record(
+      text({ max: 1024, doc: "Owner." }),
+      z.union([reference("Policy."), steerFields, z.array(steerFields).min(1)]),
+    )
+    .default({})
+    .meta({
+      description:
+        "Steered names, each with the id of its policy, a mapping, or a list of mappings for types with different policies. A name is relative, absolute (with a final dot, or ending in the zone's name), or @ for the apex.",
+    }),
+  aliases: aliasesField,
+  primaries: primariesField(
+    "Remotes from which the zone is transferred, instead of a file. This makes the server a secondary.",
+  ),
+  catalog: z.union([z.boolean(), catalogFields]).default(false).meta({
+    description:
+      "`true` if the zone is a catalog of zones to serve (RFC 9432). A mapping has settings for these zones.",
+    "x-type": "true, false or a mapping",
+  }),
+  ...forwardShape,
+  ...transferShape,
+})).meta({ description: "A zone." });
+
+/** Sections of the configuration: the rows of each by id. */
+export const sections = {
+  pops: popFields,
+  probes: probeFields,
+  loads: loadFields,
+  sources: sourceFields,
+  pools: poolFields,
+  maps: mapFields,
+  policies: policyFields,
+  keys: keyFields,
+  remotes: remoteFields,
+  signing: signingFields,
+  zones: zoneFields,
+  catalogs: producedCatalogFields,
+} as const;
+
+export type SectionName = keyof typeof sections;
+
+export const sectionDocs: Readonly<Record<SectionName, string>> = {
+  pops: "Points of presence (POPs), by id.",
+  probes: "Health probes, by id.",
+  loads: "How endpoints report their load, by id.",
+  sources: "Lists of endpoints that are kept elsewhere, by id.",
+  pools: "Pools of endpoints, by id.",
+  maps: "Maps of client networks, by id.",
+  policies: "Steering policies, by id.",
+  keys: "TSIG keys (RFC 8945), by id.",
+  remotes: "Other name servers, by id.",
+  signing: "How zones are signed, by id. `dnssec: on` needs none.",
+  zones: "Zones, by apex.",
+  catalogs: "Catalog zones that this server produces for its secondaries (RFC 9432), by apex.",
+};
+
+export type PopFields = z.infer<typeof popFields>;
+export type EndpointFields = z.infer<typeof endpointFields>;
+export type PoolFields = z.infer<typeof poolFields>;
+export type NetworkFields = z.infer<typeof networkFields>;
+export type MapFields = z.infer<typeof mapFields>;
+export type PolicyFields = z.infer<typeof policyFields>;
+export type ZoneFields = z.infer<typeof zoneFields>;

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The settings of a zone that was made by API. They mean what they mean in a row of `zones`, with
+ * `zoneDefaults` for those that are not given. Other servers may also be given by address.
+ */
+import type { Fault } from "../../base/common/faults.ts";
+import { addressId } from "./address-remote.ts";
+import { decodeDefaults, decodeTransfer, type TransferContext } from "./decode/decode-transfer.ts";
+import type { ZoneDefaultsFields } from "./schema/schema-transfer.ts";
+import { type Dnssec, readDnssec } from "./signing.ts";
+import { suggestionText } from "./suggest.ts";
+import type { DesiredState, ZoneTransfer } from "./types.ts";
+
+export interface ZoneSettings extends ZoneDefaultsFields {
+  /** Ids of remotes, or addresses. With any, the zone is a secondary. */
+  readonly primaries?: readonly string[] | undefined;
+  /** Id of the TSIG key for the servers that are given by address. */
+  readonly key?: string | undefined;
+  /** The zone is a catalog, whose members get these settings. */
+  readonly catalog?: boolean | undefined;
+}
+
+/** The parts of a configuration that settings refer to. */
+export type SettingsBasis = Pick<DesiredState, "keys" | "remotes" | "signing" | "zoneDefaults">;
+
+export interface DecodedSettings extends Dnssec {
+  /** With errors too: a reference that leads nowhere then allows nothing. */
+  readonly transfer: ZoneTransfer;
+  readonly strict: boolean;
+  /** `field` is a path in the settings, such as `notify.0`. */
+  readonly errors: readonly { readonly field: string; readonly detail: string }[];
+}
+
+/** The default of `zoneTemplate.ttlSecs`. */
+export const TEMPLATE_TTL_SECS = 3600;
+
+export const hasPrimaries = ({ primaries = [] }: ZoneSettings): boolean => primaries.length > 0;
+
+export function decodeSettings(settings: ZoneSettings, basis: SettingsBasis): DecodedSettings {
+  const defaults: ZoneDefaultsFields = basis.zoneDefaults ?? {};
+  const remotes = new Map(basis.remotes.map((remote) => [remote.id, remote]));
+  const remoteIds = new Set(remotes.keys());
+  const keyIds = new Set(basis.keys.map(({ id }) => id));
+  const faults: Fault[] = [];
+  const context: TransferContext = {
+    faults,
+    remotes,
+    remoteIds,
+    keyIds,
+    placeOf: (path) => ({ file: path.join("."), line: 0, column: 0 }),
+    resolvePath: (path) => path,
+  };
+  const lists = decodeDefaults(defaults, { ...context, faults: [] });
+  const { key } = settings;
+  const idOf = (text: string): string => {
+    const id = remotes.has(text) ? null : addressId(text, key);
+    if (id !== null) remoteIds.add(id);
+    return id ?? text;
+  };
+  const fields = {
+    ...settings,
+    primaries: settings.primaries?.map(idOf),
+    notify: settings.notify?.map(idOf),
+    // Defaults that let clients update all zones must not rule out secondaries.
+    allowUpdate: settings.allowUpdate ?? (hasPrimaries(settings) ? [] : undefined),
+  };
+  const transfer = decodeTransfer(fields, defaults, lists, [], context);
+  // This warning must not refuse settings that are in the store already.
+  const refusals = faults.filter((found) => found.key !== "CONFIG_TRANSFER_CLEAR");
+  const errors = refusals.map(({ place, detail }) => ({ field: place.file, detail }));
+  if (key !== undefined && !keyIds.has(key)) {
+    const detail = `there is no key ${JSON.stringify(key)}${suggestionText(key, keyIds)}`;
+    errors.push({ field: "key", detail });
+  }
+  const strict = settings.strict ?? defaults.strict ?? false;
+  const dnssec = readDnssec(settings.dnssec ?? defaults.dnssec, basis.signing);
+  if (typeof dnssec === "string") errors.push({ field: "dnssec", detail: dnssec });
+  const own = { transfer, strict, ...(typeof dnssec !== "string" && dnssec) };
+  if (!settings.catalog) return { ...own, errors };
+  if (!hasPrimaries(settings)) errors.push({ field: "catalog", detail: "needs primaries" });
+  // As in the files, `dnssec` is for the members alone.
+  return { transfer: { ...transfer, catalog: { members: own, groups: [] } }, strict, errors };
+}

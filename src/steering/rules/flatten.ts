@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Steered names as a server that cannot steer should answer them (`transferSteered: flatten`): with what the public
+ * gets while all endpoints are healthy. Health does not count, because secondaries follow far too slowly.
+ *
+ * Example: `match: { net/office: [staging], EU: [eu, us], default: [us, sorry] }` gives the endpoints of `us` and `eu`.
+ * While all of `us` is drained, it gives those of `sorry` and `eu`.
+ */
+
+import { isHidden } from "../../base/common/alias-id.ts";
+import { findRow } from "../../base/common/sorted-list.ts";
+import { plainId } from "../../base/common/staged-id.ts";
+import { typeNumber } from "../../dns/protocol/iana.ts";
+import { nameFromText } from "../../dns/protocol/names.ts";
+import { rdatasFromText } from "../../dns/protocol/rdata-text.ts";
+import { namedPolicy, reachOf } from "../resource/chain.ts";
+import type { DesiredState, Endpoint, GeoMatch, Policy, Pool, Zone } from "../resource/types.ts";
+import { isFixed } from "./bundles.ts";
+import { NO_ORDERS, type Orders } from "./orders.ts";
+
+export function isFlattened({ transfer, steered }: Zone): boolean {
+  return transfer.steered === "flatten" && steered.length > 0;
+}
+
+/** The same for a zone with these policies: an ALIAS needs no `flatten`. */
+export function sendsFlattened(zone: Zone, policies: readonly string[]): boolean {
+  return isFlattened(zone) || (zone.transfer.allowTransfer.length > 0 && policies.some(isHidden));
+}
+
+/** What secondaries get for a policy. Types are mnemonics. */
+export interface Choice {
+  /** Those that have the type. The first is one that the default rule gives, if that gives any. */
+  listSent(type: string): readonly Endpoint[];
+  /** All that may serve the public, also as a standby or after a failover. */
+  listPublic(): readonly Endpoint[];
+  /** The public endpoints that are drained or forced down, as `pool/endpoint STATE`. */
+  listWithheld(): readonly string[];
+  readonly ttlSecs: number;
+}
+
+type Steering = Pick<DesiredState, "pools"> & { readonly orders?: Orders | undefined };
+
+interface Sources {
+  readonly pools: readonly Pool[];
+  readonly policies: ReadonlyMap<string, Policy>;
+  readonly orders: Orders;
+}
+
+export function choiceOf(
+  { pools, orders = NO_ORDERS }: Steering,
+  policies: ReadonlyMap<string, Policy>,
+  id: string,
+): Choice {
+  const policy = policies.get(id);
+  if (policy === undefined) return createFixedChoice([], 0);
+
+  const sources = { pools, policies, orders };
+  if (isFixed(policy)) {
+    // The default row is the first. If it has no addresses, those of a region are better than none.
+    const [first] = policy.match.flatMap((row) => row.pools);
+    const endpoints = first === undefined ? [] : findPool(sources, first)!.endpoints;
+    return createFixedChoice(endpoints, policy.ttlSecs);
+  }
+
+  const reached = [...reachOf(policy, policies).policies];
+  const written = reached.flatMap(({ match }) => match.filter(isPublic).map((row) => row.location));
+  const locations = [...new Set(["default", ...written])];
+  const listPools = (): Pool[] => [
+    ...new Set(locations.flatMap((location) => listRulePools(sources, policy, location))),
+  ];
+
+  const sent = new Map<string, readonly Endpoint[]>();
+  return {
+    ttlSecs: Math.min(...reached.map(({ ttlSecs }) => ttlSecs)),
+    listSent(type) {
+      if (!sent.has(type)) sent.set(type, chooseEndpoints(sources, policy, locations, type));
+      return sent.get(type)!;
+    },
+    listPublic: () => listPools().flatMap(({ endpoints }) => endpoints),
+    listWithheld: () =>
+      listPools().flatMap((pool) =>
+        pool.endpoints.flatMap((endpoint) => {
+          const state = findState(orders, pool, endpoint);
+          return state === "up" ? [] : `${pool.id}/${endpoint.id} ${state}`;
+        }),
+      ),
+  };
+}
+
+function createFixedChoice(endpoints: readonly Endpoint[], ttlSecs: number): Choice {
+  return {
+    ttlSecs,
+    listSent: (type) => endpoints.filter((endpoint) => hasType(endpoint, type)),
+    listPublic: () => endpoints,
+    listWithheld: () => [],
+  };
+}
+
+const isPublic = ({ location }: GeoMatch): boolean => !/^(net|asn)\//.test(location);
+
+const findPool = ({ pools }: Sources, id: string): Pool | undefined =>
+  findRow(pools, id, (pool) => pool.id);
+
+/** The most specific rule for the clients at a location. */
+function findRule({ match }: Policy, location: string): GeoMatch {
+  for (let path = location; path !== ""; path = path.slice(0, Math.max(0, path.lastIndexOf("/")))) {
+    const rule = match.find((row) => row.location === path);
+    if (rule !== undefined) return rule;
+  }
+  return match.find((row) => row.location === "default")!;
+}
+
+function listRulePools(sources: Sources, policy: Policy, location: string): Pool[] {
+  return findRule(policy, location).pools.flatMap((entry) => {
+    const named = sources.policies.get(namedPolicy(entry) ?? "");
+    return named ? listRulePools(sources, named, location) : (findPool(sources, entry) ?? []);
+  });
+}
+
+interface Search extends Sources {
+  readonly type: string;
+  readonly state: "up" | "draining";
+  readonly takesStandby: boolean;
+}
+
+/** As in a plan, a rule's standby comes after all its pools, and drained endpoints serve if nothing else does. */
+function chooseEndpoints(
+  sources: Sources,
+  policy: Policy,
+  locations: readonly string[],
+  type: string,
+): Endpoint[] {
+  for (const state of ["up", "draining"] as const) {
+    const chosen = locations.flatMap((location) => {
+      const search = { ...sources, type, state, takesStandby: false };
+      const usual = chooseAt(search, policy, location);
+      return usual.length > 0
+        ? usual
+        : chooseAt({ ...search, takesStandby: true }, policy, location);
+    });
+    if (chosen.length > 0) return [...new Set(chosen)].filter((one) => hasType(one, type));
+  }
+  return [];
+}
+
+/** The endpoints of the first step that has any. With `families: together` they may have only the other family. */
+function chooseAt(search: Search, policy: Policy, location: string): Endpoint[] {
+  const { type, takesStandby } = search;
+  const isTogether = policy.families === "together" && (type === "A" || type === "AAAA");
+  const types = isTogether ? ["A", "AAAA"] : [type];
+
+  const chooseOfEntry = (entry: string): readonly Endpoint[] => {
+    const named = search.policies.get(namedPolicy(entry) ?? "");
+    if (named !== undefined) return chooseAt(search, named, location);
+
+    const pool = findPool(search, entry);
+    return (pool?.endpoints ?? [])
+      .filter((endpoint) => takesStandby || endpoint.weight > 0)
+      .filter((endpoint) => types.some((wanted) => hasType(endpoint, wanted)))
+      .filter((endpoint) => findState(search.orders, pool!, endpoint) === search.state);
+  };
+
+  for (const step of listSteps(findRule(policy, location), takesStandby)) {
+    const chosen = step.flatMap(chooseOfEntry);
+    if (chosen.length > 0) return chosen;
+  }
+  return [];
+}
+
+/** The entries of a rule by steps of failover. In a step with shares, the largest share is the first. */
+function listSteps({ pools, shares = [] }: GeoMatch, takesStandby: boolean): string[][] {
+  const steps: string[][] = [];
+  for (let at = 0; at < pools.length; ) {
+    const weights = shares.find((step) => step.at === at)?.weights ?? [1];
+    const entries = weights.map((weight, i) => ({ weight, entry: pools[at + i]! }));
+
+    const used = entries.filter(({ weight }) => takesStandby || weight > 0);
+    steps.push(used.sort((a, b) => b.weight - a.weight).map(({ entry }) => entry));
+    at += weights.length;
+  }
+  return steps;
+}
+
+/** By the precedence of src/steering/planning/forced.ts. */
+function findState(orders: Orders, pool: Pool, endpoint: Endpoint): "up" | "draining" | "down" {
+  const poolId = plainId(pool.id);
+  const host = endpoint.from && "endpoint" in endpoint.from ? endpoint.from.endpoint : endpoint.id;
+  const own = orders.get(`${poolId}/${endpoint.id}`) ?? orders.get(`${poolId}/${host}`);
+  if (own !== undefined) return own;
+
+  const [ofPool, ofPop] = [orders.get(`pool:${poolId}`), orders.get(`pop:${endpoint.pop}`)];
+  const isConfigured = endpoint.drain === true || (ofPool === undefined && pool.drain === true);
+  if (isConfigured) return ofPool === "down" || ofPop === "down" ? "down" : "draining";
+  return ofPool ?? ofPop ?? "up";
+}
+
+export function hasType({ v4, v6, target, records = [] }: Endpoint, type: string): boolean {
+  if (type === "A") return v4 !== null;
+  if (type === "AAAA") return v6 !== null;
+  return type === "CNAME" ? target !== null : records.some((set) => set.type === type);
+}
+
+/** The records of a type, by its mnemonic; there may be none. */
+export function flattenedRdatas(type: string, endpoints: readonly Endpoint[]): Uint8Array[] {
+  if (type === "CNAME") {
+    const target = endpoints.find((one) => one.target !== null)?.target ?? null;
+    return target === null ? [] : [nameFromText(target)!];
+  }
+  const texts = endpoints.flatMap(({ v4, v6, records = [] }) => {
+    if (type === "A" || type === "AAAA") return (type === "A" ? v4 : v6) ?? [];
+    return records.find((one) => one.type === type)?.data ?? [];
+  });
+  return rdatasFromText(typeNumber(type), [...new Set(texts)].sort()) ?? [];
+}

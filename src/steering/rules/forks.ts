@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The plan of a region whose line has shares: which branches get its clients now, and how many.
+ *
+ * Each branch has a complete plan of its own (branches.ts). For each address family these plans are
+ * compared, and the branches with the best ones share the clients. So the order of failover is that of
+ * a list: branches that are up, standby branches, later steps, thin pools and endpoints of weight 0,
+ * the last resort, draining endpoints, the all-down rule.
+ *
+ * Invariants
+ *   F1  The part of a branch does not depend on the number or the weights of its endpoints.
+ *   F2  A branch that serves nobody gives its part to the others in proportion to theirs.
+ *   F3  A branch that has just come back, or is being drained, takes as much of its part as its
+ *       endpoints take of their weight.
+ */
+
+import { remembered } from "../../base/common/remembered.ts";
+import { PLAN_FAMILIES } from "../../base/layout/limits.ts";
+import { BRANCH_WEIGHT_MAX, planStates } from "../../base/layout/plan.ts";
+import { endpointFlags } from "../../base/layout/table.ts";
+import { branchId } from "../resource/shares.ts";
+import type { Section } from "./groups.ts";
+import { type Fork, isFork, type Line, type PolicyStructure, sectionsIn } from "./lines.ts";
+import type { RegionBranch, RegionPlan } from "./region-plan.ts";
+import { type Strength, ways } from "./strength.ts";
+
+type Planner = (region: number) => RegionPlan;
+
+/** How a branch would serve a family, the best first. */
+const grades = { UP: 0, STANDBY: 1, LATER: 2, WEAK: 3, LAST: 4, DRAINING: 5, DOWN: 6, NONE: 7 };
+const FLAGS = Array.from({ length: PLAN_FAMILIES }, (_, kind) => 1 << kind);
+const ALL_FAMILIES = 2 ** PLAN_FAMILIES - 1;
+const ADDRESSES = endpointFlags.V4 | endpointFlags.V6;
+
+/** A branch while it is compared. */
+interface Option {
+  readonly id: string;
+  readonly share: number;
+  readonly plan: RegionPlan;
+  /** What it names itself, without endpoints of weight 0. */
+  readonly sections: readonly Section[];
+  /** The same of the steps before the shares. */
+  readonly before: readonly Section[];
+}
+
+/** `plain` plans the lines without shares, and `plannerOf` gives the planner of a branch. */
+export function createForkPlanner(
+  structure: PolicyStructure,
+  strengths: readonly Strength[],
+  plain: Planner,
+  plannerOf: (branch: PolicyStructure) => Planner,
+): Planner {
+  const planners = new Map([...structure.branches!].map(([id, one]) => [id, plannerOf(one)]));
+  // Regions share a plan if they share those of all branches.
+  const numbers = new Map<RegionPlan, number>();
+  const numberOf = (plan: RegionPlan): number =>
+    numbers.get(plan) ?? numbers.set(plan, numbers.size).size - 1;
+  const known = new Map<string, RegionPlan>();
+  const findIds = remembered(({ branches }: Fork) =>
+    branches.map(
+      ({ entry }) => structure.branches!.get(branchId(structure.policy.id, entry))!.policy.id,
+    ),
+  );
+  return (region) => {
+    const line = structure.lines[structure.lineOf[region]!]!;
+    const { steps = [] } = line;
+    const fork = steps.find(isFork);
+    if (fork === undefined) return plain(region);
+    const ids = findIds(fork);
+    const plans = ids.map((id) => planners.get(id)!(region));
+    const key = `${structure.lineOf[region]} ${plans.map(numberOf).join()}`;
+    const found = known.get(key);
+    if (found !== undefined) return found;
+    const before = sectionsIn(steps.slice(0, steps.indexOf(fork)));
+    const sum = fork.branches.reduce((total, { weight }) => total + weight, 0);
+    const options = fork.branches.map(({ weight, steps: own }, i) => {
+      const sections = sectionsIn(own).filter(({ standby }) => !standby);
+      return { id: ids[i]!, share: weight / sum, plan: plans[i]!, sections, before };
+    });
+    const plan = { ...planFork(structure, line, options, strengths), by: fork.by };
+    known.set(key, plan);
+    return plan;
+  };
+}
+
+function planFork(
+  { policy }: PolicyStructure,
+  line: Line,
+  options: readonly Option[],
+  strengths: readonly Strength[],
+): RegionPlan {
+  const isAllDown = options.every(({ plan }) => plan.state === planStates.ALL_DOWN);
+  const graded = options.map((option) =>
+    FLAGS.map((flag) => {
+      // As in plans.ts: a dead machine is no answer for AAAA while another one works for A.
+      const isWanted = isAllDown || (flag === endpointFlags.V4 && policy.allDown === "all");
+      if (option.plan.state === planStates.ALL_DOWN && !isWanted) return grades.NONE;
+      return gradeOf(option, flag, line, strengths);
+    }),
+  );
+  let families = chooseBest(options, graded);
+  if (line.own.some(({ by = policy }) => by.families === "together")) {
+    families = keepTogether(options, graded, families);
+  }
+  // Nobody has anything to give, which their own plans have to say.
+  if (families.every((own) => own === 0)) families = options.map(() => ALL_FAMILIES);
+  const ramps = options.map(({ sections }, i) =>
+    Math.min(...graded[i]!) > grades.STANDBY ? 1 : rampOf(sections, strengths),
+  );
+  const weights = weightsOf(options, families, ramps);
+  const branches = options.map((option, i): RegionBranch => {
+    const { id, share, plan } = option;
+    const state = stateOf(option, graded[i]!, ramps[i]!, strengths);
+    return { id, share, weight: weights[i]!, families: families[i]!, state, plan };
+  });
+  return summaryOf(branches, line, strengths);
+}
+
+function gradeOf(
+  { plan, share, sections, before }: Option,
+  flag: number,
+  { own }: Line,
+  strengths: readonly Strength[],
+): number {
+  const lives = (group: number, way: number): boolean =>
+    strengths[group]!.serves.some((flags, at) => at <= way && (flags & flag) !== 0);
+  const gradeOfGroup = (group: number): number => {
+    const isIn = ({ groups }: Section): boolean => groups.includes(group);
+    const section = own.find(isIn);
+    const isDown = plan.state === planStates.ALL_DOWN || ((plan.failed ?? 0) & flag) !== 0;
+    if (isDown || !lives(group, ways.draining)) return grades.DOWN;
+    if (!lives(group, ways.unknown) || ((plan.despite ?? 0) & flag) !== 0) return grades.DRAINING;
+    if (section === undefined) return grades.LAST;
+    if (section.standby || strengths[section.whole]!.thin) return grades.WEAK;
+    const isAble = sections.some(
+      ({ whole }) => lives(whole, ways.unknown) && !strengths[whole]!.thin,
+    );
+    if (!isAble || !(sections.some(isIn) || before.some(isIn))) return grades.LATER;
+    return share > 0 ? grades.UP : grades.STANDBY;
+  };
+  const serving = plan.entries.filter(({ families }) => (families & flag) !== 0);
+  return Math.min(grades.NONE, ...serving.map(({ group }) => gradeOfGroup(group)));
+}
+
+/** By option: endpointFlags in which no other one is better. */
+function chooseBest(options: readonly Option[], graded: readonly (readonly number[])[]): number[] {
+  const families = options.map(() => 0);
+  FLAGS.forEach((flag, kind) => {
+    // Among equals a standby is the worse one.
+    const ranks = options.map(({ share }, i) => 2 * graded[i]![kind]! + (share > 0 ? 0 : 1));
+    const best = Math.min(...ranks);
+    ranks.forEach((rank, i) => {
+      if (rank === best && graded[i]![kind] !== grades.NONE) families[i]! |= flag;
+    });
+  });
+  return families;
+}
+
+/** `families: together`: the branches that work in all of their families serve both, if there are any. */
+function keepTogether(
+  options: readonly Option[],
+  graded: readonly (readonly number[])[],
+  families: number[],
+): number[] {
+  const isWhole = options.map(({ sections }, i) => {
+    const has = sections.reduce((all, one) => all | one.families, 0) & ADDRESSES;
+    const isUp = FLAGS.every((flag, kind) => (has & flag) === 0 || graded[i]![kind] === grades.UP);
+    return isUp && (has & endpointFlags.V4) !== 0;
+  });
+  if (!isWhole.includes(true)) return families;
+  return families.map((own, i) => (own & ~ADDRESSES) | (isWhole[i] ? ADDRESSES : 0));
+}
+
+/** F3: how much of their weight the endpoints of the strongest pool take, 0..1. */
+function rampOf(sections: readonly Section[], strengths: readonly Strength[]): number {
+  const ramps = sections.flatMap(({ whole }) => {
+    const { steady, weight, fullWeight, thin } = strengths[whole]!;
+    if (thin || fullWeight === 0) return [];
+    return [steady === 0 ? weight / fullWeight : 1];
+  });
+  // Endpoints that are not known to be up do not start slowly.
+  return ramps.length === 0 ? 1 : Math.max(...ramps);
+}
+
+/** F2, F3. Standbys share equally, and only among themselves. */
+function weightsOf(
+  options: readonly Option[],
+  families: readonly number[],
+  ramps: readonly number[],
+): readonly number[] {
+  const shares = options.map(({ share }, i) => (families[i] === 0 ? 0 : share));
+  const sumOf = (of: (share: number, ramp: number) => number): number =>
+    shares.reduce((total, share, i) => total + of(share, ramps[i]!), 0);
+  const steady = sumOf((share, ramp) => (ramp === 1 ? share : 0));
+  const left = sumOf((share, ramp) => share * (1 - ramp));
+  const parts = shares.map((share, i) =>
+    ramps[i]! < 1 || share === 0 ? share * ramps[i]! : share * (1 + left / steady),
+  );
+  const most = Math.max(...parts);
+  return parts.map((part) =>
+    part === 0 ? BRANCH_WEIGHT_MAX : Math.max(1, Math.round((BRANCH_WEIGHT_MAX * part) / most)),
+  );
+}
+
+function stateOf(
+  { sections }: Option,
+  graded: readonly number[],
+  ramp: number,
+  strengths: readonly Strength[],
+): RegionBranch["state"] {
+  if (sections.length === 0) return "empty";
+  const has = sections.reduce((all, one) => all | one.families, 0);
+  const own = graded.filter((_, kind) => (has & FLAGS[kind]!) !== 0);
+  if (own.some((grade) => grade <= grades.STANDBY)) {
+    return own.some((grade) => grade > grades.STANDBY) ? "partial" : ramp < 1 ? "ramping" : "up";
+  }
+  const isThin = ({ whole }: Section) => strengths[whole]!.thin && strengths[whole]!.weight > 0;
+  return sections.some(isThin) ? "thin" : "out";
+}
+
+/** The branches as one plan, for all that ask who serves and what the plan depends on. */
+function summaryOf(
+  branches: readonly RegionBranch[],
+  { own }: Line,
+  strengths: readonly Strength[],
+): RegionPlan {
+  const serving = branches.filter(({ families }) => families !== 0);
+  const entries = serving.flatMap(({ plan, families }) =>
+    plan.entries
+      .map((entry) => ({ ...entry, families: entry.families & families }))
+      .filter((entry) => entry.families !== 0),
+  );
+  const flagsOf = (of: (plan: RegionPlan) => number | undefined): number =>
+    serving.reduce((all, { plan, families }) => all | ((of(plan) ?? 0) & families), 0);
+  const isDown = ({ state }: RegionPlan): boolean => state === planStates.ALL_DOWN;
+  const states = serving.map(({ plan }) => plan.state);
+  const isTroubled = states.includes(planStates.DEGRADED) || states.includes(planStates.ALL_DOWN);
+  const living = isTroubled ? planStates.DEGRADED : Math.max(...states);
+  const state = serving.every(({ plan }) => isDown(plan)) ? planStates.ALL_DOWN : living;
+  const failed = flagsOf((plan) => (isDown(plan) ? ALL_FAMILIES : plan.failed));
+  const despite = flagsOf((plan) => plan.despite);
+  const wholes = own.map(({ whole }) => whole);
+  const plans = branches.map(({ plan }) => plan);
+  const unsteady = wholes.filter((whole) => strengths[whole]!.steady === 0);
+  const { left } = serving[0]!.plan;
+  const limits = serving.flatMap(({ plan }) => plan.ttlLimitSecs ?? []);
+  return {
+    ttlSecs: Math.min(...serving.map(({ plan }) => plan.ttlSecs)),
+    ...(limits.length > 0 && { ttlLimitSecs: Math.min(...limits) }),
+    state,
+    entries,
+    branches,
+    considered: [...new Set([...plans.flatMap(({ considered }) => considered), ...unsteady])],
+    gates: [...new Set([...plans.flatMap(({ gates }) => gates), ...wholes])],
+    nextChangeAt: Math.min(...plans.map(({ nextChangeAt }) => nextChangeAt)),
+    ...(state !== planStates.ALL_DOWN && failed !== 0 && { failed }),
+    ...(despite !== 0 && { despite }),
+    ...(left && { left }),
+  };
+}
+
+/** The part of the clients that each branch gets who ask for one of endpointFlags; they add up to 1, or 0. */
+export function partsOfBranches(
+  branches: readonly RegionBranch[],
+  flag: number,
+): readonly number[] {
+  const weights = branches.map(({ families, weight }) => ((families & flag) === 0 ? 0 : weight));
+  const sum = weights.reduce((total, weight) => total + weight, 0);
+  return weights.map((weight) => (weight === 0 ? 0 : weight / sum));
+}

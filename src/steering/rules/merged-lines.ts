@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Load sharing in a large configuration works on lines instead of policies. A thousand policies that send
+ * Europe to `[eu, us]` put their clients on the same sites, whatever their TTLs and their other rules are.
+ * So such lines are merged into one stand-in policy, whose demand is that of all of them, and whose shares
+ * hold for all.
+ */
+import { hashText } from "../../base/common/hash.ts";
+import { getOrCompute, remembered } from "../../base/common/remembered.ts";
+import { planStates } from "../../base/layout/plan.ts";
+import { countPlanRows, describeOptions, isLarge } from "../resource/equal-policies.ts";
+import type { Policy } from "../resource/types.ts";
+import { isSelfContained, type PolicyStructure } from "./lines.ts";
+import type { RegionPlan } from "./region-plan.ts";
+
+/** A policy with the plans that its regions have while there is room everywhere. */
+export interface BalancedPolicy {
+  readonly structure: PolicyStructure;
+  readonly plans: readonly RegionPlan[];
+}
+
+export interface Merging {
+  /** Of all policies, merged or not. */
+  readonly sources: readonly PolicyStructure[];
+  /** By the id of the stand-in. */
+  readonly lines: ReadonlyMap<string, MergedLine>;
+  /** By merged policy: the stand-in of each of its lines, or "" for a line without clients of its own. */
+  readonly ids: ReadonlyMap<string, readonly string[]>;
+}
+
+interface MergedLine {
+  readonly structure: PolicyStructure;
+  readonly members: readonly Member[];
+  /** By region: the source whose plan stands for all; -1 if no member has the region. */
+  readonly planFrom: Int32Array;
+}
+
+interface Member {
+  /** Index into `sources`. */
+  readonly source: number;
+  readonly line: number;
+}
+
+/** Up to so many rows a cluster shares one estimate. That names policies, which every release knows. */
+export const SHARED_ROWS_MAX = 10_000;
+
+/** `concerned`: by policy, whether load or scores concern it. Null for a configuration that is not large. */
+export function mergeLines(
+  policies: readonly BalancedPolicy[],
+  concerned: readonly boolean[],
+  before?: Merging | null,
+): Merging | null {
+  const countRegions = ({ plans }: BalancedPolicy): number => plans.length;
+  if (!isLarge(policies, countRegions)) return null;
+
+  const sources = policies.map(({ structure }) => structure);
+  const areFew =
+    countPlanRows(
+      policies.filter((_, i) => concerned[i]),
+      countRegions,
+    ) <= SHARED_ROWS_MAX;
+  const isMerged = sources.map((source, i) => isSelfContained(source) && !(areFew && concerned[i]));
+  const isAsBefore = (source: PolicyStructure, i: number): boolean =>
+    source === before?.sources[i] && before.ids.has(source.policy.id) === isMerged[i];
+  if (before?.sources.length === sources.length && sources.every(isAsBefore)) return before;
+
+  const ids = new Map<string, readonly string[]>();
+  const members = new Map<string, Member[]>();
+  sources.forEach((structure, source) => {
+    if (!isMerged[source]) return;
+
+    const names = nameLines(structure);
+    ids.set(structure.policy.id, names);
+    for (const [line, id] of names.entries())
+      if (id !== "") getOrCompute(members, id, () => []).push({ source, line });
+  });
+
+  // In a fixed order, so that one more policy leaves the numbers of rows as they are.
+  const sorted = [...members.keys()].sort();
+  const lines = new Map(sorted.map((id) => [id, mergeLine(id, members.get(id)!, sources)]));
+  return { sources, lines, ids };
+}
+
+const hashOptions = remembered((policy: Policy): string => {
+  const options = Object.entries(JSON.parse(describeOptions(policy)));
+  const text = JSON.stringify(options.filter(([name]) => !/ttl/i.test(name)));
+  return [0, 1].map((seed) => (hashText(seed, text) >>> 0).toString(36)).join("");
+});
+
+/** The names stay the same across restarts, and no policy can have them. */
+function nameLines({ policy, lines }: PolicyStructure): readonly string[] {
+  return lines.map(({ own, steps }) => {
+    if (steps !== undefined || own.length === 0) return "";
+    return `${own.map(({ pool }) => pool).join()} ${hashOptions(policy)}`;
+  });
+}
+
+function mergeLine(id: string, members: Member[], sources: Merging["sources"]): MergedLine {
+  // Clients are assumed to follow as slowly as with the longest TTL, so that too many are never moved.
+  members.sort((a, b) => sources[b.source]!.policy.ttlSecs - sources[a.source]!.policy.ttlSecs);
+  const { policy, regions, lines, nearest, groups } = sources[members[0]!.source]!;
+
+  const planFrom = new Int32Array(regions.length).fill(-1);
+  for (const { source, line } of members) {
+    const { lineOf } = sources[source]!;
+    for (let region = planFrom.indexOf(-1); region >= 0 && region < lineOf.length; region += 1)
+      if (planFrom[region] === -1 && lineOf[region] === line) planFrom[region] = source;
+  }
+
+  const alone = { lines: [lines[members[0]!.line]!], lineOf: new Uint16Array(regions.length) };
+  const structure = { policy: { ...policy, id }, regions, nearest, groups, ...alone };
+  return { structure, members, planFrom };
+}
+
+const NO_CLIENTS: RegionPlan = {
+  ttlSecs: 0,
+  state: planStates.NORMAL,
+  entries: [],
+  considered: [],
+  gates: [],
+  nextChangeAt: Number.POSITIVE_INFINITY,
+};
+
+/** The policies that are not merged, and then the stand-ins. */
+export function listBalanced(
+  { ids, lines }: Merging,
+  policies: readonly BalancedPolicy[],
+): readonly BalancedPolicy[] {
+  const standIns = lines.values().map(({ structure, planFrom }) => ({
+    structure,
+    plans: structure.regions.map((_, region) =>
+      planFrom[region] === -1 ? NO_CLIENTS : policies[planFrom[region]!]!.plans[region]!,
+    ),
+  }));
+  return [...policies.filter(({ structure }) => !ids.has(structure.policy.id)), ...standIns];
+}
+
+/** The id by which load sharing knows a line of a policy. */
+export function findBalancedId(merging: Merging | null, policy: string, line: number): string {
+  return merging?.ids.get(policy)?.[line] ?? policy;
+}

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Plans many regions of many policies at one moment, and computes each distinct plan once.
+ *
+ * 2,000 policies on 500 regions are a million plans, but few of them differ:
+ *   - Regions with the same nearest POPs have the same plan, while those POPs serve them.
+ *   - Lines that begin with the same pool have the same plans, while that pool serves all families.
+ *     `[eu, us]` in one policy and `[eu, asia]` in another differ only when `eu` has failed.
+ * Equal plans are one object, so later steps can also do their work once for each.
+ */
+
+import { getOrCompute } from "../../base/common/remembered.ts";
+import { SPREAD_MAX } from "../../base/layout/limits.ts";
+import { describeOptions } from "../resource/equal-policies.ts";
+import { isDivided, planWithout } from "./absent.ts";
+import { createForkPlanner } from "./forks.ts";
+import type { Section } from "./groups.ts";
+import { isSelfContained, type Line, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
+import { planRegion } from "./plans.ts";
+import type { RegionPlan } from "./region-plan.ts";
+import { type Strength, ways } from "./strength.ts";
+
+export type Planner = (region: number) => RegionPlan;
+
+interface LinePlans {
+  readonly byRegion: (RegionPlan | undefined)[];
+  /** By the groups of the first rank. */
+  readonly byRank: Map<string | number, RegionPlan>;
+}
+
+/** All structures must have the same groups, and the same regions for the same map. */
+export function createPlanners(
+  strengths: readonly Strength[],
+  now: number,
+  overloadedSince: number | null = null,
+): (structure: PolicyStructure) => Planner {
+  // By options and line.
+  const plainPlans = new Map<string, Map<string, LinePlans>>();
+  const branchPlans: typeof plainPlans = new Map();
+
+  const findLinePlans = (structure: PolicyStructure, line: number): LinePlans => {
+    const { policy, named, lines, regions } = structure;
+    const isOwn = !isSelfContained(structure);
+    // Plans of branches have a policy in `by`. Any one with the same options does.
+    const byOptions = named === undefined ? plainPlans : branchPlans;
+    const byLine = getOrCompute(
+      byOptions,
+      isOwn ? policy.id : describeOptions(policy),
+      () => new Map(),
+    );
+    return getOrCompute(byLine, isOwn ? `${line}` : describeLine(lines[line]!, strengths), () => ({
+      byRegion: new Array(regions.length),
+      byRank: new Map(),
+    }));
+  };
+
+  const planByRank = (structure: PolicyStructure, region: number, { byRank }: LinePlans) => {
+    const [section] = structure.lines[structure.lineOf[region]!]!.own;
+    const rank = section && nextRank(structure, region, section, newWalk());
+    if (!rank) return planRegion(structure, region, strengths, now, overloadedSince);
+
+    const key = rank.length === 1 ? rank[0]! : rank.join();
+    const known = byRank.get(key);
+    if (known !== undefined) return known;
+
+    const plan = planRegion(structure, region, strengths, now, overloadedSince);
+    // A plan that has looked further depends on what else is near.
+    const isOfRank = plan.considered.every(
+      (group) => group === section.whole || rank.includes(group),
+    );
+    if (isOfRank && rank.length <= SPREAD_MAX) byRank.set(key, plan);
+    return plan;
+  };
+
+  const createLinePlanner = (structure: PolicyStructure): Planner => {
+    const byLine: LinePlans[] = [];
+    const planCommon: Planner = (region) => {
+      const line = structure.lineOf[region]!;
+      byLine[line] ??= findLinePlans(structure, line);
+      const plans = byLine[line];
+      plans.byRegion[region] ??= planByRank(structure, region, plans);
+      return plans.byRegion[region];
+    };
+    if (!isDivided(strengths)) return planCommon;
+
+    return (region) =>
+      planWithout(structure, region, strengths, planCommon(region), (seen, left) =>
+        planRegion(structure, region, seen, now, overloadedSince, left),
+      );
+  };
+
+  const createFor = (structure: PolicyStructure): Planner => {
+    const plain = createLinePlanner(structure);
+    if (structure.branches === undefined) return plain;
+    return createForkPlanner(structure, strengths, plain, createFor);
+  };
+  return createFor;
+}
+
+/** The same for one policy. */
+export function createPlanner(
+  structure: PolicyStructure,
+  strengths: readonly Strength[],
+  now: number,
+  overloadedSince: number | null = null,
+): Planner {
+  return createPlanners(strengths, now, overloadedSince)(structure);
+}
+
+/** The part of a line that its plans can reach with these strengths. */
+function describeLine(
+  { own, others, families, beside = [] }: Line,
+  strengths: readonly Strength[],
+): string {
+  const isEnough = ({ whole }: Section): boolean => {
+    const { serves, thin, leaving } = strengths[whole]!;
+    const served = serves[ways.up]! | serves[ways.unknown]!;
+    // Clients that are leaving a POP may be shared with the next pool.
+    return families !== 0 && (served & families) === families && !thin && !leaving;
+  };
+  if (own[0] !== undefined && isEnough(own[0])) return `${families} ${own[0].whole} ${beside}`;
+
+  const list = (sections: readonly Section[]): string => sections.map(({ whole }) => whole).join();
+  return `${list(own)};${list(others)};${beside}`;
+}

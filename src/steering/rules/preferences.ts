@@ -1,0 +1,280 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The preferred sites of each region, as if every site had free capacity: by the plan, which
+ * depends on distance, or by the scorer and allocator of the policy.
+ */
+import { indexById, remembered } from "../../base/common/remembered.ts";
+import { planStates } from "../../base/layout/plan.ts";
+import type { Policy, Pop } from "../resource/types.ts";
+import { allocators, type Scored } from "./allocate.ts";
+import type { Line } from "./lines.ts";
+import type { RegionPlan } from "./region-plan.ts";
+import { type BalanceInput, type Row, type Rows, rowAt, siteRanks } from "./rows.ts";
+import { type Candidate, scorers, type Way } from "./score.ts";
+import type { SiteLoads } from "./sites.ts";
+import { measureWay } from "./sites.ts";
+import type { Share } from "./spill.ts";
+import { type Strength, ways } from "./strength.ts";
+
+/** Sites that are scored for a region: the nearest so many. */
+export const CANDIDATES_MAX = 32;
+
+const NOBODY: readonly Share[] = [];
+
+/** Scored, and not in the order of the plan. */
+export function isScored({ scorer, allocator, strategy }: Policy): boolean {
+  return (
+    strategy !== undefined ||
+    (scorer ?? "distance") !== "distance" ||
+    (allocator ?? "water-fill") !== "water-fill"
+  );
+}
+
+/** Its plans may be overridden, with or without load reports. */
+export function isBalanced(policy: Policy): boolean {
+  return isScored(policy) || policy.moveMaxRatio !== undefined || policy.learn !== undefined;
+}
+
+/** By policy: whether load or scores concern it. The others are not modelled, and affect nobody. */
+export function concernedOf({
+  policies,
+  index,
+  loads,
+}: Pick<BalanceInput, "policies" | "index" | "loads">): readonly boolean[] {
+  const reporting = new Set(index.endpoints.flatMap(({ id, pool }) => (loads.has(id) ? pool : [])));
+  const hasReports = remembered((lines: readonly Line[]) =>
+    lines.some(({ own }) => own.some(({ pool }) => reporting.has(pool))),
+  );
+  return policies.map(
+    ({ structure: { policy, named, lines } }) =>
+      isBalanced(policy) || (named?.some(isBalanced) ?? false) || hasReports(lines),
+  );
+}
+
+/** By row: shares by site; empty if load and scores do not concern it. */
+export function preferencesOf(
+  input: BalanceInput,
+  rows: Rows,
+  loads: SiteLoads,
+  concerned = concernedOf(input),
+): readonly (readonly Share[])[] {
+  return input.policies.flatMap(({ plans }, policy) => {
+    if (!concerned[policy]) return plans.map(() => NOBODY);
+    const known = new Map<RegionPlan, readonly Share[]>();
+    return plans.map((plan, region) => {
+      const before = known.get(plan);
+      if (before !== undefined) return before;
+      const row = rowAt(input, rows, rows.first[policy]! + region);
+      const planned = isUp(plan, input.strengths) ? plannedShares(input, rows, row) : NOBODY;
+      if (planned.length === 0) return NOBODY;
+      if (isScored(row.by)) return byScore(input, rows, loads, row);
+      const next = byCapacity(planned, loads.capacity);
+      known.set(plan, next);
+      return next;
+    });
+  });
+}
+
+/** The entries of a plan that serve the families of its first one. */
+function leadingEntries({ entries }: RegionPlan): RegionPlan["entries"] {
+  return entries.filter(({ families }) => families === entries[0]!.families);
+}
+
+function isUp(plan: RegionPlan, strengths: readonly Strength[]): boolean {
+  return (
+    plan.state !== planStates.ALL_DOWN &&
+    leadingEntries(plan).every(
+      ({ group, families }) => (strengths[group]!.serves[ways.up]! & families) !== 0,
+    )
+  );
+}
+
+/** By site: where the plan alone sends clients, be the sites up or not. Empty if not to its own sites. */
+export function plannedShares(
+  { policies, strengths }: BalanceInput,
+  { sites, groupAt }: Rows,
+  { policy, region, by }: Row,
+): readonly Share[] {
+  // The clients of a row with shares are those of its branches, which have rows of their own.
+  if (by.order !== "nearest" || policies[policy]!.plans[region]!.branches) return NOBODY;
+  const shares = leadingEntries(policies[policy]!.plans[region]!).map(({ group, part }) => ({
+    group: sites.ofGroup[group]!,
+    part: Math.max(1, strengths[group]!.weight) * part,
+  }));
+  if (!shares.every(({ group }) => group >= 0 && groupAt[policy]![group]! >= 0)) return NOBODY;
+  const sum = shares.reduce((total, { part }) => total + part, 0);
+  return shares.map(({ group, part }) => ({ group, part: part / sum }));
+}
+
+/** Equally near sites share by what they can take, if that is known of all of them. */
+function byCapacity(shares: readonly Share[], capacity: Float64Array): readonly Share[] {
+  const sum = shares.reduce((total, { group }) => total + capacity[group]!, 0);
+  if (shares.length < 2 || sum === 0 || sum === Number.POSITIVE_INFINITY) return shares;
+  return shares.map(({ group }) => ({ group, part: capacity[group]! / sum }));
+}
+
+function byScore(input: BalanceInput, rows: Rows, loads: SiteLoads, row: Row): readonly Share[] {
+  const scored = scoreSites(input, rows, loads, row).slice(row.skip);
+  const { allocator = "water-fill" } = row.by;
+  const share = allocators[allocator === "water-fill" ? "top1" : allocator];
+  const preferred = share(scored);
+  const takes = (site: number): number => {
+    const { steady, weight, fullWeight } = input.strengths[rows.sites.sites[site]!.group]!;
+    return steady === 0 ? weight / fullWeight : 1;
+  };
+  if (preferred.every(({ group }) => takes(group) === 1)) return preferred;
+  // Sites that have just come back, or are leaving, take a part; the others take the rest.
+  const others = share(scored.filter(({ site }) => takes(site) === 1));
+  if (others.length === 0) return preferred;
+  const parts = new Map(preferred.map(({ group, part }) => [group, part * takes(group)]));
+  const left = [...parts.values()].reduce((rest, part) => rest - part, 1);
+  for (const { group, part } of others) parts.set(group, (parts.get(group) ?? 0) + left * part);
+  return [...parts].map(([group, part]) => ({ group, part }));
+}
+
+/** Whether the policies leave a site out for a row: the best by the plan, or by score. */
+export function createIsLeftOut(
+  input: BalanceInput,
+  rows: Rows,
+  loads: SiteLoads,
+  row: Row,
+): (site: number) => boolean {
+  if (row.skip === 0) return () => false;
+  const { sites } = rows.sites;
+  if (isScored(row.by)) {
+    const best = scoreSites(input, rows, loads, row).slice(0, row.skip);
+    const pops = new Set(best.map(({ site }) => sites[site]!.pop));
+    return (site) => pops.has(sites[site]!.pop);
+  }
+  const left = input.policies[row.policy]!.plans[row.region]!.left!;
+  return (site) => left.has(rows.groupAt[row.policy]![site]!);
+}
+
+/**
+ * The sites that are scored, pool by pool in the order of the row. Not looked for farther than needed:
+ * the order of all POPs takes time (nearest.ts).
+ */
+export function* nearSitesByPool(
+  input: BalanceInput,
+  rows: Rows,
+  row: Row,
+): Generator<readonly number[]> {
+  const { sites } = rows.sites;
+  let pool = "";
+  let near: number[] = [];
+  for (const rank of siteRanks(input, rows, row)) {
+    if (sites[rank[0]!]!.pool !== pool) {
+      if (near.length > 0 && near.length < CANDIDATES_MAX) yield near;
+      pool = sites[rank[0]!]!.pool;
+      near = [];
+    }
+    if (near.length >= CANDIDATES_MAX) continue;
+    near.push(...rank);
+    if (near.length >= CANDIDATES_MAX) yield near.slice(0, CANDIDATES_MAX);
+  }
+  if (near.length > 0 && near.length < CANDIDATES_MAX) yield near;
+}
+
+/** Those of the pool that serves the region. */
+export function nearSites(input: BalanceInput, rows: Rows, row: Row): readonly number[] {
+  const [first = []] = nearSitesByPool(input, rows, row);
+  return first;
+}
+
+/** The order in which the sites of a row are filled: pool after pool, each by distance or by score. */
+export function* preferredRanks(
+  input: BalanceInput,
+  rows: Rows,
+  loads: SiteLoads,
+  row: Row,
+): Generator<readonly number[]> {
+  if (!isScored(row.by)) return yield* siteRanks(input, rows, row);
+  let isOverflow = false;
+  for (const near of nearSitesByPool(input, rows, row)) {
+    for (const { site } of scoreSites(input, rows, loads, row, near, isOverflow)) yield [site];
+    isOverflow = true;
+  }
+}
+
+/** Sites of one pool as a region sees them, the nearest first; by default of the pool that serves it. */
+export function candidatesOf(
+  input: BalanceInput,
+  rows: Rows,
+  { load, capacity }: SiteLoads,
+  row: Row,
+  near = nearSites(input, rows, row),
+): readonly Candidate[] {
+  const { sites } = rows.sites;
+  const { policy, regions } = row.structure;
+  const region = regions[row.region]!;
+  const measure = (pop: Pop): Way => ({
+    ...measureWay(region, pop),
+    rttMs: input.latency?.(policy.map, region.name, pop.id, region.parent) ?? null,
+    probedMs: input.probed?.(region, pop.id) ?? null,
+  });
+
+  // If Frankfurt is known to be slow and then drained, Amsterdam must not seem any faster than before.
+  const references = (input.measuredPops?.(policy.map, region.name, region.parent) ?? [])
+    .filter((id) => !near.some((site) => sites[site]!.pop.id === id))
+    .flatMap((id) => indexById(input.index.pops).get(id) ?? [])
+    .map(measure);
+
+  const candidates: Candidate[] = [];
+  for (const site of near) {
+    const { group, pop } = sites[site]!;
+    const { shares, serves, fullWeight } = input.strengths[group]!;
+    const living = shares.filter(({ answers }) => (answers & serves[ways.up]!) !== 0).length;
+    const known = load[site]! / capacity[site]!;
+    candidates.push({
+      site,
+      ...measure(pop),
+      ...(references.length > 0 && { references }),
+      health: living / shares.length,
+      utilisation:
+        Number.isFinite(known) && capacity[site] !== Number.POSITIVE_INFINITY ? known : null,
+      weight: fullWeight,
+    });
+  }
+  return candidates;
+}
+
+/**
+ * The same with their scores, the best first. If a strategy leaves out all sites, the scorer decides,
+ * since clients must go somewhere; but a pool that would only take overflow then takes none.
+ */
+export function scoreSites(
+  input: BalanceInput,
+  rows: Rows,
+  loads: SiteLoads,
+  row: Row,
+  near = nearSites(input, rows, row),
+  isOverflow = false,
+): readonly Scored[] {
+  const candidates = candidatesOf(input, rows, loads, row, near);
+  const policy = row.by;
+  const own = policy.strategy === undefined ? null : ownScores(input, rows, row, candidates);
+  const { distanceWeight = 0.4, latencyWeight = 0.6, raw = false } = policy;
+  const weights = { distance: distanceWeight, latency: latencyWeight, raw };
+  const isUsable = own !== null && (isOverflow || own.some((score) => score !== null));
+  const scores = isUsable ? own : scorers[policy.scorer ?? "distance"](candidates, weights);
+  return candidates
+    .flatMap(({ site, utilisation }, i) => {
+      const score = scores[i]!;
+      return score === null ? [] : [{ site, score, utilisation }];
+    })
+    .sort((a, b) => b.score - a.score || a.site - b.site);
+}
+
+/** Of the operator's strategy: null for sites that it leaves out. Null if it has not spoken of all. */
+function ownScores(
+  { scores }: BalanceInput,
+  { sites }: Rows,
+  { structure, region, by }: Row,
+  candidates: readonly Candidate[],
+): readonly (number | null)[] | null {
+  const own = candidates.map(({ site }) => {
+    const { pool, pop } = sites.sites[site]!;
+    return scores?.(by.id, structure.regions[region]!.name, pool, pop.id);
+  });
+  return own.every((score) => score !== undefined) ? own : null;
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Clients that keep connections open do not keep others from the API. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { type TestContext, test } from "node:test";
+import { CONNECTIONS_MAX } from "../../../../src/app/api/app.ts";
+import { startApi } from "../../../../src/app/api/server.ts";
+import { ask, logOf, view } from "./sample.ts";
+
+async function crowd(t: TestContext, first: string, view_ = view()) {
+  const listen = { host: "127.0.0.1", port: 0 };
+  const api = await startApi({ view: view_, log: logOf(), listen, socketPath: null });
+  t.after(() => api.close());
+  const port = Number(new URL(api.addresses[0]!).port);
+  const open = async (text: string): Promise<Socket> => {
+    const socket = connect(port, "127.0.0.1");
+    t.after(() => socket.destroy());
+    socket.on("error", () => {});
+    await once(socket, "connect");
+    socket.write(text);
+    return socket;
+  };
+  const sockets: Socket[] = [await open(first)];
+  while (sockets.length < CONNECTIONS_MAX + 14)
+    sockets.push(await open("GET /healthz HTTP/1.1\r\n"));
+  return { url: api.addresses[0]!, sockets };
+}
+
+test("half-sent requests do not block the health check", async (t) => {
+  const { url } = await crowd(t, "GET /hea");
+  for (let i = 0; i < 3; i += 1) assert.equal((await ask(url, "/healthz")).status, 200);
+});
+
+test("a request that is being carried out is not cut off for others", async (t) => {
+  const { promise, resolve } = Promise.withResolvers<{ ok: boolean; reasons: string[] }>();
+  const slow = view({ reload: () => promise });
+  const request = "POST /api/v1/reload HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n";
+  const { url, sockets } = await crowd(t, request, slow);
+  assert.equal((await ask(url, "/healthz")).status, 200);
+  resolve({ ok: true, reasons: [] });
+  const [reply] = await once(sockets[0]!, "data");
+  assert.match(String(reply), /^HTTP\/1\.1 200 /);
+});

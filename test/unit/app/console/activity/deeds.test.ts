@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { deedText, repeatsOf, valueLines } from "../../../../../src/app/console/activity/deeds.ts";
+
+const entry = (operation: string, parameters = {}) => {
+  return {
+    at: "2026-01-05T12:00:00Z",
+    who: "ana",
+    from: "::1",
+    operation,
+    parameters,
+    status: 200,
+    detail: "",
+  };
+};
+
+test("operations are said in words, also unknown ones", () => {
+  assert.equal(
+    deedText(entry("putResource", { kind: "pools", id: "{zone}" })),
+    "Set the pool {zone}",
+  );
+  assert.equal(
+    deedText(entry("powerdns.changeZone", { id: "a." })),
+    "Change zone a. (PowerDNS API)",
+  );
+  assert.deepEqual(valueLines('[{"name":"a","data":["x","y"]}]'), ["name: a, data: x, y"]);
+  assert.deepEqual(valueLines('[{"na'), ['[{"na…']);
+});
+
+test("repetitions are together, but the order of changes stays", () => {
+  const names = ["drain", "undrain", "drain", "drain", "sendVerdicts", "reload", "sendVerdicts"];
+  assert.deepEqual(
+    repeatsOf(names.map((one) => entry(one))).map((all) => `${all[0].operation} ${all.length}`),
+    ["sendVerdicts 2", "reload 1", "drain 2", "undrain 1", "drain 1"],
+  );
+});

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { newsKey, newsText, placeOf } from "../../../../../src/app/console/troubles/words.ts";
+
+test("a trouble is news when it comes or gets worse", () => {
+  const [warning, critical] = ["warning", "critical"].map((severity) => ({
+    id: "a",
+    title: "A",
+    severity,
+  }));
+  assert.equal(newsText([warning], new Set()), "Warning: A.");
+  assert.equal(newsText([{ ...warning, title: "A, at 91 %" }], new Set([newsKey(warning)])), "");
+  assert.equal(newsText([critical], new Set([newsKey(warning)])), "Critical: A.");
+  assert.equal(newsText([warning], new Set([newsKey(critical)])), "");
+});
+
+test("a trouble leads to the place where one acts", () => {
+  assert.deepEqual(placeOf("signatures-expired", { kind: "zone", id: "a." })?.parts, [
+    "zones",
+    "a.",
+    "dnssec",
+  ]);
+  assert.deepEqual(placeOf("zone-stale", { kind: "zone", id: "" })?.query, { state: "stale" });
+  assert.equal(placeOf("disk", { kind: "server", id: "ns1" }), null);
+});

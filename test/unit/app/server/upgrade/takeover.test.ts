@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { checkTakeover } from "../../../../../src/app/server/upgrade/takeover.ts";
+import { packLastGood, writeLastGood } from "../../../../../src/reconciler/reload/last-good.ts";
+import { loadConfig } from "../../../../../src/state/config/load.ts";
+import { createFolder } from "../../../../support/control.ts";
+
+test("no program takes over with less than the running one has", (t) => {
+  const { folder, write } = createFolder(t);
+  const file = write("azimuth.yaml", "");
+  const load = (text: string) => {
+    write("azimuth.yaml", `node: { state: ${folder} }\n${text}\n`);
+    return loadConfig(file, { defaultCountryFile: "" }).value;
+  };
+  const zones = "zones: { a.example: { file: a }, b.example: { file: b } }";
+  writeLastGood(folder, packLastGood(file, load(zones)!));
+  const check = (loaded: ReturnType<typeof load>, state = folder) =>
+    checkTakeover(file, loaded, state);
+  check(load(zones));
+  assert.throws(() => check(load(zones), `${folder}/gone`), /state folder cannot be written/);
+  assert.throws(() => check(load(`${zones}\nzonse: {}`)), /has errors/);
+  assert.throws(() => check(load("zones: {}")), /2 of 2 zones would be removed/);
+  const keys = "keys: { edge: { algorithm: hmac-sha256, secretFile: gone } }";
+  assert.throws(() => check(load(`${zones}\n${keys}`)), /gone: key edge/);
+});

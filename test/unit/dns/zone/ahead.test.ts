@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { nameFromText } from "../../../../src/dns/protocol/names.ts";
+import { lookAhead } from "../../../../src/dns/zone/ahead.ts";
+import { scanZone } from "../../../../src/dns/zone/scan.ts";
+
+const octets = (text: string) => new TextEncoder().encode(text);
+
+test("directives are counted where they stand at the beginning of a line, and nowhere else", () => {
+  const text = `$TTL 300
+$GENERATE 0-9 a$ A 192.0.2.1
+$generate 0-10/5 b$ A 192.0.2.1
+$GENERATE nonsense b$ A 192.0.2.1
+$INCLUDE "big" x.example.
+$INCLUDE none
+a TXT "$GENERATE 0-65535" ; $INCLUDE big
+`;
+  const sizes = (path: string) => (path === "big" ? 1000 : 0);
+  assert.deepEqual(lookAhead(octets(text), sizes), {
+    records: 13,
+    generatedOctets: 208,
+    octets: 1000,
+  });
+});
+
+test("a zone that outgrows its size is read no further, and $GENERATE is not begun in vain", () => {
+  const apex = nameFromText("a.example.")!;
+  const scan = (text: string) =>
+    scanZone(octets(`$TTL 300\n${text}`), { apex, file: "f", sizeMax: 4096 });
+  const lines = Array.from({ length: 1000 }, (_, i) => `h${i} A 192.0.2.1\n`).join("");
+  for (const [text, least] of [
+    [lines, 50],
+    ["$GENERATE 0-65535 h$ A 192.0.2.1\n", 0],
+  ] as const) {
+    const { value, faults } = scan(text);
+    assert.deepEqual(
+      faults.map((one) => one.key),
+      ["ZONE_TOO_LARGE"],
+    );
+    assert.ok(value.recordCount >= least && value.recordCount < 4096 / 24);
+  }
+});

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import test from "node:test";
+import { nameFromText } from "../../../../src/dns/protocol/names.ts";
+import { contextOf, createState, setOrigin } from "../../../../src/dns/zone/state.ts";
+import { APEX } from "./zones.ts";
+
+test("a context goes in and comes out", () => {
+  const context = {
+    origin: nameFromText("Sub.example.org.")!,
+    ttlDefault: 0,
+    ttlLast: 7,
+    owner: nameFromText("a.example.org.")!,
+    class: 1,
+  };
+  assert.deepEqual(contextOf(createState({ apex: APEX, file: "z", context }, APEX)), context);
+  const fresh = contextOf(createState({ apex: APEX, file: "z" }, APEX));
+  assert.deepEqual(fresh, { origin: APEX, ttlDefault: null, ttlLast: null, owner: null, class: 1 });
+});
+
+test("whether the origin is inside is kept with it", () => {
+  const s = createState({ apex: APEX, file: "z" }, APEX);
+  assert.ok(s.originInside);
+  setOrigin(s, nameFromText("org.")!);
+  assert.ok(!s.originInside);
+  setOrigin(s, nameFromText("a.EXAMPLE.org.")!);
+  assert.ok(s.originInside);
+});

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BULK_ZONES_MIN } from "../../../../src/reconciler/compile/bulk.ts";
+import { PackedZone } from "../../../../src/serving/table/packed-zone.ts";
+import { openCompilers } from "../../../support/compilers.ts";
+import { createFolder } from "../../../support/control.ts";
+import { zoneText } from "../../../support/daemon.ts";
+import { workerEntry } from "../../../support/program.ts";
+import { NO_TRANSFER } from "../../../support/zones/no-transfer.ts";
+
+test("errors-go-alone: of many zones the plain ones are packed, and each gets one result", async (t) => {
+  const { write } = createFolder(t);
+  const { buildAll } = openCompilers(t, workerEntry("compiler"));
+  const plain = { file: write("plain", zoneText(1)), steered: [], transfer: NO_TRANSFER };
+  const warned = { file: write("warned", zoneText(1, "ns1 A 127.0.0.1")) };
+  const special = {
+    "warned.": warned,
+    "strict.": { ...warned, strict: true },
+    "broken.": { file: write("broken", "nonsense\n") },
+    "missing.": { file: `${plain.file}.none` },
+    "including.": { file: write("including", "$INCLUDE plain\n") },
+    "steered.": { steered: [{ owner: "www.steered.", types: ["A"], policy: "p" }] },
+    "alias.": { file: write("alias", zoneText(1, "@ ALIAS x.")) },
+  };
+  const zones = [
+    ...Array.from({ length: BULK_ZONES_MIN }, (_, i) => ({ ...plain, apex: `z${i}.` })),
+    ...Object.entries(special).map(([apex, more]) => ({ ...plain, apex, ...more })),
+  ];
+  const results = await buildAll(zones);
+  assert.deepEqual(results.map(({ apex }) => apex).sort(), zones.map(({ apex }) => apex).sort());
+  const of = (name: string) => {
+    const { built, faults, files } = results.find(({ apex }) => apex === name)!;
+    return [built instanceof PackedZone, built?.serial, faults.at(-1)?.key, files.length];
+  };
+  assert.deepEqual(of("z7."), [true, 1, undefined, 1]);
+  assert.deepEqual(of("warned."), [true, 1, "ZONE_DUPLICATE", 1]);
+  assert.deepEqual(of("strict."), [false, undefined, "ZONE_STRICT", 1]);
+  assert.deepEqual(of("broken.").slice(0, 2), [false, undefined]);
+  assert.deepEqual(of("missing."), [false, undefined, "FILE_UNREADABLE", 1]);
+  assert.deepEqual(of("including."), [false, 1, undefined, 2]);
+  assert.deepEqual(of("steered."), [false, 1, undefined, 1]);
+  assert.deepEqual(of("alias."), [false, 1, undefined, 1]);
+});

@@ -1,0 +1,342 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Changes of records through edits, exports, rollouts and rollbacks of their zone file. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { keepMergedSerials } from "../../../../src/features/zones/rebases.ts";
+import { steeredIndex } from "../../../../src/reconciler/compile/steered-owners.ts";
+import { overlayRows } from "../../../../src/reconciler/compile/stored-rows.ts";
+import { readZone } from "../../../../src/reconciler/compile/zone.ts";
+import { goneBefore } from "../../../../src/state/merge/records/seen.ts";
+import { pointAt } from "../../../../src/state/store/history-rows.ts";
+import {
+  putFile,
+  putSerial,
+  RRSET_KEYS,
+  writesOfNewZone,
+  zoneScope,
+} from "../../../../src/state/store/zone-rows.ts";
+import { until } from "../../../support/daemon.ts";
+import { longTest } from "../../../support/long.ts";
+import {
+  APEX,
+  apexText,
+  createSharedStore,
+  type RecordServer,
+  setsOf,
+  startServer,
+} from "../../../support/zones/record-servers.ts";
+
+const a = (name: string, last: number, ttl = 300): string => `${name} ${ttl} A 192.0.2.${last}`;
+
+const BULK = ` ${"x".repeat(250)}`.repeat(200);
+const bulk = (count: number) => Array.from({ length: count }, (_, i) => `n${i} 300 TXT${BULK}`);
+
+/** What is served with this file. The rebase changes neither that nor the serial. */
+async function edit(server: RecordServer, serial: number, ...lines: string[]): Promise<string[]> {
+  await server.edit(serial, ...lines);
+  const before = [server.served(), server.serial()];
+  const { outcome, reason } = await server.commit({ pin: true });
+  assert.equal(outcome, "done", reason);
+  await server.edit(serial, ...lines);
+  assert.deepEqual([server.served(), server.serial()], before);
+  return server.served();
+}
+
+test("a new TTL in the file brings no old data back", async (t) => {
+  const file = (ttl: number) => [a("www", 1, ttl), a("old", 9, ttl), `x ${ttl} TXT one`];
+  const server = await startServer(t, createSharedStore(t), { lines: file(333) });
+  await server.put(a("www", 2, 333));
+  await server.update("old 0 ANY A", "x 333 TXT two");
+  for (const ttl of [77, 60]) {
+    const texts = ["one", "two"].map((text) => `x ${ttl} TXT "${text}"`);
+    assert.deepEqual(await edit(server, 2, ...file(ttl)), [a("www", 2, ttl), ...texts]);
+  }
+  assert.deepEqual(server.logged, []);
+});
+
+test("unseen-stays: a rollback of exports takes back only what the files have changed", async (t) => {
+  const first = [a("old", 9), a("www", 1)];
+  const server = await startServer(t, createSharedStore(t), { lines: first });
+  await server.update("old 0 ANY A", a("app", 1), a("gone", 1), a("new", 1));
+  const second = server.served();
+  await edit(server, 10, ...second);
+  await server.put(a("app", 2));
+  await edit(server, 20, ...server.served());
+  assert.equal((await edit(server, 10, ...second))[0], a("app", 2));
+  const third = [a("app", 2), a("new", 5), a("www", 5)];
+  assert.deepEqual(await edit(server, 30, ...third), third);
+  await server.put(a("app", 3));
+  // A serial that falls, but not to that of a file before the export, brings nothing back.
+  assert.ok(!(await edit(server, 5, ...first)).includes(a("gone", 1)));
+  const all = [a("app", 3), a("gone", 1), a("new", 1), a("www", 1)];
+  assert.deepEqual(await edit(server, 1, ...first), all);
+  assert.deepEqual(server.logged, []);
+});
+
+test("a zone of the API returns whole from a file that has changed it", async (t) => {
+  const shared = createSharedStore(t);
+  const zone = { file: "", isFromStore: true } as const;
+  shared.write(writesOfNewZone(APEX, setsOf(apexText(4e9), a("www", 1))));
+  const server = await startServer(t, shared, { zone });
+  server.writeFile(4e9, a("www", 3), a("own", 3));
+  await server.configure();
+  await server.put(a("app", 2));
+  await server.configure(zone);
+  assert.deepEqual([server.served(), server.serial()], [[a("app", 2), a("www", 1)], 4e9 + 3]);
+});
+
+for (const [end, serial, last] of [
+  ["promoted", 2, 3],
+  ["withdrawn", 3, 2],
+] as const) {
+  test(`a change during a rollout wins only against that file: ${end}`, async (t) => {
+    const shared = createSharedStore(t);
+    const server = await startServer(t, shared, {
+      lines: [a("mail", 1), a("www", 1)],
+      revision: 1,
+    });
+    await server.put(a("www", 3));
+    const [file, part] = ["staged", "part"].map((name) => join(shared.folder, name)) as [
+      string,
+      string,
+    ];
+    writeFileSync(part, `${a("mail", 2)}\n${a("www", 2)}\n`);
+    writeFileSync(file, `${apexText(2)}$INCLUDE ${part}\n`);
+    server.loop.rows.stage({ zones: [{ ...server.loop.core.zones.get(APEX)!.zone, file }] });
+    await server.put(a("mail", 3));
+    // The file may be read before its revision is loaded.
+    assert.deepEqual(await edit(server, serial, `$INCLUDE ${part}`), [
+      a("mail", last),
+      a("www", 2),
+    ]);
+  });
+}
+
+test("merged-serial: the result of version 0.3.0 has another serial, and is raised above ours", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { lines: [a("www", 1)], revision: 1 });
+  const transfer = { change: (_: string, change: object) => server.commit({ ...change, by: {} }) };
+  keepMergedSerials({ loop: server.loop, transfer: transfer as never });
+  await server.put(a("www", 2));
+  shared.revision = server.state.revision = 2;
+  await server.edit(1, a("www", 1, 60));
+  assert.deepEqual([server.served(), server.serial()], [[a("www", 2, 60)], 4]);
+  const scope = zoneScope(APEX);
+  const file = { digest: server.loop.rows.served(APEX)!.file!, serial: 1, revision: 2 };
+  shared.write([
+    { kind: "clear", scope, prefix: RRSET_KEYS },
+    putFile(scope, file),
+    putSerial(scope, 3),
+  ]);
+  await until("the serial is raised", () => server.serial() === 5);
+  assert.deepEqual(server.served(), [a("www", 1, 60)]);
+});
+
+test("seen-is-no-edit: later changes outlast the way back past an export and forward again", async (t) => {
+  const first = [a("back", 1), a("www", 1)];
+  const server = await startServer(t, createSharedStore(t), { lines: first });
+  await server.update(...["before", "between", "kept", "moved"].map((name) => a(name, 2)));
+  for (const name of ["back", "www"]) await server.put(a(name, 2));
+  const second = server.served();
+  await edit(server, 10, ...second);
+  await server.update("before 0 ANY A");
+  for (const line of [a("back", 1), a("moved", 3), a("www", 3)]) await server.put(line);
+  await edit(server, 1, ...first);
+  await server.update("between 0 ANY A");
+  const wanted = [a("back", 1), a("kept", 2), a("moved", 3), a("www", 3)];
+  for (let round = 0; round < 2; round++) {
+    assert.deepEqual(await edit(server, 10, ...second), wanted);
+    assert.deepEqual(await edit(server, 1, ...first), wanted);
+  }
+  // An edit of the older file has not seen the export, whatever its serial.
+  assert.deepEqual(await edit(server, 11, ...first, a("x", 1)), [...wanted, a("x", 1)]);
+  assert.deepEqual(await edit(server, 10, ...second), wanted);
+  assert.deepEqual(server.logged, []);
+});
+
+test("seen-is-no-edit: also for a zone of the API", async (t) => {
+  const shared = createSharedStore(t);
+  const zone = { file: "", isFromStore: true } as const;
+  const lines = ["before", "between", "www"].map((name) => a(name, 1));
+  shared.write(writesOfNewZone(APEX, setsOf(apexText(5), ...lines)));
+  const server = await startServer(t, shared, { zone });
+  server.writeFile(5, ...lines);
+  await server.configure();
+  await server.update("before 0 ANY A");
+  await server.configure(zone);
+  await server.update("between 0 ANY A");
+  await server.configure();
+  assert.deepEqual(server.served(), [a("www", 1)]);
+});
+
+test("a file means the same when it comes again, also without an export", async (t) => {
+  const server = await startServer(t, createSharedStore(t));
+  await server.update(a("gone", 1), a("moved", 1));
+  const both = server.served();
+  await edit(server, 10, ...both);
+  for (let round = 0; round < 2; round++) {
+    assert.deepEqual(await edit(server, 11, a("moved", 2)), [a("moved", 2)]);
+    assert.deepEqual(await edit(server, 1), both);
+    assert.deepEqual(await edit(server, 20, a("x", 1)), [...both, a("x", 1)]);
+    assert.deepEqual(await edit(server, 10, ...both), both);
+    assert.deepEqual(await edit(server, 20, a("x", 1)), [...both, a("x", 1)]);
+  }
+  assert.deepEqual(server.logged, []);
+});
+
+test("rolling forward takes back the TTL of the older file", async (t) => {
+  const server = await startServer(t, createSharedStore(t), { lines: [a("www", 1)] });
+  await server.put(a("www", 2));
+  await edit(server, 10, a("www", 2));
+  assert.deepEqual(await edit(server, 2, a("www", 1, 60)), [a("www", 2, 60)]);
+  assert.deepEqual(await edit(server, 10, a("www", 2)), [a("www", 2)]);
+});
+
+for (const [what, revision, serial] of [
+  ["on one server", undefined, 2],
+  ["in a cluster that keeps its serial", 1, 1],
+] as const) {
+  test(`a deletion outlasts a rollback to a file without the record ${what}`, async (t) => {
+    const shared = createSharedStore(t);
+    const server = await startServer(t, shared, { revision });
+    const bring = (serial: number, ...lines: string[]) => {
+      if (revision) server.state.revision = ++shared.revision;
+      return edit(server, serial, ...lines);
+    };
+    if (revision) await server.commit({ pin: true });
+    await bring(serial, a("new", 1));
+    await server.update("new 0 ANY A");
+    for (let round = 0; round < 2; round++) {
+      await bring(1);
+      assert.deepEqual(await bring(serial, a("new", 1)), []);
+    }
+    await bring(1);
+    assert.deepEqual(await bring(9, a("new", 1)), [a("new", 1)], "added again");
+  });
+}
+
+test("a TTL that has lost a conflict on the way forward does not return", async (t) => {
+  const server = await startServer(t, createSharedStore(t));
+  await server.put(a("www", 2, 333));
+  await edit(server, 10, a("www", 2, 333));
+  await edit(server, 11, a("www", 2, 55));
+  await edit(server, 1);
+  await server.put(a("www", 2, 99));
+  assert.deepEqual(await edit(server, 11, a("www", 2, 55)), [a("www", 2, 55)]);
+  assert.deepEqual(await edit(server, 1), [a("www", 2, 333)]);
+});
+
+test("a large export is rolled back, and not in the control thread", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { tableMiB: 64 });
+  const lines = bulk(100);
+  await server.put(...lines);
+  await server.edit(10, ...lines);
+  await server.commit({ pin: true });
+  const file = join(shared.folder, "small");
+  writeFileSync(file, apexText(1));
+  const { zone, digest } = readZone({ apex: APEX, file, steered: [] });
+  const small = { ...zone, digest, apex: APEX, steered: steeredIndex([]) };
+  const onMany = () => assert.fail("it takes long");
+  assert.throws(() => overlayRows({ stateFolder: shared.folder }, small, onMany), /takes long/);
+  await server.edit(1);
+  assert.equal(server.served().length, lines.length);
+});
+
+longTest("an export of 100 MB is loaded and rolled back", async (t) => {
+  const server = await startServer(t, createSharedStore(t), { tableMiB: 512, lines: [] });
+  const lines = bulk(2050);
+  assert.equal((await server.put(...lines)).outcome, "done");
+  assert.equal((await edit(server, 10, ...lines, a("new", 1))).length, lines.length + 1);
+  assert.equal((await edit(server, 1)).length, lines.length);
+});
+
+test("only records that came and went before the last 100 files can be forgotten", () => {
+  const files = Array.from({ length: 101 }, (_, i) => ({ version: 110 - i }));
+  const added = { version: 1, row: { base: "", rdatas: [[1]] } };
+  const deleted = (version: number) => ({ version, row: { base: "ab", rdatas: [] } });
+  const cases = [[added, deleted(9)], [added, deleted(10)], [added], [deleted(9)], []];
+  assert.deepEqual(cases.map(goneBefore(files)), [true, false, false, false, false]);
+  assert.equal(goneBefore(files.slice(1))(cases[0]), false);
+});
+
+test("a large merge waits for the server that has claimed it, until the claim is old", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { tableMiB: 64, revision: 1 });
+  const noise = () =>
+    randomBytes(37_500)
+      .toString("base64")
+      .replace(/.{250}/g, " $&");
+  const lines = Array.from({ length: 30 }, (_, i) => `n${i} 300 TXT${noise()}`);
+  await server.put(...lines);
+  shared.revision = server.state.revision = 2;
+  await server.edit(10, ...lines);
+  const key = { scope: zoneScope(APEX), key: "claim" };
+  const claim = (atMs: number) =>
+    shared.write([
+      {
+        kind: "put",
+        ...key,
+        value: Buffer.from(JSON.stringify({ name: "other", revision: 2, atMs })),
+      },
+    ]);
+  claim(Date.now());
+  const merged = server.commit({ pin: true });
+  assert.equal(await Promise.race([merged, pause(1000, "waits")]), "waits");
+  claim(0);
+  assert.deepEqual([(await merged).outcome, shared.reader.get(key).value], ["done", null]);
+});
+
+test("a change that has won against a rollout outlasts the rollback of the next export", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { lines: [a("mail", 1)] });
+  await server.put(a("mail", 2));
+  await edit(server, 10, a("mail", 2));
+  await edit(server, 1, a("mail", 1));
+  const file = join(shared.folder, "staged");
+  writeFileSync(file, `${apexText(2)}${a("mail", 3)}\n`);
+  server.loop.rows.stage({ zones: [{ ...server.loop.core.zones.get(APEX)!.zone, file }] });
+  await server.commit({ sets: setsOf(a("mail", 4)), author: { by: "test" } });
+  assert.deepEqual(await edit(server, 2, a("mail", 3)), [a("mail", 4)]);
+  const point = pointAt(shared.reader, shared.reader.head().version);
+  const source = server.loop.rows.served(APEX).file.slice(0, 12);
+  const line = `; azimuth export of ${source} with the changes up to ${point}:`;
+  await edit(server, 30, line, a("mail", 4));
+  assert.deepEqual(await edit(server, 2, a("mail", 3)), [a("mail", 4)]);
+});
+
+test("changes win against a rollout also with the old value or beside a CNAME, unless they cancel", async (t) => {
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { lines: [a("back", 1), a("twice", 1)] });
+  await server.put(a("back", 2), a("gone", 2));
+  const file = join(shared.folder, "staged");
+  const staged = [a("back", 3), a("gone", 3), a("twice", 3), "www CNAME back"];
+  writeFileSync(file, `${apexText(2)}${staged.join("\n")}\n`);
+  server.loop.rows.stage({ zones: [{ ...server.loop.core.zones.get(APEX)!.zone, file }] });
+  await server.put(a("twice", 2), a("www", 2));
+  await server.put(a("back", 1), a("twice", 1));
+  await server.update("gone 0 ANY A");
+  assert.deepEqual(await edit(server, 2, ...staged), [a("back", 1), a("twice", 3), a("www", 2)]);
+});
+
+test("a deletion outlasts a rollback to before the record, and the return of its export", async (t) => {
+  const server = await startServer(t, createSharedStore(t), { lines: [] });
+  await edit(server, 2, a("app", 1));
+  await server.put(a("app", 2));
+  await edit(server, 10, a("app", 2));
+  await server.update("app 0 ANY A");
+  await edit(server, 1);
+  assert.deepEqual([await edit(server, 10, a("app", 2)), server.logged], [[], []]);
+});
+
+test("a CNAME returns with its file once the address that replaced it is overridden", async (t) => {
+  const server = await startServer(t, createSharedStore(t), { lines: [a("www", 1)] });
+  const served = await edit(server, 2, "www CNAME app");
+  await server.update("www 0 ANY CNAME", a("www", 2));
+  assert.deepEqual(await edit(server, 1, a("www", 1)), [a("www", 1)]);
+  assert.deepEqual(await edit(server, 2, "www CNAME app"), served);
+});

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The order of jobs, with compilers whose jobs end when the test says so. */
+import assert from "node:assert/strict";
+import { renameSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { fault } from "../../../../src/base/common/faults.ts";
+import { PACK_ZONES_MAX } from "../../../../src/reconciler/compile/bulk.ts";
+import { THREADS } from "../../../../src/reconciler/compile/pool.ts";
+import { createChangeWorld } from "../../../support/change-world.ts";
+import { CONFIG, createFolder } from "../../../support/control.ts";
+import { until, zoneText } from "../../../support/daemon.ts";
+
+const APEX = "plain.example.";
+const configOf = (settings = {}, others = {}): string =>
+  JSON.stringify({ zones: { [APEX]: { file: `${APEX}zone`, ...settings }, ...others } });
+
+async function start(t: TestContext) {
+  const { folder, write } = createFolder(t);
+  const world = createChangeWorld(t, folder);
+  world.configure(configOf());
+  await world.drain();
+  const { zone } = world.loop.core.zones.get(APEX)!;
+  return {
+    ...world,
+    write,
+    zone,
+    serial: (apex = APEX) => world.zoneOf(apex)?.header.serial,
+    edit(text: string) {
+      write(`${APEX}zone`, text);
+      world.touch(APEX);
+      return turn();
+    },
+    async check(text: string) {
+      const file = write("received", text);
+      const [faults] = await Promise.all([world.loop.check(zone, file), world.drain()]);
+      return { faults, install: () => renameSync(file, zone.file) };
+    },
+  };
+}
+
+test("one-job-per-zone: changes during a job share the next one", async (t) => {
+  const { loop, edit, drain, serial } = await start(t);
+  const before = loop.last.compilations;
+  for (const one of [3, 4, 5, 6]) await edit(zoneText(one));
+  await drain();
+  assert.deepEqual([serial(), loop.last.compilations - before], [6, 2]);
+});
+
+for (const [key, detail, attempts] of [
+  ["COMPILER_FAILED", "its thread was lost", 1],
+  // The store may have come back during the first job.
+  ["ZONE_STORE_UNREADABLE", "it is damaged", 2],
+  ["FILE_UNREADABLE", "EMFILE", 4],
+] as const) {
+  test(`fail-once: after ${key} ${attempts} of four attempts are made`, async (t) => {
+    const { loop, edit, end, jobs, pass, drain, serial } = await start(t);
+    await edit(zoneText(3));
+    let count = 0;
+    for (; count < 4 && jobs.has(APEX); count += 1) {
+      end(APEX, fault(key, { file: "", line: 0, column: 0 }, detail));
+      pass(10_000);
+      await drain(APEX);
+    }
+    assert.equal(count, attempts);
+    loop.rows.changed(null);
+    await drain();
+    assert.equal(serial(), attempts === 1 ? 2 : 3);
+  });
+}
+
+test("a map of one file is read again after a lack of descriptors", async (t) => {
+  const { loop, configure, drain, end, jobs } = await start(t);
+  configure(CONFIG);
+  await drain();
+  assert.equal(loop.filesRead.maps.get("world")!.length, 1);
+  loop.feed({ kind: "files-changed", now: 0, zones: [], maps: ["world"] });
+  end("map world", fault("FILE_UNREADABLE", { file: "", line: 0, column: 0 }, "EMFILE"));
+  await until("it has another job", () => jobs.has("map world"));
+});
+
+test("repair-passes: a change interrupts the build, each time with more patience", async (t) => {
+  const { edit, end, drain, serial, patience } = await start(t);
+  await edit(zoneText(3));
+  for (const expected of [3000, 6000]) {
+    await edit(zoneText(expected));
+    assert.equal(patience.get(APEX), expected);
+    end(APEX, "interrupted");
+    await turn();
+  }
+  await drain();
+  assert.equal(serial(), 6000);
+});
+
+test("the job of a zone that was removed meanwhile leaves nothing out of its successor", async (t) => {
+  const { loop, touch, configure, drain, serial } = await start(t);
+  touch(APEX);
+  await turn();
+  configure("zones: {}");
+  await drain(APEX);
+  assert.equal(serial(), undefined);
+  configure(configOf());
+  await drain();
+  assert.deepEqual([serial(), loop.last.refused], [2, 0]);
+});
+
+test("steering waits for the zone that was changed with it, not for an earlier job of that zone", async (t) => {
+  const { loop, configure, touch, end, drain } = await start(t);
+  configure(CONFIG);
+  await drain();
+  touch(APEX);
+  await turn();
+  configure(
+    CONFIG.replace("192.0.2.1 ", "192.0.2.9 ").replace(
+      "example.zone",
+      "$&, steer: { www: nearest }",
+    ),
+  );
+  end(APEX);
+  await drain(APEX);
+  assert.equal(loop.serving.ofSteering().kind, "pending");
+  await drain();
+  assert.equal(loop.serving.ofSteering().kind, "served");
+});
+
+test("edit-if-possible: an edit of a large zone needs no build, unless it is refused", async (t) => {
+  const { edit, jobs, drain, serial, check } = await start(t);
+  const hosts = Array.from({ length: 2200 }, (_, i) => `h${i} A 192.0.2.1 ; ${"x".repeat(120)}`);
+  await edit(zoneText(3, ...hosts));
+  await drain();
+  await edit(zoneText(4, "more A 192.0.2.2", ...hosts));
+  await drain(APEX);
+  assert.deepEqual([serial(), jobs.size], [4, 0]);
+  assert.deepEqual((await check(zoneText(5, ...hosts))).faults, []);
+  assert.equal(serial(), 4);
+  await edit(zoneText(5, "h1 CNAME h2", ...hosts));
+  assert.deepEqual([...jobs.keys()], [APEX]);
+});
+
+test("the result of a check is served once its text is the zone's file, and only once", async (t) => {
+  const { check, touch, drain, serial, jobs } = await start(t);
+  const { faults, install } = await check(zoneText(5));
+  assert.deepEqual([faults, serial()], [[], 2]);
+  install();
+  for (const builds of [0, 1]) {
+    touch(APEX);
+    await drain(APEX);
+    assert.deepEqual([serial(), jobs.size], [5, builds]);
+  }
+});
+
+test("the result of a check is not used for another text, or for other settings", async (t) => {
+  const { check, touch, configure, drain, serial, jobs, zone } = await start(t);
+  const [{ place }] = (await check("@ SOA this is none\n")).faults;
+  assert.deepEqual([place.file, place.line], [zone.file, 1]);
+  await check(zoneText(7));
+  touch(APEX);
+  await drain();
+  assert.equal(serial(), 2);
+  (await check(zoneText(7))).install();
+  configure(configOf({ strict: true }));
+  await drain(APEX);
+  assert.deepEqual([serial(), jobs.size], [2, 1]);
+});
+
+test("checks wait for the builds of their zone, and each gets its own result", async (t) => {
+  const { loop, zone, write, edit, drain, serial } = await start(t);
+  await edit(zoneText(3));
+  const checks = [zoneText(8), "?\n"].map((text, i) => loop.check(zone, write(`text${i}`, text)));
+  await edit(zoneText(4));
+  await drain();
+  const areSound = (await Promise.all(checks)).map(({ length }) => length === 0);
+  assert.deepEqual([areSound, serial()], [[true, false], 4]);
+});
+
+test("few-before-many, bounded-backlog: single zones pass thousands whose jobs do not end", async (t) => {
+  const { configure, edit, touch, end, jobs, serial } = await start(t);
+  const length = (THREADS + 1) * PACK_ZONES_MAX + 10;
+  const apexes = Array.from({ length }, (_, i) => `z${10_000 + i}.example.`);
+  configure(
+    configOf({}, Object.fromEntries(apexes.map((one) => [one, { file: "example.org.zone" }]))),
+  );
+  await until("the pool is full", () => jobs.size > THREADS * PACK_ZONES_MAX);
+  const last = apexes.at(-1)!;
+  assert.equal(jobs.has(last), false);
+  touch(last);
+  await edit(zoneText(3));
+  for (const apex of [APEX, last]) end(apex);
+  await until("both are served", () => serial() === 3 && serial(last) === 1);
+});

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { changedMembers } from "../../../../src/reconciler/reload/large-folders.ts";
+import { createFolder } from "../../../support/control.ts";
+
+test("the members that have come and gone are found; of a missing folder nothing is known", async (t) => {
+  const { folder, write } = createFolder(t);
+  const [kept, come] = [write("z/b", ""), write("z/c", ""), write("z/below/d", "")];
+  const [zones, gone] = [join(folder, "z"), join(folder, "z/a")];
+  const zoneFiles = [gone, kept];
+  assert.deepEqual(await changedMembers({ folders: [zones], zoneFiles }), new Set([come, gone]));
+  assert.equal(await changedMembers({ folders: [join(folder, "none")], zoneFiles }), null);
+});

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createPacker, openLastGood } from "../../../../src/reconciler/reload/last-good.ts";
+import { loadConfigText } from "../../../../src/state/config/load.ts";
+import { RELEASED_NAMES_MAX } from "../../../../src/steering/resource/steered-names.ts";
+import { CONFIG } from "../../../support/control.ts";
+
+const FILE = "/c/azimuth.yaml";
+
+test("of an edit of very many names only their pages are saved, and it comes back whole", () => {
+  const lines = Array.from({ length: RELEASED_NAMES_MAX + 1 }, (_, i) => `      n${i}: nearest\n`);
+  const text = `${CONFIG}  many.example:\n    file: many\n    steer:\n${lines.join("")}`;
+  const pack = createPacker(FILE);
+  const save = (next: string) => {
+    const loaded = loadConfigText(FILE, Buffer.from(next), { defaultCountryFile: "" }).value!;
+    const pieces = pack(loaded);
+    assert.deepEqual(openLastGood(Buffer.concat(pieces), FILE)!.state, loaded.state);
+    return pieces.map(({ length }) => length);
+  };
+  const [whole] = save(text);
+  const [edit, base] = save(text.replace("n7:", "new:").replace("order: nearest", "ttlSecs: 9"));
+  assert.ok(base === whole && edit! < whole! / 4, `${edit} of ${whole} octets`);
+  assert.equal(save(text.replace("192.0.2.1", "192.0.2.9")).length, 1);
+});

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { stampOf } from "../../../../src/reconciler/compile/stamps.ts";
+import { SLICE_FILES } from "../../../../src/reconciler/reload/sweep.ts";
+import { createWatcher } from "../../../../src/reconciler/reload/watch.ts";
+import { createFolder } from "../../../support/control.ts";
+import { until } from "../../../support/daemon.ts";
+
+test("W10: among very many files a requested check finds the changed ones, in several turns", async (t) => {
+  const { folder, write } = createFolder(t);
+  const [first, last, same] = ["first", "last", "same"].map((name) => write(name, "1\n"));
+  const missing = Array.from({ length: SLICE_FILES }, (_, i) => join(folder, `none${i}`));
+  const seen: string[] = [];
+  const watcher = createWatcher((files) => seen.push(...files), false);
+  t.after(() => watcher.close());
+  watcher.setFiles(
+    [first, ...missing, same, last].map((file) => ({ file, stamp: stampOf(file) })),
+    [],
+  );
+  write("last", "22\n");
+  watcher.check();
+  assert.deepEqual([seen, watcher.isChecking()], [[], true]);
+  await new Promise(setImmediate);
+  // The sweep has passed this one, so the second request needs another.
+  write("first", "22\n");
+  watcher.check();
+  await until("both have ended", () => !watcher.isChecking());
+  assert.deepEqual(seen.sort(), [first, last]);
+});

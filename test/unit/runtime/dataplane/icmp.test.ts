@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+/** test/slow/steering/probes-icmp.test.ts opens the sockets. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createIcmp, icmpObstacle } from "../../../../src/runtime/dataplane/icmp.ts";
+import { loadNative } from "../../../../src/runtime/dataplane/native.ts";
+
+test("without the addon there is a reason instead of a socket", () => {
+  const why = "ICMP probes need the native addon, but AZIMUTH_NATIVE=off is set";
+  assert.equal(icmpObstacle(createIcmp(loadNative("off"))), why);
+});

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Memories that a program sees are memories like others: for threads, too. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Worker } from "node:worker_threads";
+import { createSeenMemory } from "../../../../src/runtime/dataplane/mapped.ts";
+import { createMemory, planRowsOf } from "../../../../src/runtime/dataplane/memory.ts";
+import type { NativeAddon } from "../../../../src/runtime/dataplane/native.ts";
+import { closeMaps, seenMemory, xdpReason } from "../../../support/kernel/xdp.ts";
+import { nativeForTests } from "../../../support/native.ts";
+
+const { addon, reason } = nativeForTests();
+const skip = xdpReason(addon, reason);
+
+test("another thread reads what is written, and writes what is read", { skip }, async () => {
+  const seen = seenMemory(addon!);
+  assert.ok(typeof seen !== "string");
+  const { memory, maps } = seen;
+  memory.table.u8[16 * 1024 * 1024 - 1] = 7;
+  const text = `const { workerData } = require("node:worker_threads");
+    const octets = new Uint8Array(workerData.table);
+    octets[0] = octets[octets.length - 1] + 1;`;
+  const worker = new Worker(text, { eval: true, workerData: memory.shared });
+  await new Promise((resolve) => worker.once("exit", resolve));
+  assert.equal(memory.table.u8[0], 8);
+  closeMaps(maps);
+  // A memory outlives the descriptor of its map.
+  assert.equal(memory.table.u8[0], 8);
+});
+
+test("sizes are those of other memories, but for the plans", { skip }, () => {
+  const seen = seenMemory(addon!);
+  assert.ok(typeof seen !== "string");
+  const { memory, maps } = seen;
+  const plain = createMemory(16);
+  assert.equal(memory.control.length, plain.control.length);
+  assert.equal(memory.settings.length, plain.settings.length);
+  assert.equal(memory.table.u8.length, plain.table.u8.length);
+  assert.equal(planRowsOf(memory.plans.buffer), 419_430);
+  closeMaps(maps);
+});
+
+test("a system that gives no map is told of", () => {
+  const refusing = { layMemory: () => -1 } as unknown as NativeAddon;
+  assert.match(
+    String(createSeenMemory(refusing, 16)),
+    /^cannot create a BPF map of 16777216 .*: EPERM; allow/,
+  );
+});

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { longPageReply, pageReply } from "../../../../src/runtime/http/paging.ts";
+
+const read = (rows: readonly string[], cursor: string, limit?: number) => {
+  const { document, next = null } = pageReply(rows, (row) => row, { cursor, limit }, "/x");
+  return { rows: document as string[], next };
+};
+
+test("parts of a list miss nothing and repeat nothing, though it changes meanwhile", () => {
+  const first = read(["d", "a", "c", "b"], "", 2);
+  assert.deepEqual(first, { rows: ["a", "b"], next: "b" });
+  // The last one that was sent is gone, one came before it and one after.
+  assert.deepEqual(read(["d", "a", "c", "aa", "e"], "b", 2), { rows: ["c", "d"], next: "d" });
+  assert.deepEqual(read(["e"], "d", 2), { rows: ["e"], next: null });
+});
+
+test("without a limit a list comes whole, in its own order", () => {
+  assert.deepEqual(read(["d", "a"], ""), { rows: ["d", "a"], next: null });
+});
+
+test("a long list gives the same replies, and is read only as far as its part needs", async () => {
+  const rows = [..."abcdef"].map((key) => ({ key, parts: [1, { two: 2 }] }));
+  const keyOf = ({ key }: { key: string }): string => key;
+  const isShown = ({ key }: { key: string }): boolean => key !== "b";
+  for (const [limit, looked] of [
+    [undefined, 6],
+    [2, 4],
+    [5, 6],
+  ] as const) {
+    const seen: unknown[] = [];
+    const all = rows.values().filter((row) => seen.push(row));
+    const reply = await longPageReply({ all, isShown, keyOf }, { cursor: "", limit }, "/x");
+    assert.deepEqual(reply, {
+      ...pageReply(rows.filter(isShown), keyOf, { cursor: "", limit }, "/x"),
+    });
+    assert.equal(seen.length, looked);
+  }
+});

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { test } from "node:test";
+import tls from "node:tls";
+import { promisify } from "node:util";
+import {
+  createAuthorities,
+  loadAuthorities,
+  readSystem,
+} from "../../../../src/runtime/net/authorities.ts";
+import { newCertificate, skipTls as skip } from "../../../support/certificates.ts";
+import { createFolder } from "../../../support/control.ts";
+
+test("a context is made once, anew when the file changes, and kept while that is broken", {
+  skip,
+}, (t) => {
+  const { write } = createFolder(t);
+  const contextOf = createAuthorities();
+  const file = write("ca.pem", newCertificate().certificate);
+  const first = contextOf(file);
+  assert.ok(typeof first === "object");
+  assert.equal(contextOf(file), first);
+  write("ca.pem", "no longer a certificate");
+  assert.equal(contextOf(file), first);
+  write("ca.pem", `${newCertificate("other.test").certificate}\n`);
+  const second = contextOf(file);
+  assert.ok(typeof second === "object" && second !== first);
+});
+
+test("the system has authorities; a file that has none is refused with a reason", (t) => {
+  const contextOf = createAuthorities();
+  assert.equal(typeof contextOf(""), "object");
+  assert.equal(contextOf(""), contextOf(""));
+  const { folder, write } = createFolder(t);
+  const empty = write("ca.pem", "nothing\n");
+  assert.equal(loadAuthorities(empty), `${empty} has no PEM certificate`);
+  assert.match(String(contextOf(`${folder}/none.pem`)), /none\.pem: /);
+});
+
+/** Says who is trusted without a file: by a client of TLS, and by one for zones. */
+const CLIENT = `
+  import { connect } from "node:tls";
+  import { createAuthorities } from "./src/net/authorities.ts";
+  import { askSoa } from "./src/net/zone-client.ts";
+  const port = Number(process.argv[1]);
+  const tls = { hostname: "dns.test", ca: null };
+  const remote = { id: "p", addresses: [{ host: "127.0.0.1", port }], key: null, source: null, tls };
+  const { reason } = await askSoa({ remote, key: null }, Uint8Array.of(0));
+  const secureContext = createAuthorities()("");
+  const socket = connect({ port, host: "127.0.0.1", servername: "dns.test", secureContext }, () => {
+    console.log(JSON.stringify([socket.authorized, reason]));
+    socket.destroy();
+  });
+`;
+
+test("authorities that only the system has are trusted", {
+  skip: skip || (tls.getCACertificates === undefined && "this Node cannot list them"),
+}, async (t) => {
+  const pem = newCertificate();
+  const file = createFolder(t).write("system.pem", pem.certificate);
+  const server = tls.createServer({ cert: pem.certificate, key: pem.key }, (socket) => {
+    socket.on("error", () => {});
+    socket.once("data", () => socket.end(Uint8Array.of(0, 1, 0)));
+  });
+  server.on("tlsClientError", () => {});
+  server.listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close());
+  const { port } = server.address() as AddressInfo;
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    ["--input-type=module", "--eval", CLIENT, String(port)],
+    { cwd: new URL("../../../..", import.meta.url), env: { ...process.env, SSL_CERT_FILE: file } },
+  );
+  const [isTrusted, reason] = JSON.parse(stdout);
+  assert.equal(isTrusted, true);
+  assert.equal(reason, "the message is shorter than a header", "the zone client got an answer");
+});
+
+test("each authority is taken once; a Node that cannot list them uses its own", () => {
+  const lists = { default: ["a", "b"], system: ["b", "c", "c"], bundled: [], extra: [] };
+  const getCACertificates = (type: keyof typeof lists = "default") => lists[type];
+  assert.deepEqual(readSystem({ getCACertificates }), { ca: ["a", "b", "c"] });
+  assert.deepEqual(readSystem({}), {});
+});

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  choose,
+  createBreaker,
+  FAILURES_MAX,
+  noteAnswer,
+  noteFailure,
+  RESET_MS,
+} from "../../../../src/serving/forward/breaker.ts";
+
+const named = (name: string) => ({ name, breaker: createBreaker() });
+const fail = ({ breaker }: ReturnType<typeof named>, now: number, times = FAILURES_MAX) => {
+  for (let i = 0; i < times; i += 1) noteFailure(breaker, now);
+};
+const namesOf = (all: readonly ReturnType<typeof named>[], now: number) => {
+  const { order, trial } = choose(all, now);
+  return [order.map(({ name }) => name).join(), trial?.name ?? null];
+};
+
+test("five failures in a row open it; an answer between them begins the count anew", () => {
+  const [a, b] = [named("a"), named("b")];
+  fail(a, 0, FAILURES_MAX - 1);
+  assert.deepEqual(namesOf([a, b], 0), ["a,b", null]);
+  noteAnswer(a.breaker);
+  fail(a, 0, FAILURES_MAX - 1);
+  assert.equal(a.breaker.state, "closed");
+  fail(a, 0, 1);
+  assert.equal(a.breaker.state, "open");
+  assert.deepEqual(namesOf([a, b], RESET_MS - 1), ["b", null]);
+});
+
+test("after 30 seconds one query tries it, beside one that works", () => {
+  const [a, b] = [named("a"), named("b")];
+  fail(a, 0);
+  assert.deepEqual(namesOf([a, b], RESET_MS), ["b", "a"]);
+  assert.equal(a.breaker.state, "half-open");
+  assert.deepEqual(namesOf([a, b], RESET_MS), ["b", null]);
+  fail(a, RESET_MS + 5, 1);
+  assert.deepEqual(namesOf([a, b], 2 * RESET_MS), ["b", null]);
+  assert.deepEqual(namesOf([a, b], 2 * RESET_MS + 5), ["b", "a"]);
+  noteAnswer(a.breaker);
+  assert.deepEqual(namesOf([a, b], 2 * RESET_MS + 5), ["a,b", null]);
+});
+
+test("while none works, each is tried ten times a second, also if a trial takes long", () => {
+  const [a, b] = [named("a"), named("b")];
+  fail(a, 0);
+  fail(b, 50);
+  assert.deepEqual(namesOf([a, b], 99), ["", null]);
+  assert.deepEqual(namesOf([a, b], 100), ["", "a"]);
+  assert.deepEqual(namesOf([a, b], 150), ["", "b"]);
+  assert.deepEqual(namesOf([a, b], 199), ["", null]);
+  assert.deepEqual(namesOf([a, b], 200), ["", "a"]);
+  noteAnswer(a.breaker);
+  assert.deepEqual(namesOf([a, b], 999), ["a", null]);
+});

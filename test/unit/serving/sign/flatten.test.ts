@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Type } from "../../../../src/dns/protocol/iana.ts";
+import { rdataToText } from "../../../../src/dns/protocol/rdata.ts";
+import { flattenedVersions, flatteningOf } from "../../../../src/serving/sign/flatten.ts";
+import type { PoolsAndPolicies } from "../../../../src/serving/sign/offers.ts";
+import { numbered, stateOf } from "./offered.ts";
+
+function flat(states: readonly PoolsAndPolicies[], type: number): string | undefined {
+  const found = flatteningOf(states).recordsOf("policy", type);
+  return found?.rdatas.map((one) => `${found.ttl} ${rdataToText(type, one)}`).join();
+}
+
+const version = (...states: PoolsAndPolicies[]) => flattenedVersions(true, states, ["policy"])![0];
+
+test("the wanted steering is flattened, and the one in force only fills a type that it lacks", () => {
+  const old = stateOf(numbered(1, () => ({ v6: "2001:db8::1" })));
+  const wanted = stateOf(
+    numbered(2, (i) => ({ target: `T${1 - i}.example.` })),
+    { ttlSecs: 9 },
+  );
+  assert.equal(flat([old, wanted], Type.A), "9 10.0.0.0,9 10.0.0.1");
+  assert.equal(flat([old, wanted], Type.CNAME), "9 t1.example.");
+  assert.equal(flat([old, wanted], Type.AAAA), "300 2001:db8::1");
+  assert.equal(flat([wanted], Type.AAAA), undefined);
+  assert.notEqual(version(old, wanted), version(wanted));
+});
+
+test("the version changes with what is transferred, and not when old variants go", () => {
+  const [old, wanted] = [stateOf(numbered(1)), stateOf(numbered(2))];
+  assert.notEqual(version(old), version(old, wanted));
+  assert.equal(version(old, wanted), version(wanted));
+  assert.equal(version(stateOf(numbered(2), { answers: 2, ttlMaxSecs: 900 })), version(wanted));
+  assert.notEqual(version(stateOf(numbered(2), { ttlSecs: 9 })), version(wanted));
+});

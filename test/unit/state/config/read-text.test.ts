@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CONFIG_SIZE_MAX, readConfig } from "../../../../src/state/config/read-text.ts";
+import { createFolder } from "../../../support/control.ts";
+
+test("a configuration is read whole, and a longer one than is allowed only as far as that shows", (t) => {
+  const { write } = createFolder(t);
+  const text = "zones: {}\n";
+  assert.deepEqual(Buffer.from(readConfig(write("a", text))).toString(), text);
+  assert.equal(readConfig("/dev/zero").length, CONFIG_SIZE_MAX + 1);
+  assert.throws(() => readConfig("/none"), { code: "ENOENT" });
+});

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isInside, parseTree, treeText } from "../../../../src/state/revision/revision.ts";
+
+const digest = "0123456789abcdef".repeat(4);
+
+test("a list of files is the same text in whatever order they came", () => {
+  const rows = [
+    ["zones/example.org.zone", digest],
+    ["azimuth.yaml", digest],
+  ] as const;
+  const text = treeText(new Map(rows));
+  assert.equal(text, treeText(new Map(rows.toReversed())));
+  assert.deepEqual(parseTree(text), new Map(rows));
+});
+
+test("paths that lead out of the folder are no list", () => {
+  for (const path of ["../x", "/etc/passwd", "a/../../b", "a//b", "./a", "a\n"]) {
+    assert.equal(isInside(path), false, path);
+    assert.equal(parseTree(`${digest} azimuth.yaml\n${digest} ${path}\n`), null, path);
+  }
+  assert.equal(isInside("zones/my zone.db"), true);
+  assert.equal(parseTree(`${digest} other.yaml\n`), null, "without a configuration");
+});

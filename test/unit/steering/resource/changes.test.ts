@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  changeState,
+  resourceOf,
+  stateChanges,
+  zoneAt,
+} from "../../../../src/steering/resource/changes.ts";
+import { createFolder, desiredState } from "../../../support/control.ts";
+
+test("changes of zones and policies are found and applied; others are none of these", (t) => {
+  const state = desiredState(createFolder(t).folder);
+  const policy = { ...state.policies[0]!, ttlSecs: 7 };
+  const zone = { ...state.zones[0]!, apex: "a.example." };
+  const changes = {
+    zones: { removed: ["example.org."], put: [zone] },
+    policies: { removed: [], put: [policy] },
+  };
+  const next = changeState(state, changes);
+  assert.deepEqual(stateChanges(state, next), changes);
+  assert.deepEqual([zoneAt(next, "a.example."), zoneAt(next, "example.org.")], [zone, undefined]);
+  assert.equal(resourceOf(next.policies, policy.id), policy);
+  assert.equal(changeState(state, {}), state);
+  assert.equal(stateChanges(state, { ...next, pops: [...state.pops] }), null);
+});

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { continentOf, countries } from "../../../../src/base/common/countries.ts";
+import {
+  countryRefusal,
+  meantCountry,
+  replacementOf,
+} from "../../../../src/steering/resource/country.ts";
+
+const LETTERS = [..."ABCDEFGHIJKLMNOPQRSTUVWXYZ"];
+const tallinn = { latitude: 59.44, longitude: 24.75 };
+const frankfurt = { latitude: 50.11, longitude: 8.68 };
+
+test("withdrawn codes lead to what the platform's own list has for them", () => {
+  const codes = LETTERS.flatMap((a) => LETTERS.map((b) => a + b));
+  let count = 0;
+  for (const code of codes) {
+    const known = new Intl.Locale(`und-${code}`).region!;
+    if (countries.has(code) || known === code || !countries.has(known)) continue;
+    assert.equal(replacementOf(code), known, code);
+    count += 1;
+  }
+  assert.ok(count > 20, `${count} codes`);
+});
+
+test("codes in use elsewhere stand for a country, all others for none", () => {
+  assert.equal(replacementOf("UK"), "GB");
+  assert.equal(replacementOf("EL"), "GR");
+  assert.equal(replacementOf("GB"), null);
+  assert.equal(replacementOf("ZZ"), null);
+});
+
+test("of the successors of a country the nearest is meant, or the one of the continent", () => {
+  assert.equal(replacementOf("SU"), "RU");
+  assert.equal(replacementOf("SU", tallinn), "EE");
+  assert.equal(continentOf(replacementOf("SU", { continent: "AS" })!), "AS");
+  assert.equal(replacementOf("AN", { latitude: 18, longitude: -63 }), "SX");
+});
+
+test("a slip leads to a country only if one fits much better than all others", () => {
+  const meant = (written: string, hint = {}) => meantCountry(written, hint);
+  assert.equal(meant(" de"), "DE");
+  assert.equal(meant("Germany"), "DE");
+  assert.equal(meant("ED", frankfurt), "DE");
+  assert.equal(meant("DR", frankfurt), "DE");
+  assert.equal(meant("DEU", frankfurt), "DE");
+  assert.equal(meant("CHN", { latitude: 31.2, longitude: 121.5 }), "CN");
+  assert.equal(meant("FE", { latitude: 48.58, longitude: 7.75 }), null, "FR, DE or BE");
+  for (const none of ["ZZ", "XX", "EU", "", "Atlantis"]) assert.equal(meant(none, frankfurt), null);
+});
+
+test("a refusal names the POP and the country that was meant", () => {
+  assert.equal(
+    countryRefusal("lhr", "UK", {}),
+    'pops.lhr.country: "UK" is not a country code; did you mean GB?',
+  );
+});

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  compactNames,
+  countNames,
+  isPacked,
+  namesAt,
+  namesIn,
+  ownersBelow,
+  policiesIn,
+  sameNames,
+  sampleNames,
+  withNames,
+} from "../../../../src/steering/resource/steered-names.ts";
+
+const row = (owner: string, policy = "web", types = ["A"]) => ({ owner, types, policy });
+const ROWS = [
+  row("a.sub.x."),
+  ...Array.from({ length: 30 }, (_, i) => row(`n${i + 10}.x.`)),
+  ...[row("two.x."), row("two.x.", "mail", ["MX"])],
+];
+
+test("both forms give the same", () => {
+  assert.ok(isPacked(compactNames(ROWS)));
+  for (const names of [ROWS, compactNames(ROWS)]) {
+    assert.deepEqual([...namesIn(names)], ROWS);
+    assert.deepEqual([namesAt(names, "two.x."), namesAt(names, "x.")], [ROWS.slice(-2), []]);
+    assert.deepEqual([countNames(names), policiesIn(names)], [33, ["web", "mail"]]);
+    assert.deepEqual(ownersBelow(names, "sub.x."), ["a.sub.x."]);
+    assert.ok(sameNames(ROWS, withNames(names, [["n10.x.", [{ ...row(""), isFromApi: true }]]])));
+    assert.ok(!sameNames(ROWS, withNames(names, [["n10.x.", [row("", "other")]]])));
+  }
+  const gone = ROWS.slice(1).map(({ owner }) => [owner, []] as const);
+  assert.deepEqual(withNames(compactNames(ROWS), gone), [ROWS[0]]);
+});
+
+test("a sample has all changed owners, and counts the others", () => {
+  const after = withNames(ROWS, [
+    ["n10.x.", []],
+    ["new.x.", [row("")]],
+  ]);
+  const { names, more } = sampleNames(
+    [{ apex: "x.", steered: ROWS }],
+    [{ apex: "x.", steered: after }],
+    2,
+  );
+  assert.deepEqual(
+    names.map((list) => list.map(({ owner }) => owner.slice(0, -3)).join()),
+    ["a.sub,n10,n11,two,two", "a.sub,n11,new,two,two"],
+  );
+  assert.deepEqual([...more], [["a.sub.x.", 28]]);
+});

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Policy } from "../../../../src/steering/resource/types.ts";
+import { indexEndpoints } from "../../../../src/steering/rules/endpoints.ts";
+import { createGroups } from "../../../../src/steering/rules/groups.ts";
+import { structureOf } from "../../../../src/steering/rules/lines.ts";
+import { createMissed } from "../../../../src/steering/rules/missed.ts";
+import { createPlanner } from "../../../../src/steering/rules/planner.ts";
+import { rowsOf } from "../../../../src/steering/rules/rows.ts";
+import { strengthOf } from "../../../../src/steering/rules/strength.ts";
+import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
+
+/** Ten POPs, a to j, ever farther from the region. */
+const pops = [..."abcdefghij"].map((id, i) => pop(id, 0, 2 + 8 * i));
+
+/** What a region served by `served` misses while `dead` are down. */
+function missed(fields: Partial<Policy>, dead: string, served: string, drained = ""): string {
+  const own = pops.map(({ id }) => endpoint(id, id, { weight: 100 }));
+  const index = indexEndpoints({ pops, pools: [pool("p", own)] });
+  const table = createGroups(index);
+  const structure = structureOf(policy(fields), [region("here", 0, 0)], table);
+  const facts = pops.map(({ id }) =>
+    dead.includes(id) ? DOWN : drained.includes(id) ? { ...UP, status: "draining" as const } : UP,
+  );
+  const strengths = table.groups.map((group) => strengthOf(group, index, facts, 0));
+  const policies = [{ structure, plans: [createPlanner(structure, strengths, 0)(0)] }];
+  const input = { policies, index, groups: table.groups, strengths, loads: new Map() };
+  const rows = rowsOf(input);
+  const siteOf = (id: string): number => rows.sites.sites.findIndex((one) => one.pop.id === id);
+  const shares = [...served].map((id) => ({ group: siteOf(id), part: 1 / served.length }));
+  return createMissed(input, rows)(0, shares)
+    .map((site) => rows.sites.sites[site]!.pop.id)
+    .join("");
+}
+
+test("a share for all: of ten POPs the eight largest are missed, and no others", () => {
+  const spread = { scorer: "geo-latency-inverse", allocator: "wrr" } as const;
+  assert.equal(missed(spread, "", "abcdefgh"), "");
+  assert.equal(missed(spread, "h", "abcdefgi"), "h");
+  assert.equal(missed(spread, "ij", "abcdefgh"), "");
+});
+
+test("the best one: a site that is better than the serving one is missed", () => {
+  assert.equal(missed({ allocator: "top1" }, "ac", "b"), "a");
+  assert.equal(missed({ allocator: "top1" }, "c", "a"), "");
+  assert.equal(missed({ scorer: "rtt" }, "abd", "c"), "ab");
+  assert.equal(missed({ allocator: "top3-rotate" }, "bd", "ace"), "b");
+});
+
+test("by load: sites passed over on the way to the last that takes clients", () => {
+  assert.equal(missed({}, "bd", "ac"), "b");
+  assert.equal(missed({}, "bd", "ace"), "bd");
+});
+
+test("a site that wants no clients is not missed", () => {
+  assert.equal(missed({ allocator: "top1" }, "b", "c", "a"), "b");
+});
+
+test("a strategy is not asked about who is down, so all of them are missed", () => {
+  assert.equal(missed({ strategy: "own" }, "bi", "a"), "bi");
+});

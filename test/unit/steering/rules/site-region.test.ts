@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { regionsOfPolicy } from "../../../../src/steering/rules/site-region.ts";
+import { region } from "./world.ts";
+
+const regions = [region("EU/DE", 51, 10), region("NA/US", 38, -91)];
+const at = (location: string, latitude: number | null = null, longitude = latitude) => ({
+  client: "site" as const,
+  site: { location, latitude, longitude },
+});
+
+test("a policy that asks for the site has one region more, at the place of the server", () => {
+  assert.equal(regionsOfPolicy({ client: "ecs" }, regions), regions);
+  const own = regionsOfPolicy(at("NA/US", 40), regions);
+  assert.deepEqual(own, [
+    ...regions,
+    { name: "site", location: "NA/US", latitude: 40, longitude: 40 },
+  ]);
+  assert.equal(regionsOfPolicy(at("NA/US", 40), regions), own, "what is cached by it stays");
+  assert.notEqual(regionsOfPolicy(at("NA/US", 41), regions), own);
+});
+
+test("a location is where the map has it, or else what holds it, or else its country", () => {
+  const pointOf = (location: string) => {
+    const { latitude, longitude } = regionsOfPolicy(at(location), regions).at(-1)!;
+    return [latitude, longitude];
+  };
+  assert.deepEqual(pointOf("NA/US/CA"), [38, -91]);
+  assert.notDeepEqual(pointOf("AS/JP"), [null, null]);
+  assert.deepEqual(pointOf(""), [null, null]);
+});

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createDemand } from "../../../../src/steering/rules/demand.ts";
+import { anticipate, leadLoads, withAnticipated } from "../../../../src/steering/rules/surge.ts";
+
+const [HOME, AWAY] = [[{ group: 0, part: 1 }], [{ group: 1, part: 1 }]];
+
+function createWorld() {
+  const demand = createDemand([1, 1], [HOME, AWAY], 2);
+  demand.asked.set([600, 500]);
+  const look = (load: number[], held: number[], shares = [HOME, AWAY]): number[] => {
+    const [own, latest] = [Float64Array.from(load), Float64Array.from(held)];
+    const rest = { capacity: own.map(() => 1000), still: new Uint8Array(2), limitedBy: [] };
+    return [...leadLoads(demand, { load: own, held: latest, latest, ...rest }, shares, 5000)].map(
+      Math.round,
+    );
+  };
+  return { demand, look };
+}
+
+test("an overload counts at once and once; a rise within the capacity waits for the smoothing", () => {
+  const { demand, look } = createWorld();
+  assert.deepEqual(look([700, 550], [1400, 850]), [1600, 550]);
+  demand.asked[0] = 1600;
+  assert.deepEqual(look([804, 550], [1400, 850]), [1570, 550]);
+});
+
+test("clients that were sent to a site are no surge there", () => {
+  assert.deepEqual(createWorld().look([600, 550], [0, 1100], [AWAY, AWAY]), [600, 550]);
+});
+
+test("more queries count while they are new, and leave the estimate as it is", () => {
+  const { demand } = createWorld();
+  anticipate(demand, [2, 1]);
+  assert.deepEqual([...withAnticipated(demand).asked], [1200, 500]);
+  // The reports have confirmed it.
+  demand.asked[0] = 1250;
+  anticipate(demand, [2, 1]);
+  assert.deepEqual([...withAnticipated(demand).asked], [1250, 500]);
+  anticipate(demand, [1, 1]);
+  assert.equal(withAnticipated(demand), demand);
+});
