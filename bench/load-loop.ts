@@ -12,8 +12,10 @@
  *   --seed N        other resolvers
  *   --store         saves the figures in bench/results
  */
-import { join, resolve } from "node:path";
+
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { locateSource } from "../test/support/packages/source-paths.ts";
 import {
   LOOP_CASES,
   type LoopCase,
@@ -43,7 +45,10 @@ async function programOf(root: string): Promise<LoopProgram> {
     "src/features/probes/saved-health.ts",
     "test/support/control.ts",
   ];
-  return Object.assign({}, ...(await Promise.all(files.map((file) => import(join(root, file))))));
+  return Object.assign(
+    {},
+    ...(await Promise.all(files.map((file) => import(locateSource(root, file))))),
+  );
 }
 
 /** With the default TTLs a real run would take twenty minutes. */

@@ -44,6 +44,12 @@ const ENTRIES = [
   "workers/impact.ts",
 ];
 
+/** Entries keep the paths that they have in released packages, which are two folders deep like those of the threads. */
+const COMPILED_NAMES = {
+  "src/app/server/main.ts": "src/server/main",
+  "src/runtime/dataplane/native.ts": "src/dataplane/native",
+};
+
 /** Packages that find files of their own by their place, and what is used only where it is installed. */
 const OUTSIDE = ["piscina", "wasmoon", "@ip-location-db/*", "pino-pretty"];
 /** What packages load for features that are off: channelz and load reports, schemas, injected requests. */
@@ -134,7 +140,6 @@ export async function compile(folder = join(root, "dist")) {
   const options = {
     absWorkingDir: root,
     outdir: folder,
-    outbase: root,
     // As deep as the entries, since some look for their neighbours from where they stand.
     chunkNames: "src/shared/[name]-[hash]",
     bundle: true,
@@ -157,7 +162,7 @@ export async function compile(folder = join(root, "dist")) {
     ENTRIES.map((one) =>
       build({
         ...options,
-        entryPoints: [one],
+        entryPoints: [{ in: one, out: COMPILED_NAMES[one] ?? one.replace(/\.ts$/, "") }],
         plugins: [requireBuiltins, deferForFastify, keepTogether(one)],
       }),
     ),

@@ -8,9 +8,10 @@
  *
  *   node kernel-side.ts <tree> [word…]     speaks over the channel of its parent only
  */
+
 import { createHash } from "node:crypto";
-import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { locateSource } from "../../test/support/packages/source-paths.ts";
 import type { KernelAsk, KernelReport, KernelRow } from "./kernel.ts";
 
 /** Kinds of bench/kernel.ts that are measured: the usual, the negative, the longer and steering. */
@@ -28,7 +29,8 @@ interface Modules {
 type Batch = () => void;
 
 async function load(tree: string): Promise<Modules> {
-  const from = (path: string): Promise<unknown> => import(pathToFileURL(join(tree, path)).href);
+  const from = (path: string): Promise<unknown> =>
+    import(pathToFileURL(locateSource(tree, path)).href);
   const paths = {
     kernel: "src/serving/answer/kernel.ts",
     bench: "bench/kernel.ts",
@@ -47,7 +49,8 @@ async function nativeBatch(
   world: World,
   slab: Slab,
 ): Promise<Batch | null> {
-  const from = (path: string): Promise<unknown> => import(pathToFileURL(join(tree, path)).href);
+  const from = (path: string): Promise<unknown> =>
+    import(pathToFileURL(locateSource(tree, path)).href);
   try {
     const { loadNative } = (await from(
       "src/runtime/dataplane/native.ts",

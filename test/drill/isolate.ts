@@ -3,6 +3,7 @@
  * Runs a plan in namespaces of its own for network, mounts, time and processes. No packet can leave them,
  * and however the drill ends, the kernel removes all that a world has made.
  */
+
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -18,6 +19,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
+import { hasSource } from "../support/packages/source-paths.ts";
 import { createDice } from "./dice.ts";
 import type { PromiseId } from "./patience.ts";
 import type { Plan } from "./plan.ts";
@@ -90,8 +92,8 @@ export function buildPrograms(checkout: string, folder: string): Program[] {
 export function installPrograms(checkout: string, dist: string, folder: string): Program[] {
   const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
   const later = manifest.version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
-  const [canUndo, canImport, canJoin] = ["features/undo", "formats", "features/setup"].map((one) =>
-    existsSync(join(checkout, "src", one)),
+  const [canUndo, canImport, canJoin] = ["features/undo", "dns/formats", "features/setup"].map(
+    (one) => hasSource(checkout, `src/${one}`),
   );
   const canSteer = existsSync(join(checkout, "data/places.tsv.gz"));
   return [manifest.version, later].map((version) => {
@@ -112,16 +114,15 @@ export function installPrograms(checkout: string, dist: string, folder: string):
       canUndo,
       canImport,
       canJoin,
-      canMove: existsSync(join(checkout, "src/features/setup/move.ts")),
+      canMove: hasSource(checkout, "src/features/setup/move.ts"),
       canSteer,
-      canStoreSockets: [addon, "src/app/server/restart"].every((one) =>
-        existsSync(join(checkout, one)),
-      ),
-      canInviteOnce: existsSync(join(checkout, "src/features/setup/invitations.ts")),
-      canExportByApi: existsSync(join(checkout, "src/features/export/routes.ts")),
-      canConfine: existsSync(join(checkout, "src/state/config/file-bounds.ts")),
-      canDrainSecondaries: existsSync(join(checkout, "src/steering/rules/orders.ts")),
-      canReplace: existsSync(join(checkout, "src/features/resources/machine-plan.ts")),
+      canStoreSockets:
+        existsSync(join(checkout, addon)) && hasSource(checkout, "src/app/server/restart"),
+      canInviteOnce: hasSource(checkout, "src/features/setup/invitations.ts"),
+      canExportByApi: hasSource(checkout, "src/features/export/routes.ts"),
+      canConfine: hasSource(checkout, "src/state/config/file-bounds.ts"),
+      canDrainSecondaries: hasSource(checkout, "src/steering/rules/orders.ts"),
+      canReplace: hasSource(checkout, "src/features/resources/machine-plan.ts"),
     };
   });
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `npm run drill`: plays drawn worlds until the time is over, and reports broken promises. */
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
+import { hasSource } from "../support/packages/source-paths.ts";
 import { createDice } from "./dice.ts";
 import { buildPrograms, drillReason, type Failure, playIsolated } from "./isolate.ts";
 import { ACTIONS, drawPlan, drawWeek, type Plan, smallerPlans, TROUBLES } from "./plan.ts";
@@ -49,7 +51,7 @@ if (!isInstalled("nsupdate")) console.log("Without nsupdate, UPDATE is left out.
 if (!canShiftClock) console.log("Without libfaketime, wrong clocks are left out.");
 if (!hasKnot) console.log("Without knotd, the secondary of a week is left out.");
 if (!hasDelv) console.log("Without delv, the validator of a week is left out.");
-const canDiscover = existsSync(join(options.program, "src/steering/discovery"));
+const canDiscover = hasSource(options.program, "src/steering/discovery");
 if (!canDiscover) console.log("The program has no discovery, so outside.example is left out.");
 const draw = (seed: number): Plan =>
   createDice(seed ^ 0x5555_5555).chance(options.weeks)

@@ -92,7 +92,7 @@ export function workerEntry(name: string): URL {
 /** Starts a server in this process. */
 export const { start } = await importCompiled<{ readonly start: typeof Start }>(
   "server/main.js",
-  "server/main.ts",
+  "app/server/main.ts",
 );
 
 /** The command line, for verbs that run in this process. */
@@ -103,11 +103,11 @@ export async function commandLine(): Promise<{
   return {
     ...(await importCompiled<{ runProgram: typeof RunProgram }>(
       "shared/program-*.js",
-      "cli/program.ts",
+      "app/cli/program.ts",
     )),
     ...(await importCompiled<{ createActions: typeof CreateActions }>(
       "shared/actions-*.js",
-      "server/actions.ts",
+      "app/server/actions.ts",
     )),
   };
 }

@@ -3,15 +3,15 @@
 
 /** Packages that the core may import: they are pure functions of their arguments. */
 export const corePackages: Readonly<Record<string, readonly string[]>> = {
-  // Deferred objects, which rooms of the same layer share.
-  base: ["zod"],
+  // Deferred objects, which several parts share.
+  "base/common": ["zod"],
   // Shapes of resources, and through them the reference page and the editor's schema.
-  resource: ["zod"],
+  "steering/resource": ["zod"],
   // Schemas of the documents of the API. The core itself uses only their types.
-  documents: ["zod"],
+  "state/documents": ["zod"],
   // Checks the estimate of demand that another server sends.
-  planning: ["zod"],
-  revision: ["zod"],
+  "steering/planning": ["zod"],
+  "state/revision": ["zod"],
 };
 
 /** The only features that import other features. */

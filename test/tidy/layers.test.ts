@@ -4,40 +4,37 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { corePackages, featureImports } from "./import-exceptions.ts";
 import {
-  CORE_LAYER_MAX,
   codeOf,
   filesIn,
+  folderOf,
   type Import,
   importsOf,
-  layerOf,
+  PURE_FOLDERS,
+  rankOf,
   read,
-  roomOf,
   sources,
 } from "./tree.ts";
 
 const imports: readonly Import[] = sources().flatMap(importsOf);
 const place = (i: Import) => `${i.from}:${i.line}`;
 const list = (lines: readonly string[]) => `\n  ${lines.join("\n  ")}`;
-const isCore = (path: string) => {
-  const layer = layerOf(roomOf(path) ?? "");
-  return layer >= 0 && layer <= CORE_LAYER_MAX;
-};
+const isCore = (path: string) => PURE_FOLDERS.includes(folderOf(path) ?? "");
 
-test("every file of src lies in a room that has a layer", () => {
-  const lost = filesIn("src", ".ts").filter((path) => layerOf(roomOf(path) ?? "") < 0);
-  assert.equal(lost.length, 0, `rooms without a layer:${list(lost)}`);
+test("every file of src lies in a folder of a part", () => {
+  const lost = filesIn("src", ".ts").filter((path) => rankOf(folderOf(path) ?? "") < 0);
+  assert.equal(lost.length, 0, `outside the parts:${list(lost)}`);
 });
 
 test("imports point down", () => {
   const wrong: string[] = [];
   for (const i of imports.filter((each) => each.local)) {
-    const from = roomOf(i.from)!;
-    const to = roomOf(i.to);
+    const from = folderOf(i.from)!;
+    const to = folderOf(i.to);
     if (to === null) {
       // The shell may read package.json; test support and scripts are nobody's foundation.
       if (!isCore(i.from) && !/^(test|scripts|bench)\//.test(i.to)) continue;
-      wrong.push(`${place(i)} imports ${i.to}, which lies in no room`);
-    } else if (from !== to && layerOf(to) >= layerOf(from) && !featureImports[from]?.includes(to)) {
+      wrong.push(`${place(i)} imports ${i.to}, which lies in no part`);
+    } else if (from !== to && rankOf(to) >= rankOf(from) && !featureImports[from]?.includes(to)) {
       wrong.push(`${place(i)}: ${from} may not import ${to} (${i.to})`);
     }
   }
@@ -54,7 +51,7 @@ test("the cluster is used through its entry files, and each of them is used", ()
   const entries = listClusterEntries();
   const insiders = ["cluster", "features/cluster", "workers"];
   const uses = imports.filter(
-    (i) => roomOf(i.to) === "cluster" && !insiders.includes(roomOf(i.from)!),
+    (i) => folderOf(i.to) === "cluster" && !insiders.includes(folderOf(i.from)!),
   );
 
   const wrong = uses
@@ -87,11 +84,13 @@ function reachedFrom(start: string, next = runtimeImports): Map<string, string> 
   return via;
 }
 
-function assertNeverReaches(starts: readonly string[], rooms: readonly string[]): void {
+function assertNeverReaches(starts: readonly string[], folders: readonly string[]): void {
+  assert.ok(starts.length > 0 && folders.every((folder) => rankOf(folder) >= 0));
   const wrong: string[] = [];
   for (const start of starts) {
     for (const [path, via] of reachedFrom(start)) {
-      if (rooms.includes(roomOf(path) ?? "")) wrong.push(`${start} reaches ${path} through ${via}`);
+      if (folders.includes(folderOf(path) ?? ""))
+        wrong.push(`${start} reaches ${path} through ${via}`);
     }
   }
   assert.equal(wrong.length, 0, list(wrong));
@@ -111,15 +110,23 @@ test("imports form no circle, not even through types", () => {
 
 test("the data plane knows tables, not intentions", () => {
   const hot = sources().filter(
-    (path) => roomOf(path) === "answer" || /^workers\/(udp|stream)\//.test(path),
+    (path) => folderOf(path) === "serving/answer" || /^workers\/(udp|stream)\//.test(path),
   );
-  assertNeverReaches(hot, ["planning", "documents", "compile", "resource", "zone", "http", "api"]);
+  assertNeverReaches(hot, [
+    "steering/planning",
+    "state/documents",
+    "reconciler/compile",
+    "steering/resource",
+    "dns/zone",
+    "runtime/http",
+    "app/api",
+  ]);
 });
 
 test("the control plane is handed its plug-ins and does not fetch them", () => {
   assertNeverReaches(
-    sources().filter((path) => roomOf(path) === "planning"),
-    ["plugins"],
+    sources().filter((path) => folderOf(path) === "steering/planning"),
+    ["steering/plugins"],
   );
 });
 
@@ -140,7 +147,7 @@ const partOf = (path: string) => /^src\/features\/[^/]+\/(\w+)\.ts$/.exec(path)?
 test("commands load no services, and services neither commands nor routes", () => {
   const isOfApi = (path: string) =>
     partOf(path) === "routes" ||
-    /^(fastify$|src\/(http|documents|revision)\/(schema|route))/.test(path);
+    /^(fastify$|src\/(runtime\/http|state\/documents|state\/revision)\/(schema|route))/.test(path);
   assert.deepEqual(
     loadedWith("commands").filter((path) => isOfApi(path) || partOf(path) === "service"),
     [],
@@ -153,16 +160,23 @@ test("commands load no services, and services neither commands nor routes", () =
 
 test("the console takes only types and pure basics from the server", () => {
   const wrong = imports
-    .filter((i) => i.local && !i.typeOnly && roomOf(i.from) === "console")
-    .filter((i) => !["console", "base"].includes(roomOf(i.to) ?? ""))
+    .filter((i) => i.local && !i.typeOnly && folderOf(i.from) === "app/console")
+    .filter((i) => !["app/console", "base/common"].includes(folderOf(i.to) ?? ""))
     .map((i) => `${place(i)} imports ${i.to}`);
   assert.equal(wrong.length, 0, list(wrong));
 });
 
 test("the agent knows nothing of the server", () => {
   const wrong = imports
-    .filter((i) => i.local && roomOf(i.from) === "agent")
-    .filter((i) => !["agent", "base"].includes(roomOf(i.to) ?? ""))
+    .filter((i) => i.local && folderOf(i.from) === "steering/agent")
+    .filter((i) => !["steering/agent", "base/common"].includes(folderOf(i.to) ?? ""))
+    .map((i) => `${place(i)} imports ${i.to}`);
+  assert.equal(wrong.length, 0, list(wrong));
+});
+
+test("pure folders import only pure folders", () => {
+  const wrong = local
+    .filter((i) => isCore(i.from) && !isCore(i.to))
     .map((i) => `${place(i)} imports ${i.to}`);
   assert.equal(wrong.length, 0, list(wrong));
 });
@@ -170,7 +184,7 @@ test("the agent knows nothing of the server", () => {
 test("the core imports no package, except the pure ones that are listed", () => {
   const wrong = imports
     .filter((i) => !i.local && isCore(i.from))
-    .filter((i) => !(corePackages[roomOf(i.from)!] ?? []).includes(i.to.split("/")[0]!))
+    .filter((i) => !(corePackages[folderOf(i.from)!] ?? []).includes(i.to.split("/")[0]!))
     .map((i) => `${place(i)} imports ${i.to}`);
   assert.equal(wrong.length, 0, list(wrong));
 });

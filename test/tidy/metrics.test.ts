@@ -24,9 +24,9 @@ test("every metric that the program names is in the reference", () => {
 test("no metric is described anywhere but in its row", () => {
   // These turn the rows of the data plane and of the agent into metrics.
   const allowed = [
-    "src/steering/agent/report.ts",
     "src/features/status/metrics.ts",
     "src/runtime/telemetry/metrics.ts",
+    "src/steering/agent/report.ts",
   ];
   const describing = program.filter((path) =>
     /type: "(counter|gauge|histogram)"|# HELP/.test(read(path)),

@@ -2,7 +2,17 @@
 /** How a file looks (STYLE.md): licence line, head, a README per folder. Lengths only get warnings. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { codeOf, exists, filesIn, isFolder, isGenerated, read, roomOf, sources } from "./tree.ts";
+import {
+  codeOf,
+  exists,
+  filesIn,
+  folderOf,
+  isFolder,
+  isGenerated,
+  PARTS,
+  read,
+  sources,
+} from "./tree.ts";
 
 const FILE_LINES_MAX = 400;
 const FUNCTION_LINES_MAX = 70;
@@ -96,8 +106,16 @@ test("no literal is spread only to keep the formatter from wrapping it", () => {
 });
 
 function readmes(): readonly string[] {
-  const inSrc = new Set(sources().map((path) => `src/${roomOf(path)}`));
-  const folders = [...inSrc, "src/features", "workers", "native", "bench", "k6", "deploy"];
+  const inSrc = new Set(sources().map((path) => `src/${folderOf(path)}`));
+  const folders = [
+    ...inSrc,
+    ...Object.keys(PARTS).map((part) => `src/${part}`),
+    "workers",
+    "native",
+    "bench",
+    "k6",
+    "deploy",
+  ];
   return folders.filter(isFolder).map((folder) => `${folder}/README.md`);
 }
 

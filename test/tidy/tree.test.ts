@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { codeOf, filesIn, importsOf, layerOf, roomOf } from "./tree.ts";
+import { codeOf, filesIn, folderOf, importsOf, rankOf } from "./tree.ts";
 
 test("comments and strings are blanked, code and lines stay", () => {
   const flat = (text: string) => codeOf(text).replaceAll(/ +/g, " ").trim();
@@ -31,11 +31,12 @@ test("imports are found in all their forms", () => {
   );
 });
 
-test("rooms and layers", () => {
-  assert.equal(roomOf("src/dns/protocol/names.ts"), "dns");
-  assert.equal(roomOf("workers/udp/index.ts"), "workers");
-  assert.equal(roomOf("scripts/gen.ts"), null);
-  assert.equal(layerOf("base"), 0);
-  assert.equal(layerOf("attic"), -1);
+test("each path has its folder, and each folder its rank", () => {
+  assert.equal(folderOf("src/dns/protocol/names.ts"), "dns/protocol");
+  assert.equal(folderOf("src/cluster/raft/run.ts"), "cluster");
+  assert.equal(folderOf("workers/udp/index.ts"), "workers");
+  assert.equal(folderOf("scripts/gen.ts"), null);
+  assert.equal(rankOf("base/common"), 0);
+  assert.equal(rankOf("attic"), -1);
   assert.ok(filesIn("src", ".ts").includes("src/base/common/assert.ts"));
 });

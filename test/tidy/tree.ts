@@ -5,48 +5,82 @@ import { dirname, join, normalize } from "node:path";
 
 export const ROOT = join(import.meta.dirname, "../..");
 
-/** Rooms by layer. A room imports lower layers and itself; why is in ARCHITECTURE.md. */
-export const LAYERS: readonly (readonly string[])[] = [
-  ["base"],
-  ["dns", "geo", "layout", "raft"],
-  ["zone", "resource", "health", "learn", "revision"],
-  ["steer", "discovery"],
-  ["table", "documents"],
-  ["answer", "transfer", "forward", "sign"],
-  ["planning", "alias"],
-  ["reconcile", "review"],
-  ["plugins"],
-  ["system", "agent", "formats"],
-  ["net", "mmdb", "state-files", "store"],
-  ["config", "telemetry"],
-  ["dataplane"],
-  ["keys", "merge"],
-  ["compile", "threads"],
-  ["failover", "http", "terminal"],
-  ["runtime-config"],
-  ["job-loop"],
-  ["reload"],
-  ["live-review"],
-  ["service-host"],
-  ["offline", "cluster"],
-  ["features"],
-  ["api", "cli", "console"],
-  ["server"],
-  ["workers"],
+/**
+ * The parts of `src` and their folders, each from the bottom up. A folder imports only what stands before it;
+ * ARCHITECTURE.md says why. A part without a list is one folder.
+ */
+export const PARTS: Readonly<Record<string, readonly string[]>> = {
+  base: ["common", "layout", "system"],
+  dns: ["protocol", "zone", "formats"],
+  steering: [
+    "geo",
+    "mmdb",
+    "resource",
+    "health",
+    "learn",
+    "rules",
+    "discovery",
+    "planning",
+    "plugins",
+    "agent",
+  ],
+  serving: ["table", "answer", "transfer", "forward", "sign", "alias"],
+  state: ["raft", "revision", "documents", "files", "store", "config", "merge"],
+  runtime: ["net", "telemetry", "dataplane", "keys", "threads", "failover", "http", "terminal"],
+  reconciler: [
+    "core",
+    "review",
+    "compile",
+    "desired",
+    "jobs",
+    "reload",
+    "live-review",
+    "service-host",
+    "offline",
+  ],
+  cluster: [],
+  features: [],
+  app: ["api", "cli", "console", "server"],
+};
+
+/** All folders from the bottom up, as `folderOf` names them. */
+export const FOLDERS: readonly string[] = [
+  ...Object.entries(PARTS).flatMap(([part, folders]) =>
+    folders.length === 0 ? [part] : folders.map((folder) => `${part}/${folder}`),
+  ),
+  "workers",
 ];
 
-/** The highest layer of the pure core. */
-export const CORE_LAYER_MAX = 7;
+/** These get time and random numbers as arguments, and do no input or output. */
+export const PURE_FOLDERS: readonly string[] = [
+  "base/common",
+  "base/layout",
+  "dns/protocol",
+  "dns/zone",
+  "steering/geo",
+  "steering/resource",
+  "steering/health",
+  "steering/learn",
+  "steering/rules",
+  "steering/discovery",
+  "steering/planning",
+  ...PARTS["serving"]!.map((folder) => `serving/${folder}`),
+  "state/raft",
+  "state/revision",
+  "state/documents",
+  "reconciler/core",
+  "reconciler/review",
+];
 
-/** Layer of a room, or -1 where nobody gave it one. */
-export function layerOf(room: string): number {
-  return LAYERS.findIndex((rooms) => rooms.includes(room.split("/")[0]!));
+/** The place of a folder in FOLDERS, or -1. All features have the same. */
+export function rankOf(folder: string): number {
+  return FOLDERS.indexOf(folder.startsWith("features/") ? "features" : folder);
 }
 
-/** Room of a path: `src/dns/protocol/names.ts` → `dns`, `workers/udp/index.ts` → `workers`, else null. Each feature is a room. */
-export function roomOf(path: string): string | null {
+/** The folder of a path: `src/dns/protocol/names.ts` → `dns/protocol`, `workers/udp/index.ts` → `workers`, else null. */
+export function folderOf(path: string): string | null {
   if (path.startsWith("workers/")) return "workers";
-  return /^src\/((?:features\/)?[^/]+)\//.exec(path)?.[1] ?? null;
+  return /^src\/(cluster|[^/]+\/[^/]+|[^/]+)\//.exec(path)?.[1] ?? null;
 }
 
 const NOT_OURS = new Set(["node_modules", ".git", "dist", "build", "state", "results"]);
@@ -68,7 +102,7 @@ export function filesIn(folder: string, ...endings: readonly string[]): readonly
   return found.sort();
 }
 
-/** Source files of the program: rooms and thread entries, generated ones left out. */
+/** Source files of the program: the parts and the entries of threads, generated ones left out. */
 export function sources(): readonly string[] {
   return [...filesIn("src", ".ts", ".tsx"), ...filesIn("workers", ".ts")].filter(
     (p) => !isGenerated(p),

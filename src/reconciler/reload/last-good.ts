@@ -115,7 +115,9 @@ function thisReader(): string {
 
 function digestOfReader(): string {
   const program = import.meta.url.endsWith(".ts")
-    ? ["config", "resource", "geo"].flatMap((folder) => stampsIn(`../../${folder}/`))
+    ? ["state/config", "steering/resource", "steering/geo"].flatMap((folder) =>
+        stampsIn(`../../${folder}/`),
+      )
     : readdirSync(new URL("../../src/shared/", import.meta.url)).sort(); // Each name has a digest.
   return octetsDigest(
     Buffer.from(

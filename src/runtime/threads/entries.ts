@@ -25,9 +25,9 @@ export interface Entries {
 
 /** Entries beside this file's folder: `.ts` in sources, `.js` in compiled output. */
 export function threadEntries(): Entries {
-  const ending = import.meta.url.endsWith(".ts") ? "ts" : "js";
-  const entry = (name: string): URL =>
-    new URL(`../../../workers/${name}.${ending}`, import.meta.url);
+  // The compiled program lies one folder higher than its sources.
+  const [top, ending] = import.meta.url.endsWith(".ts") ? ["../../..", "ts"] : ["../..", "js"];
+  const entry = (name: string): URL => new URL(`${top}/workers/${name}.${ending}`, import.meta.url);
   return {
     udp: entry("udp/index"),
     stream: entry("stream/index"),

@@ -11,9 +11,9 @@ const url = (path: string): string =>
 const PROGRAM = `
   import { writeFileSync } from "node:fs";
   import { isMainThread, Worker, workerData } from "node:worker_threads";
-  import { Breach } from ${url("base/assert.ts")};
-  import { guardThread } from ${url("telemetry/guard.ts")};
-  import { failureCount } from ${url("telemetry/failure-counts.ts")};
+  import { Breach } from ${url("base/common/assert.ts")};
+  import { guardThread } from ${url("runtime/telemetry/guard.ts")};
+  import { failureCount } from ${url("runtime/telemetry/failure-counts.ts")};
   const cases = {
     rejection: () => void Promise.reject(new Error("nobody waits")),
     write: () => void setImmediate(() => writeFileSync("/dev/full", "x")),
