@@ -47,7 +47,7 @@ test("every path in the documentation exists, unless its line says that it is to
     .flatMap(mentions)
     .filter(({ path, toCome, where }) => {
       if (toCome) return false;
-      // A room's README may name its own files without their folder.
+      // A folder's README may name its own files without their folder.
       return !exists(path) && !exists(normalize(join(dirname(where.split(":")[0]!), path)));
     })
     .map(({ where, path }) => `${where} names ${path}`);
