@@ -4,8 +4,8 @@
  * its priority, since an operator waits for it before a drain, often while the server is busy.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import type { ImpactJob } from "../src/features/impact/job.ts";
-import { predict } from "../src/features/impact/predict.ts";
+import type { ImpactJob } from "../src/reconciler/impact/job.ts";
+import { predict } from "../src/reconciler/impact/predict.ts";
 import { guardThread } from "../src/runtime/telemetry/guard.ts";
 
 guardThread("impact");

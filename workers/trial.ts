@@ -2,10 +2,10 @@
 /** Thread trial: compares the steering before and after a change, reports the result, and ends. */
 import { parentPort, workerData } from "node:worker_threads";
 import { giveWay, NICE_COMPILE } from "../src/base/system/priority.ts";
-import type { TrialJob } from "../src/features/resources/dry-run.ts";
-import { showPolicy } from "../src/features/resources/shown-policy.ts";
-import { trySteered } from "../src/features/what-if/trial.ts";
-import { whatIfSteered } from "../src/features/what-if/what-if.ts";
+import type { TrialJob } from "../src/reconciler/resources/dry-run.ts";
+import { showPolicy } from "../src/reconciler/resources/shown-policy.ts";
+import { trySteered } from "../src/reconciler/what-if/trial.ts";
+import { whatIfSteered } from "../src/reconciler/what-if/what-if.ts";
 import { guardThread } from "../src/runtime/telemetry/guard.ts";
 
 guardThread("trial");

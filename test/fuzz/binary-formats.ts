@@ -8,7 +8,7 @@ import { Type } from "../../src/dns/protocol/iana.ts";
 import { readMessage } from "../../src/dns/protocol/message.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
 import { rdatasFromText } from "../../src/dns/protocol/rdata-text.ts";
-import { capturedClients, isCapture } from "../../src/features/what-if/capture.ts";
+import { capturedClients, isCapture } from "../../src/dns/formats/capture.ts";
 import { isHelloWhole } from "../../src/runtime/dataplane/stream/client-hello.ts";
 import { readProxyHeader } from "../../src/runtime/dataplane/stream/proxy-header.ts";
 import { encodeFrame, receiveFrames } from "../../src/runtime/net/frames.ts";

@@ -2,9 +2,9 @@
 /** Changes by API are derived from the last state. The result must equal that of a server which has just started. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createOverlay } from "../../src/features/resources/overlay.ts";
-import { steeredPart } from "../../src/features/resources/prepare.ts";
-import type { ResourceChange } from "../../src/features/resources/types.ts";
+import { createOverlay } from "../../src/reconciler/resources/overlay.ts";
+import { steeredPart } from "../../src/reconciler/resources/prepare.ts";
+import type { ResourceChange } from "../../src/reconciler/resources/types.ts";
 import { wantedCopies } from "../../src/state/merge/steering/merge.ts";
 import { type Put, withRows } from "../../src/state/store/steering-rows.ts";
 import { plainState } from "../../src/steering/resource/changes.ts";

@@ -2,10 +2,10 @@
 /** Checks, advice and dry runs skip what a change does not reach, and still give the results of looking at all. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { jobOf } from "../../src/features/impact/job.ts";
-import { predict } from "../../src/features/impact/predict.ts";
-import { createComparer } from "../../src/features/what-if/compare.ts";
-import { tryConfig } from "../../src/features/what-if/trial.ts";
+import { jobOf } from "../../src/reconciler/impact/job.ts";
+import { predict } from "../../src/reconciler/impact/predict.ts";
+import { createComparer } from "../../src/reconciler/what-if/compare.ts";
+import { tryConfig } from "../../src/reconciler/what-if/trial.ts";
 import { adviceOn } from "../../src/reconciler/jobs/advice.ts";
 import { offersOf } from "../../src/serving/sign/offers.ts";
 import { decideForced } from "../../src/steering/planning/forced-order.ts";

@@ -11,7 +11,7 @@ import type { ReadText } from "../../src/features/import/draft.ts";
 import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";
 import { importKnot } from "../../src/features/import/knot/convert.ts";
 import { importNsd } from "../../src/features/import/nsd/convert.ts";
-import { parseQueryList } from "../../src/features/what-if/query-list.ts";
+import { parseQueryList } from "../../src/reconciler/what-if/query-list.ts";
 import { readRecordData } from "../../src/features/zones/records/record-data.ts";
 import { readHead } from "../../src/runtime/dataplane/stream/https-query.ts";
 import { parseListen } from "../../src/state/config/listen.ts";

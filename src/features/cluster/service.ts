@@ -23,7 +23,7 @@ import type { ClusterReply, PromotionDocument } from "../../state/revision/docum
 import type { Tree, TreeChanges } from "../../state/revision/revision.ts";
 import type { ServerReport } from "../../state/revision/served.ts";
 import { service as drainService } from "../drain/service.ts";
-import { service as resourceService } from "../resources/service.ts";
+import { service as resourceService } from "../../reconciler/resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
 import { createClusterService } from "./control/cluster.ts";
 import { createFirstRows } from "./control/first-rows.ts";

@@ -4,7 +4,7 @@ import protobuf from "protobufjs/light.js";
 import { type OctetReader, PIECE_SIZE_MAX } from "../../base/system/octet-reader.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
 import { DNSTAP_CONTENT_TYPE } from "../../runtime/telemetry/dnstap.ts";
-import { type CapturedQuery, queryOf } from "../what-if/capture.ts";
+import { type CapturedQuery, queryOf } from "../../dns/formats/capture.ts";
 
 const fields = {
   type: { id: 1, type: "uint32" },

@@ -14,7 +14,7 @@ import { type OctetReader, PIECE_SIZE_MAX, readerOfFile } from "../../base/syste
 import { Class, isMetaType, typeNumber } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { cut, printPrefix } from "../../steering/geo/prefix.ts";
-import { type CapturedQuery, capturedQueries, isCapture } from "../what-if/capture.ts";
+import { type CapturedQuery, capturedQueries, isCapture } from "../../dns/formats/capture.ts";
 import { isDnstap, tappedQueries } from "./dnstap.ts";
 import type { Clients, Question } from "./types.ts";
 import { UNASKED_TYPES } from "./zone-questions.ts";

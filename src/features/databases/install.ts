@@ -48,7 +48,7 @@ import { beginFile, syncFolder } from "../../state/files/write-file.ts";
 import { stateCode } from "../../steering/geo/states.ts";
 import { buildTime } from "../../steering/mmdb/build-time.ts";
 import { readMmdb, walkMmdb } from "../../steering/mmdb/mmdb.ts";
-import { whatIf } from "../what-if/what-if.ts";
+import { whatIf } from "../../reconciler/what-if/what-if.ts";
 import { databaseIn } from "./archive.ts";
 import { condense } from "./condense.ts";
 import {

@@ -22,7 +22,7 @@ import type {
   DatabaseOutcome,
   DatabaseStatus,
 } from "../../state/documents/databases.ts";
-import { whatIfText } from "../what-if/text.ts";
+import { whatIfText } from "../../reconciler/what-if/text.ts";
 import type { DatabaseRequest } from "./install.ts";
 
 /** Imported on first use. */

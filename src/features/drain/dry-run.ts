@@ -14,7 +14,7 @@ import {
 } from "../../steering/planning/forced-order.ts";
 import { served } from "../../steering/planning/state.ts";
 import type { EndpointIndex, IndexedEndpoint } from "../../steering/rules/endpoints.ts";
-import { service as impact } from "../impact/service.ts";
+import { service as impact } from "../../reconciler/impact/service.ts";
 
 const PRESENT_MAX = 5;
 

@@ -17,7 +17,7 @@ import type {
 } from "../../state/documents/documents.ts";
 import { downForText } from "../../steering/health/endpoint-status.ts";
 import { SERVER, sourceText } from "../../steering/planning/forced.ts";
-import { impactText } from "../impact/text.ts";
+import { impactText } from "../../reconciler/impact/text.ts";
 import { loadLines, unknownLoadLines } from "./load-text.ts";
 
 /** Names of regions or policies that are shown before the rest is a number. */

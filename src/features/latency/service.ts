@@ -30,7 +30,7 @@ import { probeDocuments, probeLatencies } from "../../steering/planning/probe-la
 import type { LatencyDocument } from "../../steering/planning/report-shapes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { TRIAL_ROUND_MS } from "../../steering/rules/trials.ts";
-import { service as impactService } from "../impact/service.ts";
+import { service as impactService } from "../../reconciler/impact/service.ts";
 import { createEstimator, type Estimator } from "./estimator.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
 import { createForgetOrders } from "./forget-orders.ts";

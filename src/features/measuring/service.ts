@@ -13,7 +13,7 @@ import type { Symptom } from "../../state/documents/symptom.ts";
 import type { ReportOutcome } from "../../steering/planning/latencies.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import { indexDestinations } from "../../steering/planning/unreached.ts";
-import { service as impactService } from "../impact/service.ts";
+import { service as impactService } from "../../reconciler/impact/service.ts";
 import { type BrowserReport, service as latencyService } from "../latency/service.ts";
 import { createUserLocator } from "../latency/users.ts";
 import { AgentWatch } from "./agents.ts";

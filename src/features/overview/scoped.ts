@@ -12,7 +12,7 @@ import {
   type SurveyQuestion,
   sumOf,
 } from "../../state/documents/survey.ts";
-import { service as impact } from "../impact/service.ts";
+import { service as impact } from "../../reconciler/impact/service.ts";
 import { createClusterHistory, sumsOfHistory } from "./cluster-history.ts";
 import { columnsOfSteps, type TrafficQuery } from "./columns.ts";
 import type { Overview } from "./overview.ts";

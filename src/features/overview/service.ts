@@ -12,7 +12,7 @@ import {
 } from "../../runtime/dataplane/reader-counts.ts";
 import { totalsByPop, watchTallies } from "../../runtime/dataplane/tallies.ts";
 import { keyOf } from "../../runtime/telemetry/breakdown.ts";
-import { service as impact } from "../impact/service.ts";
+import { service as impact } from "../../reconciler/impact/service.ts";
 import { createOverview } from "./overview.ts";
 import {
   createSavedBreakdowns,

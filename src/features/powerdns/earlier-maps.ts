@@ -10,8 +10,8 @@
 import type { Prepared } from "../../reconciler/desired/store.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
-import { service as resourceService } from "../resources/service.ts";
-import type { Resource, ResourceChange } from "../resources/types.ts";
+import { service as resourceService } from "../../reconciler/resources/service.ts";
+import type { Resource, ResourceChange } from "../../reconciler/resources/types.ts";
 import { nameMap, type Row } from "./dynamic-rows.ts";
 import { hasPrivateSubnet, SharedMaps, type WrittenMap } from "./shared-maps.ts";
 

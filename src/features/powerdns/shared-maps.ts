@@ -18,7 +18,7 @@ import { sameValue } from "../../base/common/same-value.ts";
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../steering/geo/prefix.ts";
 import { embeddedPrefixes, privatePrefixes } from "../../steering/geo/private.ts";
 import { comparePrefixes } from "../../steering/geo/rules.ts";
-import type { Resource } from "../resources/types.ts";
+import type { Resource } from "../../reconciler/resources/types.ts";
 import { nameMap, type Row } from "./dynamic-rows.ts";
 
 /** Policies times regions of one map. Each pair is planned, so more records are cheaper in a second map. */

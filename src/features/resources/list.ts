@@ -8,9 +8,9 @@ import {
   type ResourceKind,
   resourceKinds,
 } from "../../steering/resource/overlay/keys.ts";
-import type { ResourceDocument } from "./documents.ts";
-import { differsFromFiles, keysIn, namesByZone, type Readable, resourceIn } from "./read.ts";
-import type { Resource } from "./types.ts";
+import type { ResourceDocument } from "../../state/documents/schema-resources.ts";
+import { differsFromFiles, keysIn, namesByZone, type Readable, resourceIn } from "../../reconciler/resources/read.ts";
+import type { Resource } from "../../reconciler/resources/types.ts";
 
 export interface ListQuery extends PageQuery {
   readonly kind?: ResourceKind | undefined;

@@ -7,8 +7,8 @@ import { openGazetteer } from "./gazetteer.ts";
 import type { Addition, MachineResult, Replacement } from "./machine-documents.ts";
 import { type PlanContext, planAddition, planRemoval, planReplacement } from "./machine-plan.ts";
 import { findChange, refusalReply, resultOf, unknownReply } from "./replies.ts";
-import type { Resources } from "./service.ts";
-import type { ChangeOptions } from "./types.ts";
+import type { Resources } from "../../reconciler/resources/service.ts";
+import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 
 export type MachineTask =
   | { readonly add: Addition }

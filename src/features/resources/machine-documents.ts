@@ -2,8 +2,8 @@
 /** The requests that add, replace and remove a machine in one step, and their reply. */
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
-import { type ResultDocument, resultShape } from "./documents.ts";
-import { addressesField, type PlacedAddress, placedShape, poolField } from "./name-documents.ts";
+import { type ResultDocument, resultShape } from "../../state/documents/schema-resources.ts";
+import { addressesField, type PlacedAddress, placedShape, poolField } from "../../state/documents/schema-steered-name.ts";
 
 export const MACHINES_PATH = "/api/v1/machines";
 

@@ -14,11 +14,11 @@ import { endpointsOf } from "../../steering/resource/overlay/view.ts";
 import type { Written } from "../../steering/resource/written.ts";
 import type { Gazetteer } from "./gazetteer.ts";
 import type { Addition, Replacement } from "./machine-documents.ts";
-import type { PlacedAddress } from "./name-documents.ts";
+import type { PlacedAddress } from "../../state/documents/schema-steered-name.ts";
 import { createEndpointNamer, keyForAddress, type Placement, placeAddresses } from "./places.ts";
 import { findPool, indexAddresses, listWrittenAddresses } from "./pools.ts";
-import { type Readable, tagOf } from "./read.ts";
-import { type Refusal, type Refused, type ResourceChange, refused } from "./types.ts";
+import { type Readable, tagOf } from "../../reconciler/resources/read.ts";
+import { type Refusal, type Refused, type ResourceChange, refused } from "../../reconciler/resources/types.ts";
 
 export interface PlanContext {
   readonly served: Readable;

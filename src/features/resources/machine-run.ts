@@ -2,7 +2,7 @@
 /** `azimuth endpoint add`, `replace` and `remove` with addresses, and `remove --prune` of any resource. */
 import { normaliseAddress } from "../../base/common/address.ts";
 import type { Call, Outcome } from "../../runtime/terminal/command.ts";
-import { type ResultDocument, resultShape } from "./documents.ts";
+import { type ResultDocument, resultShape } from "../../state/documents/schema-resources.ts";
 import { MACHINES_PATH, type MachineResult, machineResultShape } from "./machine-documents.ts";
 import {
   addressesText,

@@ -12,7 +12,7 @@ import { endpointsOf, type Sections } from "../../steering/resource/overlay/view
 import { valueAt } from "../../steering/resource/place.ts";
 import { BUILTIN_MAP, type Written, type WrittenSection } from "../../steering/resource/written.ts";
 import type { Gazetteer } from "./gazetteer.ts";
-import { ADDRESSES_MAX, type NameRequest } from "./name-documents.ts";
+import { ADDRESSES_MAX, type NameRequest } from "../../state/documents/schema-steered-name.ts";
 import {
   createEndpointNamer,
   freeId,
@@ -22,8 +22,8 @@ import {
   placeAddresses,
 } from "./places.ts";
 import { findPool, findSimplePolicy, listWrittenAddresses } from "./pools.ts";
-import type { Readable } from "./read.ts";
-import { type Refused, type ResourceChange, refused } from "./types.ts";
+import type { Readable } from "../../reconciler/resources/read.ts";
+import { type Refused, type ResourceChange, refused } from "../../reconciler/resources/types.ts";
 
 /** What a request means, whatever the server has. */
 export interface Wish extends Placement {

@@ -5,7 +5,7 @@ import type { FieldError } from "../../runtime/http/problem.ts";
 import type { Sections } from "../../steering/resource/overlay/view.ts";
 import type { Written } from "../../steering/resource/written.ts";
 import { type Gazetteer, kmBetween, type Place } from "./gazetteer.ts";
-import type { GivenAddress, PlacedAddress } from "./name-documents.ts";
+import type { GivenAddress, PlacedAddress } from "../../state/documents/schema-steered-name.ts";
 
 export interface Placement {
   readonly addresses: readonly PlacedAddress[];

@@ -12,9 +12,9 @@ import {
 } from "../../steering/resource/overlay/view.ts";
 import { valueAt } from "../../steering/resource/place.ts";
 import { suggestionText } from "../../steering/resource/suggest.ts";
-import type { Readable } from "./read.ts";
+import type { Readable } from "../../reconciler/resources/read.ts";
 import { nameKey } from "./replies.ts";
-import { type Refused, refused } from "./types.ts";
+import { type Refused, refused } from "../../reconciler/resources/types.ts";
 
 const NAMED_MAX = 5;
 

@@ -9,11 +9,11 @@ import type { StoreReader } from "../../state/store/reader.ts";
 import { zoneAt } from "../../steering/resource/changes.ts";
 import { keyText, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import { valueIn } from "../../steering/resource/overlay/view.ts";
-import type { ResultDocument } from "./documents.ts";
-import { NOT_COMBINED } from "./lags.ts";
+import type { ResultDocument } from "../../state/documents/schema-resources.ts";
+import { NOT_COMBINED } from "../../reconciler/resources/lags.ts";
 import { documentOf } from "./list.ts";
-import type { Readable } from "./read.ts";
-import type { Changed, DryRun, Refused } from "./types.ts";
+import type { Readable } from "../../reconciler/resources/read.ts";
+import type { Changed, DryRun, Refused } from "../../reconciler/resources/types.ts";
 
 export const unknownReply = (): Reply =>
   problemReply(503, `No resources are known: ${NOT_COMBINED}.`);

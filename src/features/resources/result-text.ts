@@ -3,10 +3,10 @@
 import { absentLines } from "../../base/common/absent-text.ts";
 import { cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
 import { KIND_WORDS, type ResourceKind } from "../../steering/resource/overlay/keys.ts";
-import { impactText } from "../impact/text.ts";
-import { whatIfText } from "../what-if/text.ts";
-import type { ResourceDocument, ResultDocument } from "./documents.ts";
-import type { PlacedAddress } from "./name-documents.ts";
+import { impactText } from "../../reconciler/impact/text.ts";
+import { whatIfText } from "../../reconciler/what-if/text.ts";
+import type { ResourceDocument, ResultDocument } from "../../state/documents/schema-resources.ts";
+import type { PlacedAddress } from "../../state/documents/schema-steered-name.ts";
 
 export const DRY_RUN_TEXT = "Nothing was changed: this was a dry run.\n";
 

@@ -17,8 +17,8 @@ import {
 } from "../../runtime/http/route.ts";
 import { type ResourceKey, resourceKinds } from "../../steering/resource/overlay/keys.ts";
 import { BUILTIN_MAP, isMapping } from "../../steering/resource/written.ts";
-import { ID_DOC, kindField, resourceShape, resultShape, writtenField } from "./documents.ts";
-import { missing } from "./edit.ts";
+import { ID_DOC, kindField, resourceShape, resultShape, writtenField } from "../../state/documents/schema-resources.ts";
+import { missing } from "../../reconciler/resources/edit.ts";
 import { documentOf, listReply } from "./list.ts";
 import type { MachineTask } from "./machine-change.ts";
 import {
@@ -27,11 +27,11 @@ import {
   machineResultShape,
   replacementShape,
 } from "./machine-documents.ts";
-import { NAMES_PATH, nameRequestShape, nameResultShape } from "./name-documents.ts";
-import { type Readable, resourceIn } from "./read.ts";
+import { NAMES_PATH, nameRequestShape, nameResultShape } from "../../state/documents/schema-steered-name.ts";
+import { type Readable, resourceIn } from "../../reconciler/resources/read.ts";
 import { findChange, nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
-import { type Resources, service } from "./service.ts";
-import { type ResourceChange } from "./types.ts";
+import { type Resources, service } from "../../reconciler/resources/service.ts";
+import { type ResourceChange } from "../../reconciler/resources/types.ts";
 
 const route = routeOf(service);
 

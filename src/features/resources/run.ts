@@ -18,7 +18,7 @@ import {
   type ResultDocument,
   resourceShape,
   resultShape,
-} from "./documents.ts";
+} from "../../state/documents/schema-resources.ts";
 import { runAddMachine, runPrune, runRemoveMachine } from "./machine-run.ts";
 import { type NameOptions, runSteer } from "./name-run.ts";
 import { type DoneVerb, linesText, resultText, titleOf } from "./result-text.ts";

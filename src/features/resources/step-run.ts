@@ -7,8 +7,8 @@ import { type Call, type Outcome, withServer } from "../../runtime/terminal/comm
 import { ask, printRefusal, printUnreadable, request } from "../../runtime/terminal/request.ts";
 import { isColoured, isConfirmed } from "../../runtime/terminal/terminal.ts";
 import { exitCodes } from "../../runtime/terminal/verb-rows.ts";
-import type { ResultDocument } from "./documents.ts";
-import type { GivenAddress } from "./name-documents.ts";
+import type { ResultDocument } from "../../state/documents/schema-resources.ts";
+import type { GivenAddress } from "../../state/documents/schema-steered-name.ts";
 import { DRY_RUN_TEXT, linesText, warningLines } from "./result-text.ts";
 
 export interface StepOptions {

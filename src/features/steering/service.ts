@@ -4,8 +4,8 @@
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import { roundRate } from "../../steering/planning/traffic.ts";
-import type { ImpactService } from "../impact/service.ts";
-import { service as impactService } from "../impact/service.ts";
+import type { ImpactService } from "../../reconciler/impact/service.ts";
+import { service as impactService } from "../../reconciler/impact/service.ts";
 import type { PolicySummary, PoolSummary } from "./schemas.ts";
 import type { Summary } from "./summaries.ts";
 

@@ -37,7 +37,7 @@ import type { DesiredState } from "../../steering/resource/types.ts";
 import { CHALLENGE_SCOPE } from "../acme/challenge.ts";
 import { createProducer } from "../catalogs/producer.ts";
 import { CATALOGS_SCOPE, writesOfLaterSerial } from "../catalogs/rows.ts";
-import { joinRows } from "../resources/join.ts";
+import { joinRows } from "../../reconciler/resources/join.ts";
 import { SIGN_OUT_SCOPE } from "../sessions/service.ts";
 import { isRevoked, joiningTokens, readTokens, TOKEN_SCOPE, tokenChange } from "../tokens/rows.ts";
 import type { Takeover } from "./journals.ts";

@@ -11,7 +11,7 @@ import type { Symptoms } from "../../state/documents/symptom.ts";
 import { logProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
-import { service as impact } from "../impact/service.ts";
+import { service as impact } from "../../reconciler/impact/service.ts";
 import { clientsOf } from "./clients.ts";
 import { watchCounters } from "./counters.ts";
 import { watchDisk } from "./disk.ts";

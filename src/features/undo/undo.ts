@@ -19,8 +19,8 @@ import {
 } from "../../state/store/history-rows.ts";
 import { nameOfKey } from "../../state/store/zone-rows.ts";
 import { hasPrimaries } from "../../steering/resource/zone-settings.ts";
-import { service as resourceService } from "../resources/service.ts";
-import type { ChangeOptions, PreparedChange, Refused, ResourceChange } from "../resources/types.ts";
+import { service as resourceService } from "../../reconciler/resources/service.ts";
+import type { ChangeOptions, PreparedChange, Refused, ResourceChange } from "../../reconciler/resources/types.ts";
 import { refused, type ZoneOptions, type ZoneOutcome } from "../zones/resource.ts";
 import { service as zoneService } from "../zones/service.ts";
 import { concerns, isInEffect, listChanges } from "./history.ts";

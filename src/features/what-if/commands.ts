@@ -22,11 +22,11 @@ import {
   json,
 } from "../../runtime/terminal/verb-rows.ts";
 import { parseMoment } from "../../steering/resource/moment.ts";
-import { percent, testText, whatIfText } from "./text.ts";
+import { percent, testText, whatIfText } from "../../reconciler/what-if/text.ts";
 
 /** Imported on first use. */
 const own = {
-  whatIf: lazy(async () => (await import("./what-if.ts")).whatIf),
+  whatIf: lazy(async () => (await import("../../reconciler/what-if/what-if.ts")).whatIf),
   test: lazy(async () => (await import("./expectations.ts")).testConfig),
 };
 

@@ -36,10 +36,10 @@ import { resourceName } from "../../steering/resource/schema/schema-load.ts";
 import { suggestionText } from "../../steering/resource/suggest.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
 import { writtenId } from "../../steering/rules/endpoints.ts";
-import { type AskedName, findSteered } from "./asked-names.ts";
-import { fullness, loadsOf, type Mix, mixOf } from "./fullness.ts";
-import { createSampler, type SampleClient } from "./samples.ts";
-import { type Trial, tryConfig } from "./trial.ts";
+import { type AskedName, findSteered } from "../../reconciler/what-if/asked-names.ts";
+import { fullness, loadsOf, type Mix, mixOf } from "../../reconciler/what-if/fullness.ts";
+import { createSampler, type SampleClient } from "../../reconciler/what-if/samples.ts";
+import { type Trial, tryConfig } from "../../reconciler/what-if/trial.ts";
 
 /** One expectation; `why` is null if it holds. */
 export interface TestResult {

@@ -4,7 +4,7 @@
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Transaction } from "../../state/store/transaction.ts";
 import { resourceText } from "../../steering/resource/overlay/keys.ts";
-import { service as resourceService } from "../resources/service.ts";
+import { service as resourceService } from "../../reconciler/resources/service.ts";
 import { refused, type ZoneFailure, type ZoneOptions } from "./resource.ts";
 
 interface Orphans extends Pick<Transaction, "reads" | "writes"> {

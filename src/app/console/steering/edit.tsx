@@ -2,7 +2,7 @@
 /** Every change of a resource takes this way: dry run, review, confirmation, and an offer to undo it. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { ResultDocument } from "../../../features/resources/documents.ts";
+import type { ResultDocument } from "../../../state/documents/schema-resources.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Form, type FormProps, Switch, useAction, type Values } from "../parts/form.tsx";
 import { Empty, Notice } from "../parts/layout.tsx";

@@ -2,7 +2,7 @@
 /** The dialog that creates or changes a resource: a form for its common keys, and text for all. */
 
 import { useState } from "preact/hooks";
-import type { ResourceDocument } from "../../../features/resources/documents.ts";
+import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
 import { go } from "../data/address.ts";
 import { apiPath, Refusal, request } from "../data/client.ts";
 import { openDialog } from "../parts/dialog.tsx";

@@ -4,7 +4,7 @@
  * not have yet. This one shows the whole world, with each country in the colour of its POP.
  */
 import { describeSharedPool } from "../../../base/common/shared-pool-text.ts";
-import type { NameResult } from "../../../features/resources/name-documents.ts";
+import type { NameResult } from "../../../state/documents/schema-steered-name.ts";
 import { countryOf, targetText } from "../overview/clients.ts";
 import { outlines } from "../overview/land.ts";
 import { MAP_HEIGHT, MAP_WIDTH, project } from "../overview/projection.ts";

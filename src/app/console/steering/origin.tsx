@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Where a resource comes from, and the buttons that change it. */
 import { isStagedId } from "../../../base/common/staged-id.ts";
-import type { ResourceDocument } from "../../../features/resources/documents.ts";
+import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
 import { NeedsAdmin } from "../cluster/common.tsx";
 import { href } from "../data/address.ts";
 import { useCaller, useMay } from "../data/caller.ts";

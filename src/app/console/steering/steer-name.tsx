@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The dialog that steers a name in one step: its form, its zone if there is none yet, and the review. */
 import { useState } from "preact/hooks";
-import type { NameRequest, NameResult } from "../../../features/resources/name-documents.ts";
+import type { NameRequest, NameResult } from "../../../state/documents/schema-steered-name.ts";
 import { NeedsAdmin } from "../cluster/common.tsx";
 import { go } from "../data/address.ts";
 import { useCaller, useMay } from "../data/caller.ts";

@@ -5,7 +5,7 @@ import type {
   ResourceDocument,
   ResultDocument,
   TriedProbe,
-} from "../../../features/resources/documents.ts";
+} from "../../../state/documents/schema-resources.ts";
 import { Notice } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { countText, numberText, shorten } from "../parts/words.ts";

@@ -16,7 +16,7 @@ import { namedPolicy } from "../../../steering/resource/chain.ts";
 import { stepsOf } from "../../../steering/resource/shares.ts";
 import { namesIn } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState, Policy, Pool } from "../../../steering/resource/types.ts";
-import { type Trial, trySteered } from "../../what-if/trial.ts";
+import { type Trial, trySteered } from "../../../reconciler/what-if/trial.ts";
 
 /** Each takes a moment to run, and more are not read by anybody. */
 const EXPECTATIONS_MAX = 500;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
-import { trySteered } from "../../../../src/features/what-if/trial.ts";
+import { trySteered } from "../../../../src/reconciler/what-if/trial.ts";
 import { loadConfig } from "../../../../src/state/config/load.ts";
 import { expandPools } from "../../../../src/steering/discovery/pools.ts";
 import { namesIn } from "../../../../src/steering/resource/steered-names.ts";

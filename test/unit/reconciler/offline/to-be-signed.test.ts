@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { trySteered } from "../../../../src/features/what-if/trial.ts";
+import { trySteered } from "../../../../src/reconciler/what-if/trial.ts";
 import { DEFAULT_SIGNING } from "../../../../src/steering/resource/signing.ts";
 import { loadFiles } from "../../steering/resource/overlay/support.ts";
 

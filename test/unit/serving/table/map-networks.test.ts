@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { tryConfig } from "../../../../src/features/what-if/trial.ts";
+import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 
 test("the networks of a map cover the address space in order, with their regions", (t) => {

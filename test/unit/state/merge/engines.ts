@@ -8,7 +8,7 @@ import { hash } from "node:crypto";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { indexZone, rrsetsOf } from "../../../../src/dns/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../../../src/dns/zone/records.ts";
-import { prepareChange } from "../../../../src/features/resources/prepare.ts";
+import { prepareChange } from "../../../../src/reconciler/resources/prepare.ts";
 import { prepare } from "../../../../src/features/zones/changes/prepare.ts";
 import { steeredIndex } from "../../../../src/reconciler/compile/steered-owners.ts";
 import { overlayRows } from "../../../../src/reconciler/compile/stored-rows.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { parse, stringify } from "yaml";
 import { indexById } from "../../../../src/base/common/remembered.ts";
-import { tryConfig } from "../../../../src/features/what-if/trial.ts";
+import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
 import { choiceOf } from "../../../../src/steering/rules/flatten.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 import "../../../support/seeded.ts";

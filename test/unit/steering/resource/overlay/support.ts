@@ -2,8 +2,8 @@
 /** Small configurations, and changes by API on top of them, without a server. */
 
 import assert from "node:assert/strict";
-import { type Present, prepareChange } from "../../../../../src/features/resources/prepare.ts";
-import type { ChangeOptions, ResourceChange } from "../../../../../src/features/resources/types.ts";
+import { type Present, prepareChange } from "../../../../../src/reconciler/resources/prepare.ts";
+import type { ChangeOptions, ResourceChange } from "../../../../../src/reconciler/resources/types.ts";
 import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { combineContext } from "../../../../../src/reconciler/desired/stored-steering.ts";
 import type { Memory } from "../../../../../src/runtime/dataplane/memory.ts";

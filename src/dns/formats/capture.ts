@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the clients of DNS queries in a packet capture, as tcpdump, dumpcap and Wireshark write it:
+ * pcap or pcapng.
+ *
+ * A client is the subnet that the query names (RFC 7871), or else the address that it comes from.
+ * Queries over TCP and fragments are passed over: they are few, and come from the same clients.
+ * Damaged packets are passed over, too, since the last one of a capture is often incomplete.
+ */
+
+import {
+  type OctetReader,
+  PIECE_SIZE_MAX,
+  readerOfOctets,
+} from "../../base/system/octet-reader.ts";
+import { EdnsOption } from "../protocol/iana.ts";
+import {
+  isMessage,
+  type Question,
+  readClientSubnet,
+  readMessage,
+} from "../protocol/message.ts";
+
+/** What stands before the IP header, by the number of the link type (tcpdump.org/linktypes.html). */
+const LINK_HEADERS: Readonly<Record<number, number>> = {
+  0: 4, // BSD loopback
+  1: 14, // Ethernet
+  12: 0, // raw IP
+  14: 0,
+  101: 0,
+  108: 4, // OpenBSD loopback
+  113: 16, // Linux, tcpdump -i any
+  228: 0, // raw IPv4
+  229: 0, // raw IPv6
+  276: 20, // Linux, tcpdump -i any since 2020
+};
+const ETHERNET = 1;
+const VLAN = [0x8100, 0x88a8, 0x9100];
+
+const PCAP = [0xa1b2c3d4, 0xa1b23c4d];
+const PCAPNG = 0x0a0d0d0a;
+const PCAPNG_ORDER = 0x1a2b3c4d;
+const UDP = 17;
+
+export function isCapture(octets: Uint8Array): boolean {
+  if (octets.length < 24) return false;
+  const view = viewOf(octets);
+  const [big, little] = [view.getUint32(0), view.getUint32(0, true)];
+  return big === PCAPNG || PCAP.includes(big) || PCAP.includes(little);
+}
+
+export interface CapturedQuery {
+  readonly question: Question;
+  /** Of a subnet its first address. */
+  readonly client: Uint8Array;
+  /** The length of that subnet, or of the whole address. */
+  readonly bits: number;
+}
+
+export function* capturedQueries(reader: OctetReader): Generator<CapturedQuery> {
+  const isNg = viewOf(reader.peek(4)).getUint32(0) === PCAPNG;
+  for (const { link, frame } of isNg ? packetsOfNg(reader) : packetsOf(reader)) {
+    const query = queryIn(ipOf(link, frame));
+    if (query !== null) yield query;
+  }
+}
+
+export function* capturedClients(octets: Uint8Array): Generator<Uint8Array> {
+  for (const { client } of capturedQueries(readerOfOctets(octets))) yield client;
+}
+
+interface Packet {
+  readonly link: number;
+  readonly frame: Uint8Array;
+}
+
+function viewOf({ buffer, byteOffset, byteLength }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, byteLength);
+}
+
+/** pcap: a header of 24 octets, then packets with one of 16. */
+function* packetsOf(reader: OctetReader): Generator<Packet> {
+  const view = viewOf(reader.take(24));
+  const little = PCAP.includes(view.getUint32(0, true));
+  // The upper half has other facts.
+  const link = view.getUint32(20, little) & 0xffff;
+  for (let head = reader.take(16); head.length === 16; head = reader.take(16)) {
+    const size = viewOf(head).getUint32(8, little);
+    if (size > PIECE_SIZE_MAX) return;
+    yield { link, frame: reader.take(size) };
+  }
+}
+
+/** pcapng: blocks with type and length; each section may have another byte order and other interfaces. */
+function* packetsOfNg(reader: OctetReader): Generator<Packet> {
+  let little = true;
+  let links: number[] = [];
+  for (let start = reader.peek(12); start.length === 12; start = reader.peek(12)) {
+    const head = viewOf(start);
+    if (head.getUint32(0) === PCAPNG) {
+      little = head.getUint32(8, true) === PCAPNG_ORDER;
+      links = [];
+    }
+    const [type, size] = [head.getUint32(0, little), head.getUint32(4, little)];
+    if (size < 12 || size > PIECE_SIZE_MAX) return;
+    const block = reader.take(size);
+    if (block.length < size) return;
+    const view = viewOf(block);
+    if (type === 1) links.push(view.getUint16(8, little));
+    if (type === 6 && size >= 32) {
+      const link = links[view.getUint32(8, little)] ?? -1;
+      yield { link, frame: block.subarray(28, 28 + view.getUint32(20, little)) };
+    }
+    // A simple packet is of the first interface.
+    if (type === 3) yield { link: links[0] ?? -1, frame: block.subarray(12, size - 4) };
+  }
+}
+
+/** The IP packet of a frame; empty for an unknown link type. */
+function ipOf(link: number, frame: Uint8Array): Uint8Array {
+  let header = LINK_HEADERS[link];
+  if (header === undefined) return frame.subarray(0, 0);
+  const typeAt = (at: number): number => ((frame[at] ?? 0) << 8) | (frame[at + 1] ?? 0);
+  if (link === ETHERNET) while (VLAN.includes(typeAt(header - 2))) header += 4;
+  return frame.subarray(header);
+}
+
+function queryIn(ip: Uint8Array): CapturedQuery | null {
+  const version = (ip[0] ?? 0) >> 4;
+  const header = version === 4 ? (ip[0]! & 15) * 4 : 40;
+  const protocol = version === 4 ? ip[9] : version === 6 ? ip[6] : undefined;
+  if (protocol !== UDP || ip.length < header + 8) return null;
+  const source = version === 4 ? ip.subarray(12, 16) : ip.subarray(8, 24);
+  return queryOf(ip.subarray(header + 8), source);
+}
+
+/** Null for an answer, an update and anything else. */
+export function queryOf(message: Uint8Array, source: Uint8Array): CapturedQuery | null {
+  const query = readMessage(message);
+  if (!isMessage(query) || query.qr || query.opcode !== 0 || query.questions.length !== 1)
+    return null;
+  const question = query.questions[0]!;
+  const option = query.edns?.options.find(({ code }) => code === EdnsOption.ECS);
+  const subnet = option === undefined ? null : readClientSubnet(option.data);
+  if (subnet !== null && subnet.source > 0)
+    return { question, client: subnet.address, bits: subnet.source };
+  return { question, client: new Uint8Array(source), bits: 8 * source.length };
+}

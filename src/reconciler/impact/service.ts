@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Knows the traffic of each region, and predicts what a change would do to it. */
+import { getCluster } from "../../cluster/access.ts";
+import { defineService, type Service } from "../service-host/service.ts";
+import { createRates } from "../../runtime/dataplane/rates.ts";
+import { readersEnd } from "../../runtime/dataplane/reader-counts.ts";
+import { createTurns } from "../../runtime/http/turns.ts";
+import type { Coverage, Scope } from "../../state/documents/survey.ts";
+import { type Traffic, trafficOf } from "../../steering/planning/traffic.ts";
+import { ratesOfSums, sumsOfRates } from "./cluster-traffic.ts";
+import type { Change, Predicted } from "./job.ts";
+
+export interface ImpactService extends Service {
+  /** Of the last half minute. It reads all tallies, so one call should serve a whole request. */
+  traffic(): Traffic;
+  /** The same, or that of all servers. Only that has a coverage. */
+  trafficIn(scope: Scope): Promise<{ readonly traffic: Traffic; readonly coverage?: Coverage }>;
+  predict(change: Change, scope?: Scope): Promise<Predicted>;
+}
+
+export const service = defineService("impact", (host): ImpactService => {
+  const { data, loop, entries, services, now } = host;
+  const rates = createRates(loop.publisher.tallies, readersEnd(data));
+  const traffic = (): Traffic => trafficOf(loop.core, rates.read(now()));
+  const trafficIn: ImpactService["trafficIn"] = async (scope) => {
+    const survey =
+      scope === "cluster" ? await getCluster(services).survey({ topic: "regions" }) : null;
+    if (survey === null) return { traffic: traffic() };
+    const all = ratesOfSums(survey.sums, rates.read(now()));
+    return { traffic: trafficOf(loop.core, all), coverage: survey.coverage };
+  };
+  const stop = new AbortController();
+  const inTurn = createTurns();
+  return {
+    tick: () => rates.tick(now()),
+    stopping: () => stop.abort(),
+    traffic,
+    trafficIn,
+    surveyPart: ({ topic }) =>
+      topic === "regions" ? { sums: sumsOfRates(rates.read(now())) } : null,
+    predict: (change, scope = "server") =>
+      inTurn("prediction", async () => {
+        const { jobOf, runJob } = await import("./job.ts");
+        const server = host.configuration.state.loaded.node.name;
+        const { traffic: present, coverage } = await trafficIn(scope);
+        const job = jobOf(loop.core, change, { server, traffic: present, now: now() });
+        if (job === null) return { warnings: [] };
+        const { impact, warnings } = await runJob(entries.impact, job, stop.signal);
+        return {
+          warnings,
+          ...(impact && { impact: { ...impact, ...(coverage && { coverage }) } }),
+        };
+      }),
+  };
+});

@@ -1,0 +1,319 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks a change of steering resources as a whole, and gives its transaction. */
+
+import { listText } from "../../base/common/list-text.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import type { CoreView } from "../core/state.ts";
+import { reviewAddresses, steeredTypes } from "../review/addresses.ts";
+import { warnOfForcedStates } from "../review/changed-endpoints.ts";
+import { givesAddress, NEEDS_FORCE } from "../review/records.ts";
+import { type ServedNames, servedNames } from "../review/served-names.ts";
+import { reviewZones } from "../review/zones.ts";
+import type { Memory } from "../../runtime/dataplane/memory.ts";
+import type { TableImage } from "../../serving/table/table-image.ts";
+import { adjustWrittenRows } from "../../state/merge/steering/after-export.ts";
+import { type Merged, merge, wantedCopies } from "../../state/merge/steering/merge.ts";
+import { STEERING_SCOPE, steeringWrites, withRows } from "../../state/store/steering-rows.ts";
+import type { Range } from "../../state/store/transaction.ts";
+import {
+  lostAddresses,
+  presentHealth,
+  type Version,
+} from "../../steering/planning/lost-addresses.ts";
+import { withZones, zoneAbove, zoneAt } from "../../steering/resource/changes.ts";
+import {
+  CombineCache,
+  type CombineContext,
+  combine,
+} from "../../steering/resource/overlay/combine.ts";
+import {
+  keyAt,
+  keyOf,
+  keyText,
+  type Override,
+  type Overrides,
+  pathOfKey,
+  resourceText,
+} from "../../steering/resource/overlay/keys.ts";
+import { type View, valueIn, withOverrides } from "../../steering/resource/overlay/view.ts";
+import { applyPeriods } from "../../steering/resource/periods.ts";
+import { type Path, pathText } from "../../steering/resource/place.ts";
+import { lostToRolloutText } from "../../steering/resource/staged.ts";
+import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import { type Edit, type EditInput, editResources } from "./edit.ts";
+import { budgetErrors, nameErrors, steeringErrors } from "./fit.ts";
+import { refuseFiles, refuseRequests } from "./guards.ts";
+import { resourceIn } from "./read.ts";
+import { findRoomErrors } from "./table-room.ts";
+import {
+  type ChangeOptions,
+  type PreparedChange,
+  type Refused,
+  type ResourceChange,
+  refused,
+} from "./types.ts";
+
+/** What a change is prepared against. */
+export interface Present extends Pick<EditInput, "revision" | "staged"> {
+  readonly merged: Merged;
+  readonly overrides: Overrides;
+  readonly context: CombineContext;
+  readonly core: CoreView;
+  readonly memory: Pick<Memory, "table" | "control">;
+  readonly image: TableImage;
+  /** `node.signing.variantsMax`. */
+  readonly variantsMax: number;
+  /** Adds the endpoints from outside; not given: there are none. */
+  readonly expand?: (state: DesiredState) => DesiredState;
+}
+
+export interface Checked extends Omit<PreparedChange, "base" | "revision"> {
+  /** Of their zones they have only those with steered names. */
+  readonly states: readonly [before: DesiredState, after: DesiredState];
+}
+
+const NOT_VALID = "The change is not valid. Nothing has changed.";
+const NO_ROOM = "The table has no room for the change. Nothing has changed.";
+
+export function prepareChange(
+  present: Present,
+  changes: readonly ResourceChange[],
+  options: ChangeOptions,
+): Checked | Refused {
+  const { merged, overrides, core } = present;
+  const files = withNewZones(merged.files, options.newZones ?? []);
+  const edit = editResources({ ...present, ...merged, files }, changes);
+  if ("refusal" in edit) return edit;
+  const next =
+    refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit, changes);
+  if ("refusal" in next) return next;
+  const written = [steeredPart(merged), steeredPart(next)] as const;
+  const forbidden = refuseRequests(options.role ?? "operate", ...written);
+  if (forbidden !== null) return forbidden;
+  const { expand = (state) => state } = present;
+  const states = [expand(written[0]), expand(written[1])] as const;
+  const names = changes.filter(({ kind }) => kind === "names");
+  const errors = [
+    ...names.flatMap((key) => nameErrors(present.memory, key, states, !!options.replacesRecords)),
+    ...steeringErrors(core, ...states),
+    ...budgetErrors(states, present.variantsMax),
+  ];
+  if (errors.length > 0) return refused(422, NOT_VALID, errors);
+  const shortages = findRoomErrors(core, present.image, states);
+  if (shortages.length > 0) return refused(422, NO_ROOM, shortages);
+  const served = servedNames(present.memory);
+  const apexes = [...new Set(names.map(({ parent }) => parent))];
+  const harms = harmsOf(
+    files,
+    states,
+    apexes.filter((one) => !options.newZones?.includes(one)),
+    served,
+    core.desired,
+  );
+  const lost = lossesOf(core, states, served.hasAddress);
+  if (names.length > 0 && !options.setsRecords) {
+    const all = followedLosses(core, states, served, !!options.replacesRecords);
+    harms.push(...all.filter((one) => !lost.includes(one)));
+  }
+  const losses = options.refusesHarm ? [...lost, ...harms] : lost;
+  if (losses.length > 0 && !options.force) {
+    const detail =
+      lost.length > 0
+        ? "Names would lose addresses. If this is intended, use --force, or force=true in the API."
+        : `${NEEDS_FORCE}.`;
+    return refused(
+      422,
+      detail,
+      losses.map((text) => ({ field: "force", detail: text })),
+    );
+  }
+  const rows = new Map([...merged.updates, ...edit.rows]);
+  // A zone that is deleted at the same time must not keep its names.
+  const zones = apexes.map((key): Range => ({ scope: "zones", key }));
+  const writes = steeringWrites(overrides, rows, wantedCopies(next));
+  const known = new Set(merged.warnings.map(({ detail }) => detail));
+  return {
+    states,
+    reads: [{ scope: STEERING_SCOPE, prefix: "" }, ...zones],
+    writes,
+    steered: new Map(apexes.map((apex) => [apex, zoneAt(states[1], apex)?.steered ?? []])),
+    keys: [...edit.rows.keys()],
+    resources: changes.map((key) => resourceIn(next, key)),
+    warnings: [
+      ...lost,
+      ...harms,
+      ...warnOfForcedStates(written, core.forced),
+      ...lostToRollout(present, changes, next, rows),
+      ...next.warnings.map(({ detail }) => detail).filter((one) => !known.has(one)),
+    ],
+  };
+}
+
+/** Tries the promotion, and warns of each change that would not outlast it. `rows`: those that are written. */
+function lostToRollout(
+  { staged, context, overrides }: Present,
+  changes: readonly ResourceChange[],
+  next: Merged,
+  rows: ReadonlyMap<string, Override | null>,
+): string[] {
+  if (staged === null) return [];
+
+  // The zones of the API are not among these files. src/reconciler/live-review/rollout.ts judges the zone of a name.
+  const isKnown = ({ kind, parent }: ResourceChange): boolean =>
+    kind !== "names" || zoneAt(staged.files.state, parent) !== undefined;
+  const keys = changes.filter((key) => isKnown(key) && !key.reset);
+  if (keys.length === 0) return [];
+
+  const stagedRows = adjustWrittenRows(rows, overrides, next.files.state, staged);
+  const writes = steeringWrites(overrides, stagedRows, wantedCopies(next));
+  const after = merge(staged.files, withRows(staged.overrides, writes), staged.revision, {
+    ...context,
+    cache: new CombineCache(),
+  });
+
+  return keys.flatMap((key) => {
+    const what = `the ${resourceText(key)}`;
+    const willExist = valueIn(after.view, key) !== null;
+    if (valueIn(next.view, key) === null)
+      return willExist ? lostToRolloutText(`restores ${what}`) : [];
+    if (!willExist) return lostToRolloutText(`removes ${what}`);
+
+    const isLost = after.conflicting.has(keyText(key)) || after.suspended.has(keyText(key));
+    return isLost ? lostToRolloutText(`replaces ${what}`) : [];
+  });
+}
+
+/** By steering that is removed, or takes the place of a CNAME, ALIAS or wildcard. They need `force` only as other harms do. */
+function followedLosses(
+  core: CoreView,
+  [was, is]: Checked["states"],
+  served: ServedNames,
+  replacesRecords: boolean,
+): string[] {
+  const isReplaced = (owner: string): boolean => {
+    const records = (replacesRecords && served.recordTypes(owner)) || [];
+    if (!records.includes(Type.ALIAS)) return records.includes(Type.CNAME);
+    return steeredTypes(zoneAbove(is, owner), owner).some(givesAddress);
+  };
+  // A zone that has lost its last steered name is in the first state only.
+  const steeringOf = (apex: string) => zoneAt(is, apex) ?? (zoneAt(was, apex) && { steered: [] });
+  const before = {
+    state: was,
+    recordTypes: (owner: string) =>
+      "unknown" in served.endOf(owner) ? null : served.recordTypes(owner),
+    endOf: served.endOf,
+  };
+  const after = {
+    state: is,
+    recordTypes: served.recordTypes,
+    endOf: (owner: string) => (isReplaced(owner) ? { types: [] } : served.endOf(owner, steeringOf)),
+  };
+  return reviewAddresses(before, after, presentHealth(core), Date.now());
+}
+
+/** A zone that a state lacks has no steered names there. */
+function harmsOf(
+  files: View,
+  states: Checked["states"],
+  apexes: readonly string[],
+  served: ServedNames,
+  all: DesiredState,
+): string[] {
+  const [zones, put] = states.map((state) =>
+    apexes.toSorted().flatMap((apex) => zoneAt(state, apex) ?? zoneAt(files.state, apex) ?? []),
+  );
+  return reviewZones({ zones: zones! }, { removed: [], put: put! }, served, all);
+}
+
+/** Steering needs no more of a zone than its name. */
+function withNewZones(files: View, apexes: readonly string[]): View {
+  const put = apexes
+    .filter((apex) => zoneAt(files.state, apex) === undefined)
+    .map((apex) => ({ apex, steered: [] }) as unknown as Zone);
+  return { ...files, state: withZones(files.state, put) };
+}
+
+/** What will be served. Unlike after an edit of the files, nothing is held or suspended for it. */
+function mergeEdit(
+  present: Present,
+  files: View,
+  { rows: edited, held }: Edit,
+  changes: readonly ResourceChange[],
+): Merged | Refused {
+  const { merged, overrides, revision, context } = present;
+  const rows = merged.rows.with([...edited].map(([text, row]) => [text, row ?? undefined]));
+  const suspended = new Map(merged.suspended);
+  for (const text of edited.keys()) suspended.delete(text);
+  const combined = combine(files, withOverrides(files, rows, held), context, [...edited.keys()]);
+  if (combined.errors.length > 0) {
+    const status = combined.errors.some(({ isShape }) => isShape) ? 400 : 422;
+    const errors = combined.errors.map(({ path, detail }) => ({ field: pathText(path), detail }));
+    const paths = combined.errors.map(({ path }) => path);
+    const inUse = status === 422 ? refuseUsed(changes, combined.view, paths) : null;
+    return inUse ?? refused(status, NOT_VALID, errors);
+  }
+  const next: Merged = { ...merged, ...combined, files, rows, held, suspended };
+  if (held.size + suspended.size === 0) return next;
+  // The change may end a conflict with the files.
+  const writes = steeringWrites(
+    overrides,
+    new Map([...merged.updates, ...edited]),
+    wantedCopies(next),
+  );
+  const again = merge(files, withRows(overrides, writes), revision, context);
+  const errors = [...again.suspended]
+    .filter(([text]) => !suspended.has(text))
+    .map(([text, { reason }]) => ({ field: pathText(pathOfKey(keyOf(text))), detail: reason }));
+  return errors.length === 0 ? again : refused(422, NOT_VALID, errors);
+}
+
+/** Users that a refusal names. */
+const NAMED_MAX = 5;
+
+/**
+ * If the request only deletes one resource, each error is at a reference to it. The check words these as in a
+ * file, such as `there is no POP "sin"`, which sounds as if the deletion had the wrong id.
+ */
+function refuseUsed(
+  changes: readonly ResourceChange[],
+  after: View,
+  errorPaths: readonly Path[],
+): Refused | null {
+  const [deleted, other] = changes;
+  if (deleted === undefined || other !== undefined || valueIn(after, deleted) !== null) return null;
+  // Nothing refers to these kinds, so their errors have other causes.
+  if (deleted.kind === "endpoints" || deleted.kind === "names") return null;
+
+  const title = resourceText(deleted);
+  const users = errorPaths.map((path) => {
+    const user = keyAt(path);
+    return user === null ? pathText(path) : resourceText(user);
+  });
+  const errors = errorPaths.map(pathText).map((field) => ({
+    field,
+    detail: `${field}: refers to the ${title}`,
+  }));
+  const named = listText([...new Set(users)], NAMED_MAX);
+  const detail = `Cannot delete the ${title}: it is used by ${named}. Change or delete these first.`;
+  return refused(422, detail, errors);
+}
+
+/** A server may have a hundred thousand other zones. */
+export function steeredPart({ files, parts, steeredZones }: Merged): DesiredState {
+  return { ...files.state, ...parts, zones: steeredZones };
+}
+
+/** A name or type that the request itself removes is no accident. */
+export function lossesOf(
+  core: CoreView,
+  states: Checked["states"],
+  hadRecords: Version["answerOf"] = () => false,
+): readonly string[] {
+  const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
+  const losses = lostAddresses(
+    { state: before!, answerOf: hadRecords },
+    { state: after!, answerOf: () => true },
+    presentHealth(core),
+  );
+  return losses.map(({ text }) => text);
+}

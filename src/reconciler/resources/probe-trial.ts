@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Sends the probes that a change would begin, once, so that its preview shows a wrong path or a closed port.
+ *
+ * Invariants
+ *   same-targets   The targets are those that the prober would get, from a change that has passed all guards.
+ *   admin-only     A dry run is not in the audit log, and its reply tells what a service has answered. So
+ *                  nothing is sent for a caller who may not set probes.
+ */
+import { hasTls, isOutside } from "../../base/common/probe.ts";
+import { sameValue } from "../../base/common/same-value.ts";
+import { listChangedPools, type States } from "../review/changed-endpoints.ts";
+import { createAuthorities } from "../../runtime/net/authorities.ts";
+import { createSecrets, createTokens } from "../../runtime/net/token-file.ts";
+import { includesRole, type Role } from "../../state/documents/roles.ts";
+import {
+  addressWithPort,
+  type EndpointTargets,
+  planTargets,
+  probeIdOf,
+} from "../../steering/health/targets.ts";
+import { newTrack, type Track } from "../../steering/health/track.ts";
+import type { ProbeTarget } from "../../steering/health/types.ts";
+import { type EndpointVerdict, judgeEndpoint } from "../../steering/health/verdict.ts";
+import type { ProbeResult, ProbeRunner } from "../../steering/plugins/probe.ts";
+import type { Pool } from "../../steering/resource/types.ts";
+import type { TriedProbe } from "../../state/documents/schema-resources.ts";
+
+/** As many as one request may have addresses. They are sent at the same time. */
+const TRIED_MAX = 64;
+/** With a longer time limit, a person would wait too long for a second attempt. Milliseconds. */
+const RETRIED_TIMEOUT_MS_MAX = 5000;
+
+interface Use {
+  readonly endpoint: string;
+  readonly target: ProbeTarget;
+  /** All of the endpoint. */
+  readonly targets: EndpointTargets;
+}
+
+export interface ProbeTrial {
+  readonly probes: readonly TriedProbe[];
+  /** By endpoint: the verdicts that the failed probes would give. */
+  readonly failing: ReadonlyMap<string, EndpointVerdict>;
+}
+
+export async function tryProbes(states: States, role: Role): Promise<ProbeTrial> {
+  const uses = listNewUses(states).slice(0, TRIED_MAX);
+  if (uses.length === 0 || !includesRole(role, "admin")) {
+    const probes = uses.map((use) => describeUse(use, "untried", "a trial needs the role admin"));
+    return { probes, failing: new Map() };
+  }
+
+  const results = await sendProbes(new Set(uses.map(({ target }) => target)));
+  const probes = uses.map((use) => {
+    const { passed, abstained, reason } = results.get(use.target)!;
+    return describeUse(use, abstained ? "untried" : passed ? "passed" : "failed", reason);
+  });
+  return { probes, failing: judgeFailures(uses.filter((_, i) => probes[i]!.outcome === "failed")) };
+}
+
+/** The other probes of these endpoints count as passing, so `upMin` and probes that only observe have their effect. */
+function judgeFailures(failed: readonly Use[]): ProbeTrial["failing"] {
+  const failedKeys = new Set(failed.map(({ target }) => target.key));
+  const createTrack = (key: string): Track => {
+    return { ...newTrack(0), status: failedKeys.has(key) ? "down" : "up" };
+  };
+
+  return new Map(
+    failed.map(({ endpoint, targets }) => {
+      const tracks = new Map(listKeys(targets).map((key) => [key, createTrack(key)]));
+      return [endpoint, judgeEndpoint(targets, tracks)];
+    }),
+  );
+}
+
+function describeUse({ endpoint, target }: Use, outcome: TriedProbe["outcome"], reason: string) {
+  const [probe, address] = [probeIdOf(target.probe), addressWithPort(target)];
+  return { endpoint, probe, address, outcome, reason };
+}
+
+/** What endpoints are asked afterwards, and were not asked before. */
+function listNewUses(states: States): Use[] {
+  const [before, after] = states;
+  const hasOtherProbes = !sameValue(before.probes, after.probes);
+  const pools = listChangedPools(
+    states,
+    (old, next) => !sameValue(old, next),
+    (old, next) => hasOtherProbes || !sameValue(old.probes, next.probes),
+  );
+  const plan = planTargets({ pools, probes: after.probes });
+  const targets = new Map([...plan.targets, ...plan.observed].map((own) => [own.key, own]));
+
+  const keepPlanned = (pool: Pool): Pool => ({
+    ...pool,
+    endpoints: pool.endpoints.filter(({ id }) => plan.endpoints.has(`${pool.id}/${id}`)),
+  });
+  const oldPlan = planTargets({ pools: before.pools.map(keepPlanned), probes: before.probes });
+
+  return [...plan.endpoints].flatMap(([endpoint, own]) => {
+    const oldKeys = listKeys(oldPlan.endpoints.get(endpoint));
+    return listKeys(own)
+      .filter((key) => !oldKeys.includes(key))
+      .map((key) => ({ endpoint, target: targets.get(key)!, targets: own }))
+      .filter(({ target }) => !isOutside(target.probe.kind));
+  });
+}
+
+function listKeys(targets: EndpointTargets | undefined): string[] {
+  return [targets?.v4, targets?.v6, targets?.whole, targets?.observed].flatMap(
+    (keys) => keys ?? [],
+  );
+}
+
+async function sendProbes(targets: ReadonlySet<ProbeTarget>) {
+  const { startProbes } = await import("../../steering/plugins/registry.ts");
+  const secureContext = createAuthorities();
+  const runner = startProbes({
+    secureContext,
+    tokenOf: createTokens(),
+    secretOf: createSecrets(),
+    loadIcmp: async () => (await import("../../runtime/dataplane/icmp.ts")).createIcmp(),
+  });
+  // No connection is kept.
+  runner.retain(new Set());
+  // Reading authorities can take longer than an attempt may.
+  for (const { probe } of targets) if (hasTls(probe.kind)) secureContext(probe.ca);
+
+  const sent = [...targets].map(async (target) => [target, await send(runner, target)] as const);
+  return new Map(await Promise.all(sent));
+}
+
+async function send(runner: ProbeRunner, target: ProbeTarget): Promise<ProbeResult> {
+  const first = await runner.run(target);
+  const { retries, timeoutMs } = target.probe;
+  const isRetried = !first.passed && retries > 0 && timeoutMs <= RETRIED_TIMEOUT_MS_MAX;
+  return isRetried ? runner.run(target) : first;
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Who goes where under one policy of a dry run: by region for a map, and by continent for a table. */
+
+import { continents } from "../../base/common/countries.ts";
+import {
+  groupRegions,
+  type RegionGroups,
+  withTraffic,
+} from "../../steering/planning/destinations.ts";
+import type { Destination } from "../../steering/planning/report-shapes.ts";
+import type { SteeringCore } from "../../steering/planning/state.ts";
+import type { ContinentRow } from "../../state/documents/schema-steered-name.ts";
+
+export interface ShownPolicy {
+  readonly destinations: readonly Destination[];
+  readonly continents: readonly ContinentRow[];
+}
+
+export function showPolicy(core: SteeringCore, policy: string): ShownPolicy | null {
+  const found = groupRegions(core, policy);
+  if (found === null) return null;
+  const rows = [...continents]
+    .filter(([code]) => code !== "AN")
+    .map(([code, { name }]) => ({ continent: name, pops: partsIn(found, code) }));
+  return {
+    destinations: withTraffic(found, null),
+    continents: rows.filter(({ pops }) => pops.length > 0),
+  };
+}
+
+/** Regions count by their addresses. Parts that round to nothing are left out. */
+function partsIn({ regions, groups }: RegionGroups, continent: string): ContinentRow["pops"] {
+  const sized = groups.map(({ of, pops }) => {
+    const own = of
+      .map((i) => regions[i]!)
+      .filter(({ name, parent }) => (parent ?? name).split("/")[0] === continent);
+    return { pops, size: own.reduce((sum, { addresses = 1 }) => sum + addresses, 0) };
+  });
+  const total = sized.reduce((sum, { size }) => sum + size, 0);
+  const isApart = sized.some(({ pops, size }) => size > 0 && pops.some(({ family }) => family));
+  return (isApart ? (["IPv4", "IPv6"] as const) : [null]).flatMap((family) => {
+    const parts = new Map<string, number>();
+    for (const { pops, size } of sized) {
+      for (const { pop, part } of pops.filter((one) => (one.family ?? family) === family))
+        parts.set(pop, (parts.get(pop) ?? 0) + (part * size) / total);
+    }
+    return [...parts]
+      .map(([pop, part]) => ({ pop, part: Math.round(100 * part) / 100, family }))
+      .filter(({ part }) => part > 0)
+      .sort((a, b) => b.part - a.part);
+  });
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The steering rows of the store in a running server, and their combination with the configuration.
+ *
+ * Invariant
+ *   V1  The rows are read before the first configuration is applied, so the values of the files alone
+ *       are not served after a start. If the store cannot be read, the last rows count (last-rows.ts).
+ */
+
+import { reasonOf } from "../../base/common/reason.ts";
+import type { StoreChanges } from "../desired/store.ts";
+import { combineContext } from "../desired/stored-steering.ts";
+import type { Host } from "../service-host/service.ts";
+import { signingOf } from "../../state/config/node/section.ts";
+import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
+import type { Merged } from "../../state/merge/steering/merge.ts";
+import type { Lag } from "../../state/store/progress.ts";
+import { STEERING_SCOPE, steeringRows, withRows } from "../../state/store/steering-rows.ts";
+import type { Row } from "../../state/store/transaction.ts";
+import { NO_OVERRIDES, type Overrides } from "../../steering/resource/overlay/keys.ts";
+import { RowMap } from "../../steering/resource/overlay/row-map.ts";
+import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
+import type { Staged } from "../../steering/resource/staged.ts";
+import type { DesiredState } from "../../steering/resource/types.ts";
+import { SteeringLags } from "./lags.ts";
+import { readLastRows } from "./last-rows.ts";
+import { createOverlay } from "./overlay.ts";
+import type { Present } from "./prepare.ts";
+
+export interface Stored {
+  /** False if nothing of steering has changed. */
+  take(changes: StoreChanges): boolean;
+  /** Why the rows could not be read; null if they could. */
+  trouble(): string | null;
+  hasRows(): boolean;
+  /** Null while they cannot be read. */
+  rows(): Overrides | null;
+  lags(): readonly Lag[];
+  extend(state: DesiredState): DesiredState;
+  stage(staged: Staged | null): Staged | null;
+  /** Null while the rows or the written form of the files are not known. */
+  present(): Present | null;
+  /** Overridden rows stop counting for good, before the store has been written. */
+  end(updates: Merged["updates"]): void;
+}
+
+/** The same object if there is nothing new. `isWhole`: there are no other rows. */
+function withNews(
+  before: Overrides,
+  rows: Iterable<Row>,
+  isWhole: boolean,
+  lags: SteeringLags,
+): Overrides {
+  let count = 0;
+  const noted = Iterator.from(rows).map((row) => {
+    count += 1;
+    lags.note([row]);
+    return row;
+  });
+  const next = withRows(isWhole ? NO_OVERRIDES : before, noted);
+  const gone = isWhole ? before.rows.size : 0;
+  if (gone > 0) lags.note(before.rows.keys().map((key) => ({ key, version: 1 })));
+  return count + gone === 0 ? before : next;
+}
+
+export function createStored({ configuration, data, store, loop, memory, now }: Host): Stored {
+  const contextOf = () => combineContext(data.configFile, () => configuration.state.loaded.node);
+  const context = contextOf();
+  const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(contextOf())];
+  const afterExport = () => createOverridesAfterExport(() => store.reader);
+  const [beside, besideStaged] = [afterExport(), afterExport()];
+  const lags = new SteeringLags(loop.serving, now);
+  let overrides = NO_OVERRIDES;
+  let trouble: string | null = null;
+  let files: DesiredState | undefined;
+  let staged: Staged | null = null;
+  const stored: Stored = {
+    take(changes) {
+      const isWhole = changes === null || trouble !== null;
+      try {
+        const own = changes?.filter(({ scope }) => scope === STEERING_SCOPE) ?? [];
+        if (!isWhole && own.length === 0) return false;
+        const next = withNews(overrides, isWhole ? steeringRows(store.reader) : own, isWhole, lags);
+        trouble = null;
+        if (next === overrides) return false;
+        overrides = next;
+        return true;
+      } catch (error) {
+        trouble = `the steering resources that were changed by API cannot be read from the store: ${reasonOf(error)}`;
+        return false;
+      }
+    },
+    trouble: () => trouble,
+    rows: () => (trouble === null ? overrides : null),
+    hasRows: () =>
+      (files ? beside(overrides, files) : overrides).rows.size + overrides.copies.size > 0,
+    lags() {
+      if (trouble !== null) return [{ scope: STEERING_SCOPE, since: 1, reason: trouble }];
+      return lags.list(() => stored.present()?.merged ?? null);
+    },
+    extend(state) {
+      files = state;
+      return overlay.extend(state, beside(overrides, state), configuration.state.loaded.revision);
+    },
+    stage(next) {
+      staged = next;
+      if (next === null) return null;
+      const rows = besideStaged(overrides, next.state);
+      return { ...next, state: stagedOverlay.extend(next.state, rows, next.revision) };
+    },
+    present() {
+      // It calls `extend`, whose last argument may have been a configuration that was refused.
+      configuration.desired();
+      const { isConfigured, loaded } = configuration.state;
+      if (files?.written === undefined || !isConfigured || trouble !== null) return null;
+      const { revision } = loaded;
+      const merged = overlay.merged(files, beside(overrides, files), revision);
+      const next = staged && {
+        revision: staged.revision,
+        files: viewOfFiles(staged.state, []),
+        overrides: besideStaged(overrides, staged.state),
+      };
+      const { variantsMax } = signingOf(loaded.node);
+      const served = { core: loop.core, image: loop.publisher.image, memory };
+      return { merged, overrides, revision, staged: next, context, variantsMax, ...served };
+    },
+    end(updates) {
+      const ended = [...updates].flatMap(([text, update]) => {
+        const { base = null, value } = overrides.rows.get(text) ?? {};
+        return base !== null && update === null ? [[text, { value, base: null }] as const] : [];
+      });
+      if (ended.length === 0) return;
+      const rows = RowMap.from(overrides.rows).with(ended);
+      overrides = { ...overrides, rows };
+    },
+  };
+  stored.take(null);
+  if (trouble !== null) overrides = readLastRows(data.node.stateFolder);
+  return stored;
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the clients of an operator from a packet capture or a list. Each line of a list has an
+ * address or network and, before or after it, the number of its queries. So the output of
+ * `sort | uniq -c`, a spreadsheet column and the output of a packet analyser all work. Lines without
+ * an address, such as headings, are counted and skipped.
+ */
+import { textOf } from "../../base/common/text.ts";
+import { readRegular } from "../../base/system/file.ts";
+import { type Address, parseLogged, parsePrefix } from "../../steering/geo/prefix.ts";
+import { capturedClients, isCapture } from "../../dns/formats/capture.ts";
+import type { SampleClient } from "./samples.ts";
+
+/** Ten million lines with counts. */
+const LIST_SIZE_MAX = 256 * 1024 * 1024;
+
+export interface QueryList {
+  readonly clients: readonly SampleClient[];
+  /** Lines that had no address. */
+  readonly skipped: number;
+}
+
+export function readQueryList(file: string): QueryList | { readonly error: string } {
+  const octets = readRegular(file, LIST_SIZE_MAX);
+  if (typeof octets === "string") return { error: `${file}: ${octets}` };
+  if (isCapture(octets)) {
+    const counter = createCounter();
+    for (const client of capturedClients(octets)) counter.add(client, 1);
+    const clients = counter.clients();
+    return clients.length === 0
+      ? { error: `${file} is a packet capture without DNS queries over UDP` }
+      : { clients, skipped: 0 };
+  }
+  const list = parseQueryList(textOf(octets));
+  return list.clients.length === 0 ? { error: `${file} has no line with an IP address` } : list;
+}
+
+/** Counts the queries of each client. */
+function createCounter() {
+  const weights = new Map<string, { readonly address: Uint8Array; weight: number }>();
+  let total = 0;
+  return {
+    add(address: Uint8Array, weight: number): void {
+      const key = address.join();
+      const entry = weights.get(key);
+      if (entry === undefined) weights.set(key, { address, weight });
+      else entry.weight += weight;
+      total += weight;
+    },
+    clients: (): readonly SampleClient[] =>
+      [...weights.values()].map(({ address, weight }) => ({ address, part: weight / total })),
+  };
+}
+
+export function parseQueryList(text: string): QueryList {
+  const counter = createCounter();
+  let skipped = 0;
+  for (const line of text.split(/\r\n|\r|\n/)) {
+    const words = line
+      // In quotes a comma divides no fields, and groups digits.
+      .replace(/"([^"]*)"/g, (_, field: string) =>
+        /^[\d.,\s']+$/.test(field) ? ` ${field.replace(/[,\s']/g, ".")} ` : ` ${field} `,
+      )
+      .split(/[\s,;"']+/)
+      .filter((word) => word !== "");
+    if (words.length === 0) continue;
+    const at = words.findIndex((word) => addressIn(word) !== null);
+    const address = at < 0 ? null : addressIn(words[at]!)!;
+    const beside = [words[at - 1], words[at + 1]].map(countIn).find((count) => count !== null);
+    const weight = beside ?? 1;
+    if (address === null) skipped += 1;
+    if (address === null || weight === 0) continue;
+    counter.add(address.octets, weight);
+  }
+  return { clients: counter.clients(), skipped };
+}
+
+/** A whole number, be it with points between its thousands. */
+function countIn(word: string | undefined): number | null {
+  if (word === undefined || !/^\d+(\.\d+)*$/.test(word)) return null;
+  return /^\d{1,3}(\.\d{3})+$/.test(word) ? Number(word.replaceAll(".", "")) : Number(word);
+}
+
+function addressIn(word: string): Address | null {
+  const address = parseLogged(word);
+  if (address !== null || !word.includes("/")) return address;
+  const prefix = parsePrefix(word);
+  return typeof prefix === "string" ? null : prefix;
+}

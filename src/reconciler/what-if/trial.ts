@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tries a configuration: which endpoints its clients get, also during an outage, and how busy the
+ * POPs are then. As in a server, the kernel gives the answers and the control plane distributes the
+ * load.
+ */
+
+import { isHidden } from "../../base/common/alias-id.ts";
+import type { Fault } from "../../base/common/faults.ts";
+import { getOrCompute, indexById } from "../../base/common/remembered.ts";
+import { composeQuery } from "../../dns/protocol/compose.ts";
+import { typeNumber, typeText } from "../../dns/protocol/iana.ts";
+import { isMessage, readMessage } from "../../dns/protocol/message.ts";
+import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { rdataToText } from "../../dns/protocol/rdata.ts";
+import {
+  type Compiled,
+  type CompileOptions,
+  compileAll,
+  compileLoaded,
+} from "../offline/compiled.ts";
+import { createScorer } from "../offline/offline-strategies.ts";
+import { namesToBeSigned, type SigningZone } from "../offline/to-be-signed.ts";
+import { kernelOver } from "../service-host/explainer.ts";
+import { explain } from "../../serving/answer/explain.ts";
+import { createSelector, type Selection } from "../../serving/answer/select.ts";
+import { aliasOwners } from "../../serving/table/alias-nodes.ts";
+import { type MapNetworks, networksOf } from "../../serving/table/map-networks.ts";
+import { currentRoot } from "../../serving/table/publish.ts";
+import { sourceZone } from "../../serving/table/zone-records.ts";
+import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
+import type { NodeConfig } from "../../state/config/node.ts";
+import { atSite, serverPlace } from "../../state/config/site.ts";
+import { byResource, type LoadFact } from "../../steering/health/load.ts";
+import type { ForcedState } from "../../steering/health/verdict.ts";
+import { configuredSubjects, findSubject } from "../../steering/planning/forced-order.ts";
+import { applyPeriods } from "../../steering/resource/periods.ts";
+import { placeNowhere } from "../../steering/resource/place.ts";
+import { namesIn } from "../../steering/resource/steered-names.ts";
+import type { DesiredState, SteeredName } from "../../steering/resource/types.ts";
+import { type AskedName, createIsByName, ownerFor } from "./asked-names.ts";
+import type { SampleClient } from "./samples.ts";
+
+/** Interval between load checks: longer than the control plane waits. Milliseconds. */
+const STEP_MS = 10_000;
+const DAY_MS = 86_400_000;
+const LOOPBACK = Uint8Array.of(127, 0, 0, 1);
+
+export interface Refused {
+  readonly refusal: string;
+}
+
+export interface Trial {
+  readonly compiled: Compiled;
+  /** All steered names, sorted. */
+  readonly names: readonly SteeredName[];
+  /** The networks of a policy's map. */
+  networks(policy: string): MapNetworks | null;
+  /** Whether the answers of a policy depend on the name. */
+  isByName(policy: string): boolean;
+  /** Whether a server would sign the answers for a name. */
+  isSigned(owner: string): boolean;
+  /** Null for a resolver without client subnet. */
+  select(name: AskedName, client: Uint8Array | null, type?: string): Selection | null;
+  /**
+   * The answer for a name that is not steered: the name that its CNAMEs lead to, and the data of that
+   * type, or else of the CNAMEs.
+   */
+  records(owner: string, type: string): { readonly name: string; readonly data: readonly string[] };
+  /**
+   * The state of affairs: these POPs, pools and endpoints are down, everything else is up, and before the
+   * failure the endpoints had this load. Without loads nothing is shared by load. `mix`: see fullness.ts.
+   */
+  setScene(
+    down: readonly string[],
+    loads?: ReadonlyMap<string, number>,
+    mix?: Readonly<Record<string, number>>,
+  ): Promise<Refused | null>;
+  /**
+   * UNIX time in milliseconds, for rows that are in service for a time only, and where the server is:
+   * `node.location` unless given. A string is the error.
+   */
+  setMoment(atMs: number, location?: string): string | null;
+  /** Why there is no such POP, pool or endpoint; null if there is one. */
+  refuse(subject: string): string | null;
+  /** What each endpoint gets of the clients of a name; the parts add up to 1, or less if some get none. */
+  shares(name: SteeredName, clients: readonly SampleClient[]): ReadonlyMap<string, number>;
+  /** Ends the thread of strategies, if there is one. */
+  close(): Promise<void>;
+}
+
+export interface Tried {
+  readonly trial: Trial | null;
+  readonly faults: readonly Fault[];
+}
+
+interface TrialOptions extends Pick<CompileOptions, "served" | "databases" | "stateFolder"> {
+  readonly distrust?: Distrust | undefined;
+}
+
+export function tryConfig(
+  config: string,
+  atMs?: number,
+  { served, databases, stateFolder, distrust }: TrialOptions = {},
+): Tried {
+  const bounds = findCheckoutBounds(config, distrust);
+  const options = { atMs, served, databases, stateFolder, bounds, allUp: true };
+  const { compiled, faults } = compileAll(config, options);
+  // A comparison of databases ignores broken strategies: as in a server, distance counts then.
+  const isStrict = databases === undefined;
+  return { trial: compiled === null ? null : trialOf(compiled, isStrict), faults };
+}
+
+const ROOT_TEXT = ". 60 SOA a.invalid. a.invalid. 1 60 60 60 60\n. 60 NS a.invalid.\n";
+
+/** Steered names without the data of their zones, `homes`: they are the only names of a root zone. */
+export function trySteered(
+  node: NodeConfig,
+  state: DesiredState,
+  steered: readonly SteeredName[],
+  homes: readonly SigningZone[] = [],
+): Tried {
+  const lists = { primaries: [], notify: [], allowTransfer: [], allowNotify: [], allowUpdate: [] };
+  const transfer = { ...lists, catalog: null, steered: "refuse" } as const;
+  const zones = [{ apex: ".", file: "", steered, transfer }];
+  const read = { files: [], folders: [], digest: "", placeOf: placeNowhere("") };
+  const options = { allUp: true, zoneText: Buffer.from(ROOT_TEXT) };
+  const { compiled, faults } = compileLoaded(
+    { ...read, node, state: { ...state, zones } },
+    options,
+  );
+  return { trial: trialOf(compiled, false, homes), faults };
+}
+
+/** `isStrict`: a strategy that fails refuses all. */
+function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly SigningZone[]): Trial {
+  const { core, loaded } = compiled;
+  let now = 0;
+  const strategies = createScorer(compiled, () => now);
+  /** As a server does every few seconds. */
+  const score = async (): Promise<Refused | null> => {
+    const before = core.scores;
+    const refused = await strategies.score();
+    if (core.scores === before) return isStrict ? refused : null;
+    now += STEP_MS;
+    compiled.feed({ kind: "tick", now });
+    return refused;
+  };
+  const select = createSelect(compiled, homes ?? loaded.state.zones);
+  const isToBeSigned = namesToBeSigned(homes ?? loaded.state.zones)!;
+  return {
+    compiled,
+    select,
+    isSigned: (owner) => isToBeSigned(nameFromText(owner)!),
+    isByName: createIsByName(core.desired.policies),
+    records: createRecords(compiled),
+    names: loaded.state.zones
+      .flatMap(({ apex, steered }) => [...namesIn(steered), ...aliasNames(compiled, apex)])
+      .sort((a, b) => (a.owner < b.owner ? -1 : 1)),
+    networks: createNetworks(compiled),
+    async setScene(down, loads = new Map(), mix = {}) {
+      const states = statesOf(compiled, down);
+      if ("refusal" in states) return states;
+      // Endpoints that were down have been back for a day, and no load is reported.
+      core.loads = new Map();
+      compiled.feed({ kind: "forced", now, unixMs: now, states: [], why: null });
+      now += DAY_MS;
+      compiled.feed({ kind: "tick", now });
+      const first = await score();
+      core.loads = reportedLoads(loaded.state, loads, mix);
+      now += STEP_MS;
+      compiled.feed({ kind: "tick", now });
+      const usual = first ?? (await score());
+      compiled.feed({ kind: "forced", now, unixMs: now, states, why: null });
+      return usual ?? score();
+    },
+    setMoment(atMs, location) {
+      const place = location === undefined ? null : serverPlace(location, loaded.state.pops);
+      if (typeof place === "string") return place;
+      const placed = place === null ? loaded.state : atSite(loaded.state, place);
+      const state = compiled.withAliases(applyPeriods(placed, atMs).state);
+      compiled.feed({ kind: "configured", now, state, tableInForce: false });
+      return null;
+    },
+    close: () => strategies.close(),
+    refuse(subject) {
+      const states = statesOf(compiled, [subject]);
+      return "refusal" in states ? states.refusal : null;
+    },
+    shares(name, clients) {
+      const parts = new Map<string, number>();
+      for (const { address, part } of clients) {
+        const endpoints = select(name, address)?.endpoints ?? [];
+        for (const id of endpoints) parts.set(id, (parts.get(id) ?? 0) + part / endpoints.length);
+      }
+      return parts;
+    },
+  };
+}
+
+/** The list of a map has megabytes, so its policies share it. */
+function createNetworks({ core, memory, publisher }: Compiled): Trial["networks"] {
+  const lists = new WeakMap<{ readonly ref: number }, MapNetworks>();
+  return (policy) => {
+    const map = indexById(core.desired.policies).get(policy)?.map;
+    const entry = publisher.image.maps.find(({ id }) => id === map);
+    if (entry === undefined) return null;
+
+    return getOrCompute(lists, entry, ({ ref }) => networksOf(memory.table, ref));
+  };
+}
+
+/** The owners of ALIAS records, as names that their hidden policies steer. */
+function aliasNames({ memory, core }: Compiled, apex: string): SteeredName[] {
+  if (!isHidden(core.desired.policies.at(-1)?.id ?? "")) return [];
+  const zone = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
+  const owners = zone?.aliases ? [...aliasOwners(memory.table, zone, zone.aliases)] : [];
+  return owners.map(({ owner, type, policy }) => ({ owner, types: [typeText(type)], policy }));
+}
+
+/** A load or a resource that is not reported cannot be shared. */
+function reportedLoads(
+  { pools, loads: sources = [] }: DesiredState,
+  loads: ReadonlyMap<string, number>,
+  mix: Readonly<Record<string, number>>,
+): ReadonlyMap<string, LoadFact> {
+  const byPool = new Map(pools.map(({ id, load }) => [id, sources.find((one) => one.id === load)]));
+  return new Map(
+    [...loads].flatMap(([id, load]) => {
+      const source = byPool.get(id.split("/")[0]!);
+      const further = byResource(source?.resources, (_, name) =>
+        mix[name] === undefined ? null : { load: load * mix[name], capacity: 0 },
+      );
+      return source === undefined ? [] : [[id, { load, capacity: 0, ...further }] as const];
+    }),
+  );
+}
+
+/** Asks the kernel, in the words of the table that is in force then. */
+function createSelect(
+  { memory, loaded }: Compiled,
+  zones: readonly SigningZone[],
+): Trial["select"] {
+  const kernel = kernelOver(memory, loaded.node.udpPayloadSizeMax);
+  kernel.isToBeSigned = namesToBeSigned(zones);
+  const selector = createSelector(kernel);
+  return (name, client, type = name.types[0]!) => {
+    kernel.root = currentRoot(memory.control);
+    return selector(ownerFor(name, client), type, client);
+  };
+}
+
+function createRecords({ memory, loaded }: Compiled): Trial["records"] {
+  const kernel = kernelOver(memory, loaded.node.udpPayloadSizeMax);
+  return (name, type) => {
+    kernel.root = currentRoot(memory.control);
+    const { reply } = explain(kernel, composeQuery({ name, type }), LOOPBACK, "tcp");
+    const message = readMessage(reply);
+    const answers = isMessage(message) ? message.answers : [];
+    const own = answers.filter((one) => one.type === typeNumber(type));
+    const data = (own.length > 0 ? own : answers).map((one) => rdataToText(one.type, one.rdata));
+    return { name: own[0] === undefined ? (data.at(-1) ?? name) : nameToText(own[0].owner), data };
+  };
+}
+
+function statesOf({ loaded }: Compiled, down: readonly string[]): ForcedState[] | Refused {
+  const configured = configuredSubjects(loaded.state);
+  const states: ForcedState[] = [];
+  for (const text of down) {
+    const found = findSubject(text, configured);
+    if ("refusal" in found) return { refusal: found.refusal };
+    const by = { source: "verb", author: "", reason: "", since: null, until: null } as const;
+    states.push({ ...found, state: "down", ...by });
+  }
+  return states;
+}
