@@ -12,7 +12,7 @@ import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";
 import { importKnot } from "../../src/features/import/knot/convert.ts";
 import { importNsd } from "../../src/features/import/nsd/convert.ts";
 import { parseQueryList } from "../../src/reconciler/what-if/query-list.ts";
-import { readRecordData } from "../../src/features/zones/records/record-data.ts";
+import { readRecordData } from "../../src/dns/formats/record-data.ts";
 import { readHead } from "../../src/runtime/dataplane/stream/https-query.ts";
 import { parseListen } from "../../src/state/config/listen.ts";
 import { parseTree } from "../../src/state/revision/revision.ts";

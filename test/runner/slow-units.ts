@@ -68,7 +68,7 @@ export const SLOW_UNITS: readonly string[] = [
   "unit/reconciler/what-if/trial.test.ts",
   "unit/reconciler/what-if/what-if.test.ts",
   "unit/features/zones/changes/commit.test.ts",
-  "unit/features/zones/records/record-data.test.ts",
+  "unit/dns/formats/record-data.test.ts",
   "unit/steering/geo/build.test.ts",
   "unit/steering/geo/geohash.test.ts",
   "unit/reconciler/jobs/known-zones.test.ts",

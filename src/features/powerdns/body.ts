@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the body of a request. PowerDNS takes JSON of any media type, and clients rely on that. */
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
-import { type Fields, objectAt, Refusal } from "./fields.ts";
+import { type Fields, objectAt, Refusal } from "../../runtime/powerdns/fields.ts";
 import { parseInParts } from "./json-parts.ts";
 
 /** Octets of a body: some 100,000 RRsets. */

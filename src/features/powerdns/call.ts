@@ -7,7 +7,7 @@ import { mayRead, refuseManage } from "../../runtime/http/rights.ts";
 import type { RouteRequest } from "../../runtime/http/route.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import type { ZoneService } from "../zones/service.ts";
-import { type Fields, nameOfId, Refusal } from "./fields.ts";
+import { type Fields, nameOfId, Refusal } from "../../runtime/powerdns/fields.ts";
 
 export interface Call {
   readonly host: Host;

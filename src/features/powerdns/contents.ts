@@ -17,7 +17,7 @@ import { measureZone } from "../../serving/table/zone-volume.ts";
 import { service as acmeService } from "../acme/service.ts";
 import { reserveNames } from "./copies.ts";
 import { contentsOf, disabledBeside, extraKey, NO_EXTRA, readExtras } from "./extras.ts";
-import { type Comment, LUA, rdataKey } from "./rrsets.ts";
+import { type Comment, LUA, rdataKey } from "../../runtime/powerdns/rrsets.ts";
 import { sentDynamics } from "./steering.ts";
 
 /** acme.sh reads it with a regular expression that needs this order of fields. */

@@ -15,8 +15,8 @@ import type { RRset } from "../../dns/zone/records.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Key, Write } from "../../state/store/transaction.ts";
 import { notesScope } from "../../state/store/zone-rows.ts";
-import { readContent } from "./content.ts";
-import { type Comment, type Edit, type Records, rdataKey } from "./rrsets.ts";
+import { readContent } from "../../runtime/powerdns/content.ts";
+import { type Comment, type Edit, type Records, rdataKey } from "../../runtime/powerdns/rrsets.ts";
 
 const PAGE_ROWS = 200;
 

@@ -9,7 +9,7 @@
  * Invariant
  *   J1  The result is that of JSON.parse, and a text that it refuses is refused.
  */
-import { Refusal } from "./fields.ts";
+import { Refusal } from "../../runtime/powerdns/fields.ts";
 
 /** Octets outside of strings in one part; only they cost much time. The largest RRset has half as many. */
 const STRUCTURE_MAX = 256 * 1024;

@@ -23,12 +23,12 @@ import {
   Refusal,
   textAt,
   textsAt,
-} from "./fields.ts";
+} from "../../runtime/powerdns/fields.ts";
 import { replaceRecords } from "./patch.ts";
 import { auditedEdits, type OtherRows, planEdits } from "./plan.ts";
-import { NO_CONTENT } from "./protocol.ts";
+import { NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import { wantsRRsets, zoneReply } from "./read.ts";
-import { readEdits } from "./rrsets.ts";
+import { readEdits } from "../../runtime/powerdns/rrsets.ts";
 import { firstSerial } from "./serials.ts";
 import { editedBy } from "./settings.ts";
 import { steeredIn } from "./steering.ts";

@@ -11,9 +11,9 @@ import { DEFAULTS } from "../../steering/resource/added-lists.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { ZoneProperties } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";
-import { quoted, Refusal, textAt, textsAt } from "./fields.ts";
+import { quoted, Refusal, textAt, textsAt } from "../../runtime/powerdns/fields.ts";
 import { editZone } from "./manage.ts";
-import { documentReply, NO_CONTENT } from "./protocol.ts";
+import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import {
   type AccessRow,
   keyId,

@@ -11,10 +11,10 @@ import type { ZoneResource } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";
 import { readContents } from "./contents.ts";
 import { extraKey } from "./extras.ts";
-import { listAt, Refusal } from "./fields.ts";
+import { listAt, Refusal } from "../../runtime/powerdns/fields.ts";
 import { auditedEdits, planEdits } from "./plan.ts";
-import { NO_CONTENT } from "./protocol.ts";
-import { DELETION, type Edit, readEdits, typeOf } from "./rrsets.ts";
+import { NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
+import { DELETION, type Edit, readEdits, typeOf } from "../../runtime/powerdns/rrsets.ts";
 import { serialToPass } from "./serials.ts";
 
 /** A change whose other rows were changed meanwhile is planned again, so many times. */

@@ -16,8 +16,8 @@ import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 import { type Call, requireRight } from "./call.ts";
 import { rrsetsAt, temporaryRecords, typeWord, without } from "./contents.ts";
 import { extraKey, extraWrites } from "./extras.ts";
-import { Refusal } from "./fields.ts";
-import { type Edit, LUA } from "./rrsets.ts";
+import { Refusal } from "../../runtime/powerdns/fields.ts";
+import { type Edit, LUA } from "../../runtime/powerdns/rrsets.ts";
 import { planSteering, type SteeringPlan, steeredIn } from "./steering.ts";
 
 /** Rows beside those of the zone. */

@@ -8,9 +8,9 @@ import type { ZoneResource } from "../zones/resource.ts";
 import { type Call, isShown, parameterOf, zoneOf } from "./call.ts";
 import { type RRsetDocument, readContents, typeWord } from "./contents.ts";
 import { reserveCopy } from "./copies.ts";
-import { idOf, nameAt, quoted, Refusal } from "./fields.ts";
-import { documentReply, listPieces, piecesReply } from "./protocol.ts";
-import { typeOf } from "./rrsets.ts";
+import { idOf, nameAt, quoted, Refusal } from "../../runtime/powerdns/fields.ts";
+import { documentReply, listPieces, piecesReply } from "../../runtime/powerdns/protocol.ts";
+import { typeOf } from "../../runtime/powerdns/rrsets.ts";
 import { zoneDetails, zoneOutline, zoneSummary } from "./settings.ts";
 
 export function listZones(call: Call): Reply {

@@ -8,7 +8,7 @@ import { PROBLEM_MEDIA, type Problem, type Reply } from "../../runtime/http/prob
 import { noQuery, type RouteRow } from "../../runtime/http/route.ts";
 import { BODY_MAX } from "./body.ts";
 import type { Operation } from "./operations.ts";
-import { DIALECT_MEDIA, ROUTES, SERVERS } from "./protocol.ts";
+import { DIALECT_MEDIA, ROUTES, SERVERS } from "../../runtime/powerdns/protocol.ts";
 
 const table: readonly (readonly [RouteRow["method"], string, Operation, ...unknown[]])[] = [
   ["GET", "/api/v1", "getApi"],

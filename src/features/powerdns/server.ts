@@ -6,8 +6,8 @@ import { nameToText } from "../../dns/protocol/names.ts";
 import { countingReaders, queriesOf } from "../../runtime/dataplane/reader-counts.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
 import { type Call, parameterOf, zoneOf } from "./call.ts";
-import { nameAt, quoted, Refusal } from "./fields.ts";
-import { documentReply, SERVER, SERVERS } from "./protocol.ts";
+import { nameAt, quoted, Refusal } from "../../runtime/powerdns/fields.ts";
+import { documentReply, SERVER, SERVERS } from "../../runtime/powerdns/protocol.ts";
 
 const SERVER_DOCUMENT = {
   config_url: `${SERVER}/config{/config_setting}`,

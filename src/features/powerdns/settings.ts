@@ -19,8 +19,8 @@ import {
   Refusal,
   textAt,
   textsAt,
-} from "./fields.ts";
-import { SERVER } from "./protocol.ts";
+} from "../../runtime/powerdns/fields.ts";
+import { SERVER } from "../../runtime/powerdns/protocol.ts";
 import { dnssecAfter, isSigned, nsec3Of } from "./signing.ts";
 
 const KINDS: Readonly<Record<string, string>> = {

@@ -13,7 +13,7 @@ import { zoneAt } from "../../steering/resource/changes.ts";
 import { DEFAULT_SIGNING, readDnssec } from "../../steering/resource/signing.ts";
 import type { SigningPolicy } from "../../steering/resource/types.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
-import { type Fields, isMissing, Refusal, textAt } from "./fields.ts";
+import { type Fields, isMissing, Refusal, textAt } from "../../runtime/powerdns/fields.ts";
 
 const NSEC3 = "1 0 0 -";
 

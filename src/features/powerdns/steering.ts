@@ -19,11 +19,11 @@ import { namesAt, packedNames, withNames } from "../../steering/resource/steered
 import type { SteeredNames, Steering } from "../../steering/resource/types.ts";
 import { type Resources, service as resourceService } from "../../reconciler/resources/service.ts";
 import type { Resource, ResourceChange } from "../../reconciler/resources/types.ts";
-import type { DynamicRecord } from "./dynamic.ts";
-import { dynamicRows, POP_ROW, policyIdOf, type Surroundings } from "./dynamic-rows.ts";
-import { Refusal } from "./fields.ts";
-import { DELETION, type Edit, LUA } from "./rrsets.ts";
-import { SharedMaps } from "./shared-maps.ts";
+import type { DynamicRecord } from "../../steering/translate/octodns/dynamic.ts";
+import { dynamicRows, POP_ROW, policyIdOf, type Surroundings } from "../../steering/translate/octodns/dynamic-rows.ts";
+import { Refusal } from "../../runtime/powerdns/fields.ts";
+import { DELETION, type Edit, LUA } from "../../runtime/powerdns/rrsets.ts";
+import { SharedMaps } from "../../steering/translate/octodns/shared-maps.ts";
 
 export interface SentDynamic {
   readonly name: string;

@@ -6,7 +6,7 @@
 
 import { version } from "../../base/system/version.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
-import { DIALECT_MEDIA, documentReply, ROUTES } from "./protocol.ts";
+import { DIALECT_MEDIA, documentReply, ROUTES } from "../../runtime/powerdns/protocol.ts";
 
 const TEXT = { type: "string" };
 const COUNT = { type: "integer" };

@@ -21,8 +21,8 @@ import type { Reply } from "../../runtime/http/problem.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import type { TsigKey, Zone } from "../../steering/resource/types.ts";
 import { type Call, secretDocument } from "./call.ts";
-import { type Fields, idOf, nameAt, nameOfId, Refusal, textAt } from "./fields.ts";
-import { documentReply, NO_CONTENT } from "./protocol.ts";
+import { type Fields, idOf, nameAt, nameOfId, Refusal, textAt } from "../../runtime/powerdns/fields.ts";
+import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 
 /** Characters, as in the files. */
 const SECRET_MAX = 1024;

@@ -18,7 +18,7 @@ import { nextCount } from "../../state/store/transaction.ts";
 import { zoneTemplateFields } from "../../steering/resource/schema/schema-template.ts";
 import type { ZoneTemplate } from "../../steering/resource/types.ts";
 import { givenRecords, INVALID, refusalOf, warningsOf } from "./given-records.ts";
-import { isAscii, notAscii } from "./records/record-data.ts";
+import { isAscii, notAscii } from "../../dns/formats/record-data.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 
 const LINES_MAX = 200;

@@ -23,7 +23,7 @@ import {
 } from "../../runtime/http/route.ts";
 import { NAMESERVERS_MAX } from "../../steering/resource/schema/schema-template.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
-import { isAscii, notAscii } from "./records/record-data.ts";
+import { isAscii, notAscii } from "../../dns/formats/record-data.ts";
 import { dataShape, domainName, namedShape, readSets } from "./records/record-sets.ts";
 import {
   apexIn,

@@ -10,7 +10,7 @@ import { countries } from "../../../base/common/countries.ts";
 import { getOrCompute } from "../../../base/common/remembered.ts";
 import { type Prefix, parseNetwork, printPrefix } from "../../../steering/geo/prefix.ts";
 import type { GeoRecord } from "../../../steering/geo/types.ts";
-import { V6_LENGTH_MAX } from "../steering/maps.ts";
+import { V6_LENGTH_MAX } from "../../../steering/translate/maps.ts";
 import { type BindLists, mayEnter, wholePrefix } from "./lists.ts";
 import { blockOf, type Part, type Statement, splitNegation, wordOf } from "./text.ts";
 

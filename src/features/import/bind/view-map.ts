@@ -13,7 +13,7 @@ import { covers, type Prefix, parsePrefix, printPrefix } from "../../../steering
 import { embeddedPrefixes } from "../../../steering/geo/private.ts";
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
 import { prefixOfWords } from "../gdnsd/grain.ts";
-import { freeId } from "../steering/ids.ts";
+import { freeId } from "../../../steering/translate/ids.ts";
 import type { AddressClasses } from "./address-classes.ts";
 import type { Client } from "./match.ts";
 import type { Places } from "./places.ts";

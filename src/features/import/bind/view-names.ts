@@ -5,7 +5,7 @@
  */
 import { isSteerable, typeNumber } from "../../../dns/protocol/iana.ts";
 import { wireName } from "../draft.ts";
-import { type RecordSet, setOf } from "../steering/form.ts";
+import { type RecordSet, setOf } from "../../../steering/translate/form.ts";
 import {
   createLookup,
   type Lookup,

@@ -19,7 +19,7 @@ import {
   type ReadText,
   wireName,
 } from "../draft.ts";
-import type { SteeredName } from "../steering/form.ts";
+import type { SteeredName } from "../../../steering/translate/form.ts";
 import { HARMLESS, type HeldNotes, holdNotes } from "./effects.ts";
 import { type GdnsdMap, type MapSource, mapOf, type ReadDatabase } from "./maps.ts";
 import { fillOptions, type GdnsdOptions } from "./options.ts";

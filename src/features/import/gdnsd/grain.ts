@@ -13,7 +13,7 @@ import { type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/pre
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
 import type { WalkedDatabase } from "../../../steering/geo/types.ts";
 import { type Draft, note, type Place } from "../draft.ts";
-import { freeId } from "../steering/ids.ts";
+import { freeId } from "../../../steering/translate/ids.ts";
 import { HARMLESS } from "./effects.ts";
 import { cutTo } from "./nets.ts";
 import type { Rows } from "./places.ts";

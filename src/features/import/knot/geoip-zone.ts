@@ -2,7 +2,7 @@
 /** The records of a zone that mod-geoip falls back on, and the zone's file without those that are steered. */
 import { readRegular } from "../../../base/system/file.ts";
 import type { Draft } from "../draft.ts";
-import type { SteeredName } from "../steering/form.ts";
+import type { SteeredName } from "../../../steering/translate/form.ts";
 import {
   createLookup,
   locateCopy,

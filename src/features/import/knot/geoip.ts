@@ -25,8 +25,8 @@ import {
   setOf,
   type Tier,
   weightedOf,
-} from "../steering/form.ts";
-import { freeId } from "../steering/ids.ts";
+} from "../../../steering/translate/form.ts";
+import { freeId } from "../../../steering/translate/ids.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type OwnRecords, suffixesOf } from "../zone-records.ts";
 import { type Clients, geoClients, hasGap, readDatabase, subnetClients } from "./geoip-clients.ts";

@@ -16,8 +16,8 @@ import {
   printPrefix,
 } from "../../../steering/geo/prefix.ts";
 import { privatePrefixes } from "../../../steering/geo/private.ts";
-import type { Geography } from "../steering/form.ts";
-import { freeId } from "../steering/ids.ts";
+import type { Geography } from "../../../steering/translate/form.ts";
+import { freeId } from "../../../steering/translate/ids.ts";
 import type { Databases, Location } from "./geography.ts";
 
 /** Why a name cannot be converted. */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Leaves out the records of PowerDNS for which our API would refuse their whole zone. Each gets a note. */
 import { nameFromText } from "../../../dns/protocol/names.ts";
-import { Refusal } from "../../powerdns/fields.ts";
-import { readEdits } from "../../powerdns/rrsets.ts";
+import { Refusal } from "../../../runtime/powerdns/fields.ts";
+import { readEdits } from "../../../runtime/powerdns/rrsets.ts";
 import { type Effect, note } from "../draft.ts";
 import { runsLua, type ZoneSource } from "./access.ts";
 import type { ZoneData } from "./client.ts";

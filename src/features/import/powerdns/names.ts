@@ -31,7 +31,7 @@ import {
   type Site,
   type SteeredName,
   setOf,
-} from "../steering/form.ts";
+} from "../../../steering/translate/form.ts";
 import { isOn, type Settings } from "./access.ts";
 import { type Client, classify, Unconvertible } from "./clients.ts";
 import { filesIn } from "./conf.ts";

@@ -17,7 +17,7 @@ import {
   TOKEN_QUOTED,
   type TokenList,
 } from "../../../dns/protocol/tokens.ts";
-import { idOf } from "../../powerdns/fields.ts";
+import { idOf } from "../../../runtime/powerdns/fields.ts";
 import {
   type Draft,
   folderOf,

@@ -5,7 +5,7 @@
  * A check without an equivalent becomes a probe that is up until it is told otherwise. So the failover
  * stays in the configuration, and the operator's monitoring can drive it.
  */
-import type { Check, Member } from "../steering/form.ts";
+import type { Check, Member } from "../../../steering/translate/form.ts";
 import type { HealthCheck } from "./export.ts";
 
 export interface CheckContext {

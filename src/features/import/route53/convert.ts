@@ -30,7 +30,7 @@ import {
   setsIn,
   type Tier,
   tiersIn,
-} from "../steering/form.ts";
+} from "../../../steering/translate/form.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type Export, readExport } from "./export.ts";
 import { CLOUDFRONT, isCloudFront, type RoutingContext, tiersOf, Unservable } from "./routing.ts";

@@ -17,8 +17,8 @@ import {
   setsIn,
   type Tier,
   weightedOf,
-} from "../steering/form.ts";
-import { freeId } from "../steering/ids.ts";
+} from "../../../steering/translate/form.ts";
+import { freeId } from "../../../steering/translate/ids.ts";
 import { type CheckContext, checked, PUSH_ADVICE, PUSHED } from "./checks.ts";
 import type { Collection } from "./export.ts";
 import { type NearBranch, nearestTiers } from "./nearest.ts";

@@ -22,7 +22,7 @@ import { copyEnd } from "../../../serving/table/build/name-ends.ts";
 import type { TableViews } from "../../../serving/table/reader.ts";
 import { RR_FIXED_SIZE } from "../../../serving/table/rrset.ts";
 import { readRRset } from "../../../serving/table/shard-nodes.ts";
-import { isAscii } from "./record-data.ts";
+import { isAscii } from "../../../dns/formats/record-data.ts";
 
 /** The labels of a name in front of the apex. */
 export interface OwnerPlace {

@@ -10,7 +10,7 @@ import type { FieldError } from "../../../runtime/http/problem.ts";
 import { ERRORS_MAX } from "../../../runtime/http/route.ts";
 import { inSlices } from "../../../runtime/http/work-queue.ts";
 import type { RecordSet } from "../../../state/documents/documents.ts";
-import { hasOriginSign, isAscii, notAscii, ORIGIN_SIGN, readRecordData } from "./record-data.ts";
+import { hasOriginSign, isAscii, notAscii, ORIGIN_SIGN, readRecordData } from "../../../dns/formats/record-data.ts";
 
 /** Octets before the data of a record whose name is compressed (RFC 1035 §4.1.3). */
 const RECORD_HEAD_SIZE = 12;

@@ -10,7 +10,7 @@ import {
   type SteeredName,
   setOf,
   type Tier,
-} from "../../../../src/features/import/steering/form.ts";
+} from "../../../../src/steering/translate/form.ts";
 import { writeSteering } from "../../../../src/features/import/steering/write.ts";
 
 const set = (...lasts: number[]): RecordSet =>

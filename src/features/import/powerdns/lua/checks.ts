@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The health checks of `ifportup`, `ifurlup` and `ifurlextup` as probes. */
 import { parseAddress } from "../../../../steering/geo/prefix.ts";
-import type { Member } from "../../steering/form.ts";
+import type { Member } from "../../../../steering/translate/form.ts";
 import { Unconvertible } from "../clients.ts";
 
 /** The last argument of these functions, with `interval` from pdns.conf if it has none. */

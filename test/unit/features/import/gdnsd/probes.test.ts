@@ -2,7 +2,7 @@
 /** Service types of gdnsd as probes; those without a twin count as up, with a note. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { freeId } from "../../../../../src/features/import/steering/ids.ts";
+import { freeId } from "../../../../../src/steering/translate/ids.ts";
 import { convertGdnsd } from "../../../../support/migration/gdnsd.ts";
 
 /** A resource for each list of service types, and what becomes of it. */

@@ -7,11 +7,11 @@
  *       change of one value moves no client of another.
  */
 import { createHash } from "node:crypto";
-import { continents } from "../../base/common/countries.ts";
-import { LIMITED_MARK, OCTODNS } from "../../base/common/limited-endpoint.ts";
-import { memberOf, type RecordSet, type Tier } from "../import/steering/form.ts";
-import { NOWHERE, type PutRow } from "../import/steering/ids.ts";
-import { writePolicy } from "../import/steering/policies.ts";
+import { continents } from "../../../base/common/countries.ts";
+import { LIMITED_MARK, OCTODNS } from "../../../base/common/limited-endpoint.ts";
+import { memberOf, type RecordSet, type Tier } from "../form.ts";
+import { NOWHERE, type PutRow } from "../ids.ts";
+import { writePolicy } from "../policies.ts";
 import type { DynamicRecord, DynamicValue } from "./dynamic.ts";
 
 export type Row = Readonly<Record<string, unknown>>;

@@ -8,7 +8,7 @@ import {
   nameAt,
   nameOfId,
   textAt,
-} from "../../../../src/features/powerdns/fields.ts";
+} from "../../../../src/runtime/powerdns/fields.ts";
 
 test("an id stands for a name, with or without its final dot", () => {
   for (const [name, id] of [

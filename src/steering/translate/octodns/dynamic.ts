@@ -4,17 +4,17 @@
  * that has the pools and rules as JSON. octoDNS reads only that comment back, so no Lua has to run.
  */
 import * as z from "zod";
-import { addressText } from "../../base/common/address.ts";
-import { continentOf, continents } from "../../base/common/countries.ts";
-import { WEIGHT_MAX } from "../../base/layout/limits.ts";
-import { isNameText } from "../../dns/protocol/names.ts";
+import { addressText } from "../../../base/common/address.ts";
+import { continentOf, continents } from "../../../base/common/countries.ts";
+import { WEIGHT_MAX } from "../../../base/layout/limits.ts";
+import { isNameText } from "../../../dns/protocol/names.ts";
 import {
   covers,
   type Prefix,
   parseAddress,
   parsePrefix,
   printPrefix,
-} from "../../steering/geo/prefix.ts";
+} from "../../geo/prefix.ts";
 
 const MARKER = /^(A|AAAA|CNAME) ";-- octodns-dynamic:v1:([\w=-]+)\n/;
 /** Characters of a whole record. */

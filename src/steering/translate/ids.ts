@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Ids of the rows that steer clients. Equal rows are written once, under the first name. */
-import type { Draft } from "../draft.ts";
+import type { Draft } from "../../features/import/draft.ts";
 
 export type Sections = Draft["steering"];
 

@@ -9,7 +9,7 @@
  *   D1  A value is read as its sender meant it, or has a doubt, or is refused.
  */
 import { domainToASCII } from "node:url";
-import { Type } from "../../../dns/protocol/iana.ts";
+import { Type } from "../protocol/iana.ts";
 import {
   escapedOctet,
   escapeSize,
@@ -17,10 +17,10 @@ import {
   nameFromText,
   nameToText,
   ROOT_NAME,
-} from "../../../dns/protocol/names.ts";
-import { rdataNames } from "../../../dns/protocol/rdata.ts";
-import { rdataFromText, tokensFromText } from "../../../dns/protocol/rdata-text.ts";
-import { RDATA_SIZE_MAX } from "../../../dns/protocol/sink.ts";
+} from "../protocol/names.ts";
+import { rdataNames } from "../protocol/rdata.ts";
+import { rdataFromText, tokensFromText } from "../protocol/rdata-text.ts";
+import { RDATA_SIZE_MAX } from "../protocol/sink.ts";
 
 /** `doubt`: why the sender probably meant something else. */
 type Read = { readonly rdata: Uint8Array; readonly doubt?: string } | { readonly error: string };

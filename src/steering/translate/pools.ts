@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes a record set as a pool, with its POPs and probes. */
-import { WEIGHT_MAX } from "../../../base/layout/limits.ts";
+import { WEIGHT_MAX } from "../../base/layout/limits.ts";
 import type { Check, Member, RecordSet, Site } from "./form.ts";
 import { freeId, NOWHERE, type PutRow, popName, without } from "./ids.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readDynamic } from "../../../../src/features/powerdns/dynamic.ts";
-import { dynamicContent, poolOf } from "../../../support/migration/powerdns-client.ts";
+import { readDynamic } from "../../../../../src/steering/translate/octodns/dynamic.ts";
+import { dynamicContent, poolOf } from "../../../../support/migration/powerdns-client.ts";
 
 const pools = {
   a: { ...poolOf("192.0.2.1"), fallback: "b" },

@@ -11,7 +11,7 @@
  *   F2  A tier serves only while all tiers before it are down. One without checks is never down.
  *   F3  A weight of 0 is a standby: it serves only while all others of its tier are down.
  */
-import type { Place } from "../draft.ts";
+import type { Place } from "../../features/import/draft.ts";
 
 /** One name with one policy. Give each type its own, unless both address families fail together. */
 export interface SteeredName {

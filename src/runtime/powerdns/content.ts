@@ -7,7 +7,7 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { rdataNames } from "../../dns/protocol/rdata.ts";
 import { rdataFromText } from "../../dns/protocol/rdata-text.ts";
-import { readRecordData } from "../zones/records/record-data.ts";
+import { readRecordData } from "../../dns/formats/record-data.ts";
 
 /** With any other origin than the root, a relative name is longer. */
 const OTHER_ORIGIN = nameFromText("x.")!;

@@ -5,7 +5,7 @@ import { isSubdomain, nameToText } from "../../dns/protocol/names.ts";
 import { canonicalRdata } from "../../dns/protocol/rdata.ts";
 import { TTL_MAX } from "../../dns/zone/records.ts";
 import { readContent } from "./content.ts";
-import { type DynamicRecord, readDynamic } from "./dynamic.ts";
+import { type DynamicRecord, readDynamic } from "../../steering/translate/octodns/dynamic.ts";
 import {
   countAt,
   type Fields,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the map that tells the clients of a route's rows apart, and no others. */
-import { continents } from "../../../base/common/countries.ts";
-import { parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
+import { continents } from "../../base/common/countries.ts";
+import { parsePrefix, printPrefix } from "../geo/prefix.ts";
 import { type Geography, type Route, setsIn, tiersIn } from "./form.ts";
 import { without } from "./ids.ts";
 import type { PolicyTarget } from "./policies.ts";

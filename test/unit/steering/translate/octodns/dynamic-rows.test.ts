@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isLimitedEndpoint } from "../../../../src/base/common/limited-endpoint.ts";
-import { type DynamicRecord, readDynamic } from "../../../../src/features/powerdns/dynamic.ts";
+import { isLimitedEndpoint } from "../../../../../src/base/common/limited-endpoint.ts";
+import { type DynamicRecord, readDynamic } from "../../../../../src/steering/translate/octodns/dynamic.ts";
 import {
   dynamicRows,
   nameMap,
   policyIdOf,
   type Surroundings,
-} from "../../../../src/features/powerdns/dynamic-rows.ts";
-import { idField } from "../../../../src/steering/resource/fields.ts";
-import { dynamicContent, poolOf } from "../../../support/migration/powerdns-client.ts";
+} from "../../../../../src/steering/translate/octodns/dynamic-rows.ts";
+import { idField } from "../../../../../src/steering/resource/fields.ts";
+import { dynamicContent, poolOf } from "../../../../support/migration/powerdns-client.ts";
 
 const PLAIN: Surroundings = { database: { country: "default" }, hasProbe: false };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Drops the rows of a route that say nothing new. An importer may then give a row for every place. */
-import { ancestors } from "../../../steering/geo/location.ts";
+import { ancestors } from "../geo/location.ts";
 import type { Route, Tier } from "./form.ts";
 
 type Rows = Route["rows"];

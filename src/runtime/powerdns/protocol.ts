@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The paths of PowerDNS, and the form of its replies. */
-import type { Reply } from "../../runtime/http/problem.ts";
+import type { Reply } from "../http/problem.ts";
 
 export const SERVERS = "/api/v1/servers";
 export const SERVER = `${SERVERS}/localhost`;

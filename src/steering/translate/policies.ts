@@ -8,7 +8,7 @@
  *   W2  Standbys are a pool of their own, right after their set (F3). With `weight: 0` they would
  *       come after all pools of the row.
  */
-import { ANSWERS_MAX } from "../../../base/layout/limits.ts";
+import { ANSWERS_MAX } from "../../base/layout/limits.ts";
 import {
   hasChecks,
   type Member,

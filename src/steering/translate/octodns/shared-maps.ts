@@ -13,12 +13,12 @@
  * Example: record A has 192.0.2.0/24, and record B comes with 192.0.2.128/25. The policy of A gets a second row, for
  * the network of B, with the pools of its first. When B goes, that network makes no difference any more, and goes too.
  */
-import { nameRecordNetwork } from "../../base/common/record-network.ts";
-import { sameValue } from "../../base/common/same-value.ts";
-import { covers, type Prefix, parsePrefix, printPrefix } from "../../steering/geo/prefix.ts";
-import { embeddedPrefixes, privatePrefixes } from "../../steering/geo/private.ts";
-import { comparePrefixes } from "../../steering/geo/rules.ts";
-import type { Resource } from "../../reconciler/resources/types.ts";
+import { nameRecordNetwork } from "../../../base/common/record-network.ts";
+import { sameValue } from "../../../base/common/same-value.ts";
+import { covers, type Prefix, parsePrefix, printPrefix } from "../../geo/prefix.ts";
+import { embeddedPrefixes, privatePrefixes } from "../../geo/private.ts";
+import { comparePrefixes } from "../../geo/rules.ts";
+import type { Resource } from "../../../reconciler/resources/types.ts";
 import { nameMap, type Row } from "./dynamic-rows.ts";
 
 /** Policies times regions of one map. Each pair is planned, so more records are cheaper in a second map. */
