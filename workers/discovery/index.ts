@@ -2,7 +2,7 @@
 /** Thread discovery: looks up host names and watches the sources of endpoints. */
 import { parentPort } from "node:worker_threads";
 import { giveWay, NICE_CONTROL } from "../../src/base/system/priority.ts";
-import { sources } from "../../src/features/discovery/sources/index.ts";
+import { sources } from "../../src/runtime/sources/index.ts";
 import { createWatcher } from "../../src/features/discovery/thread.ts";
 import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 

@@ -16,7 +16,7 @@ import {
   challengeShape,
   keyOf,
   putChallenge,
-} from "./challenge.ts";
+} from "../../state/store/challenge-rows.ts";
 
 const FILE_NAME = "challenges.json";
 /** A thousand rows with the records of a large wildcard. */

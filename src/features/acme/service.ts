@@ -45,7 +45,7 @@ import {
   recordsOf,
   whyFull,
   zoneKeys,
-} from "./challenge.ts";
+} from "../../state/store/challenge-rows.ts";
 import { type OldChallenges, openOldChallenges } from "./file.ts";
 import { type ChallengePlace, type NoPlace, placeChallenge } from "./place.ts";
 

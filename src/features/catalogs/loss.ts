@@ -8,7 +8,7 @@ import { sameValue } from "../../base/common/same-value.ts";
 import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { logProblem, parseRows, stateFile } from "../../state/files/state-file.ts";
-import { readStates } from "./rows.ts";
+import { readStates } from "../../state/store/catalog-rows.ts";
 
 const FILE_NAME = "produced.json";
 

@@ -14,8 +14,8 @@ import { warned } from "../../state/documents/symptom.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
 import type { DesiredState, ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 import { openLossGuard } from "./loss.ts";
-import { createProducer, type Producer } from "./producer.ts";
-import { CATALOGS_SCOPE, readStates } from "./rows.ts";
+import { createProducer, type Producer } from "../../reconciler/desired/catalog-producer.ts";
+import { CATALOGS_SCOPE, readStates } from "../../state/store/catalog-rows.ts";
 
 /** From a failure to the next attempt. Milliseconds. */
 const RETRY_MS = 2000;

@@ -4,7 +4,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import type { Lookup, Source, SourceContext } from "../../steering/discovery/types.ts";
 import type { SourceReport } from "../../steering/discovery/watch.ts";
 import { type Collector, createCollector } from "./sink.ts";
-import type { Sources } from "./sources/index.ts";
+import type { Sources } from "../../runtime/sources/index.ts";
 
 /** Lookups by key, each with its context. One that runs already begins again. */
 export interface WatchOrder {

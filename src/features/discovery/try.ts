@@ -10,7 +10,7 @@ import type { SourceReport } from "../../steering/discovery/watch.ts";
 import { resourceOf } from "../../steering/resource/changes.ts";
 import { byCode } from "../../steering/resource/decode/decode-rows.ts";
 import type { Endpoint } from "../../steering/resource/types.ts";
-import { sources } from "./sources/index.ts";
+import { sources } from "../../runtime/sources/index.ts";
 import { createWatcher } from "./thread.ts";
 
 export interface Tried {

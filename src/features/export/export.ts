@@ -55,7 +55,7 @@ import {
   writeExport,
 } from "./folder.ts";
 import { addKeys, addSteering, addZones, createDraft } from "./sections.ts";
-import { editYaml } from "./yaml-edit.ts";
+import { editYaml } from "../../state/config/yaml-edit.ts";
 import { zoneFiles } from "./zone-files.ts";
 
 export interface ExportReport {

@@ -35,7 +35,7 @@ import { placeNowhere } from "../../steering/resource/place.ts";
 import { steeringIn } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { Written } from "../../steering/resource/written.ts";
-import { withoutChallenges } from "../acme/challenge.ts";
+import { withoutChallenges } from "../../state/store/challenge-rows.ts";
 import type { Draft } from "./sections.ts";
 
 export interface ZoneSources {

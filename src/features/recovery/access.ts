@@ -7,8 +7,8 @@ import {
   isUsable,
 } from "../../state/store/member-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
-import { revokedFile } from "../tokens/file.ts";
-import { isExpired, isRevoked, readTokens, type TokenRow } from "../tokens/rows.ts";
+import { revokedFile } from "../../state/files/revoked-tokens.ts";
+import { isExpired, isRevoked, readTokens, type TokenRow } from "../../state/store/token-rows.ts";
 
 export interface Access {
   /** The valid tokens of the API. */

@@ -9,8 +9,8 @@ import { readRegular } from "../../base/system/file.ts";
 import type { Loaded } from "../../state/config/load.ts";
 import { parseOptions } from "../../steering/agent/options.ts";
 import type { Listing } from "../../steering/resource/listings.ts";
-import { listFiles } from "../discovery/sources/file.ts";
-import { listAccessFiles } from "../discovery/sources/kubernetes/access.ts";
+import { listFiles } from "../../runtime/sources/file.ts";
+import { listAccessFiles } from "../../runtime/sources/kubernetes/access.ts";
 
 export type Sources = Pick<Loaded, "node" | "state" | "files" | "folders">;
 

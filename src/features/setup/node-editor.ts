@@ -2,7 +2,7 @@
 /** Edits this server's own options, and keeps the rest of the file as it is. */
 import { parseYaml } from "../../state/config/yaml.ts";
 import { isMapping, type Written } from "../../steering/resource/written.ts";
-import { editYaml } from "../export/yaml-edit.ts";
+import { editYaml } from "../../state/config/yaml-edit.ts";
 
 export type Path = readonly string[];
 

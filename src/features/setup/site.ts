@@ -23,7 +23,7 @@ import { type Loaded, loadConfigText } from "../../state/config/load.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
 import type { Member } from "../../state/store/member-rows.ts";
 import { canonicalText, type Written } from "../../steering/resource/written.ts";
-import { editYaml } from "../export/yaml-edit.ts";
+import { editYaml } from "../../state/config/yaml-edit.ts";
 import { chooseListen, isOwnAddress, splitAddress } from "./addresses.ts";
 import { NodeEditor } from "./node-editor.ts";
 import { canUseSystemd, SYSTEM_CONFIG, SYSTEM_STATE, serviceUser } from "./systemd.ts";

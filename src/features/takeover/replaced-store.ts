@@ -34,12 +34,12 @@ import { LAST_SERIALS_SCOPE, ZONE_SCOPES } from "../../state/store/zone-rows.ts"
 import { zoneAt } from "../../steering/resource/changes.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
-import { CHALLENGE_SCOPE } from "../acme/challenge.ts";
-import { createProducer } from "../catalogs/producer.ts";
-import { CATALOGS_SCOPE, writesOfLaterSerial } from "../catalogs/rows.ts";
+import { CHALLENGE_SCOPE } from "../../state/store/challenge-rows.ts";
+import { createProducer } from "../../reconciler/desired/catalog-producer.ts";
+import { CATALOGS_SCOPE, writesOfLaterSerial } from "../../state/store/catalog-rows.ts";
 import { joinRows } from "../../reconciler/resources/join.ts";
 import { SIGN_OUT_SCOPE } from "../sessions/service.ts";
-import { isRevoked, joiningTokens, readTokens, TOKEN_SCOPE, tokenChange } from "../tokens/rows.ts";
+import { isRevoked, joiningTokens, readTokens, TOKEN_SCOPE, tokenChange } from "../../state/store/token-rows.ts";
 import type { Takeover } from "./journals.ts";
 import { type Merge, noteLost, type Step, write } from "./merge.ts";
 import { takeZones } from "./replaced-zones.ts";

@@ -26,7 +26,7 @@ import {
 import { zoneAt } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
-import { readStates } from "../catalogs/rows.ts";
+import { readStates } from "../../state/store/catalog-rows.ts";
 import { batched, type Merge, noteLost, type Step, write } from "./merge.ts";
 import { rrsetLines } from "./unmerged.ts";
 

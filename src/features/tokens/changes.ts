@@ -14,7 +14,7 @@ import {
   revoked,
   type TokenRow,
   tokenChange,
-} from "./rows.ts";
+} from "../../state/store/token-rows.ts";
 import type { NewToken, Revocation, TokenDocument } from "./schemas.ts";
 import type { TokenService } from "./service.ts";
 

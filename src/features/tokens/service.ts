@@ -11,7 +11,7 @@ import { defineService, type Host, type Service } from "../../reconciler/service
 import { logProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import type { Lag } from "../../state/store/progress.ts";
-import { REVOKED_FILE_NAME, revokedFile, writeRevoked } from "./file.ts";
+import { REVOKED_FILE_NAME, revokedFile, writeRevoked } from "../../state/files/revoked-tokens.ts";
 import {
   isExpired,
   isRevoked,
@@ -21,7 +21,7 @@ import {
   type TokenRow,
   type TokenRows,
   tokenChange,
-} from "./rows.ts";
+} from "../../state/store/token-rows.ts";
 
 export interface StoredTokens {
   /** Null if there is none with this SHA-256, or if it is revoked or expired. */

@@ -27,7 +27,7 @@ import { tsigCrypto } from "../../runtime/net/tsig.ts";
 import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
 import { createNotifyPlan, type NotifyTask } from "../../serving/transfer/notify.ts";
 import type { Remote, ZoneTransfer } from "../../steering/resource/types.ts";
-import { createNameServers, isNameServer } from "./name-servers.ts";
+import { createNameServers, isNameServer } from "../../runtime/threads/transfer/name-servers.ts";
 import { createTlsSender, isNotifiedOverTls } from "./notify-tls.ts";
 
 /** For each server. */

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { LATE_MS } from "../../../src/cluster/publish/progress-board.ts";
-import { memberId } from "../../../src/features/catalogs/rows.ts";
+import { memberId } from "../../../src/state/store/catalog-rows.ts";
 import { conditionOf } from "../../../src/state/revision/progress.ts";
 import { type Etcd, skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { makeSubscriber, untilFollowing } from "../../support/cluster/follow.ts";

@@ -2,7 +2,7 @@
 /** Endpoints from a real Consul, through a whole server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { watchConsul } from "../../../src/features/discovery/sources/consul.ts";
+import { watchConsul } from "../../../src/runtime/sources/consul.ts";
 import { skipWithout, startConsul, steerTo } from "../../support/peers/orchestrators.ts";
 import { consulLookup, newFolder, record } from "../../support/steering/sources.ts";
 

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { parseAllDocuments } from "yaml";
-import { watchKubernetes } from "../../../src/features/discovery/sources/kubernetes/source.ts";
+import { watchKubernetes } from "../../../src/runtime/sources/kubernetes/source.ts";
 import { skipEtcd, startEtcd } from "../../support/cluster/etcd.ts";
 import { until } from "../../support/daemon.ts";
 import { noHelm, render } from "../../support/packages/helm.ts";

@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import { type TestContext, test } from "node:test";
-import { watchConsul } from "../../../src/features/discovery/sources/consul.ts";
-import { watchFiles } from "../../../src/features/discovery/sources/file.ts";
-import { watchKubernetes } from "../../../src/features/discovery/sources/kubernetes/source.ts";
-import { watchUrl } from "../../../src/features/discovery/sources/url.ts";
+import { watchConsul } from "../../../src/runtime/sources/consul.ts";
+import { watchFiles } from "../../../src/runtime/sources/file.ts";
+import { watchKubernetes } from "../../../src/runtime/sources/kubernetes/source.ts";
+import { watchUrl } from "../../../src/runtime/sources/url.ts";
 import { newAuthority } from "../../support/authority.ts";
 import { skipTls } from "../../support/certificates.ts";
 import {

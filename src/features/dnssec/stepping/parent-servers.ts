@@ -3,7 +3,7 @@
 import { Resolver } from "node:dns/promises";
 import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
 import type { ServerAddress } from "../../../steering/resource/server-address.ts";
-import { createAddressLookup } from "../../transfers/address-lookup.ts";
+import { createAddressLookup } from "../../../runtime/net/address-lookup.ts";
 
 export interface NamedServer {
   readonly name: string;

@@ -7,7 +7,7 @@ import { createKeyring } from "../../../reconciler/reload/keyring.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import { servedZone, zoneNode } from "../../../serving/table/zone-records.ts";
 import type { Remote } from "../../../steering/resource/types.ts";
-import { createNameServers } from "../../transfers/name-servers.ts";
+import { createNameServers } from "../../../runtime/threads/transfer/name-servers.ts";
 import type { Asker, Found } from "./ask.ts";
 import type { Shared } from "./context.ts";
 

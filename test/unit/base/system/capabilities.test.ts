@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 
 const PLUGINS = import.meta.resolve(
-  "../../../../src/features/discovery/sources/kubernetes/exec.ts",
+  "../../../../src/runtime/sources/kubernetes/exec.ts",
 );
 const skip = process.getuid?.() !== 0 && "needs root";
 

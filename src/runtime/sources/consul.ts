@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Targets from the health of a service in Consul, by blocking queries.
+ *
+ * Invariants
+ *   C1  Any server may answer, but the leader is asked instead if that reply is too old, empty, or
+ *       has a lower index than the last one. The index of the leader counts, even a lower one.
+ *   C2  Consul answers a token without rights with an empty list, not with an error. So an empty
+ *       list counts only if the token is not known to lack a right.
+ */
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import * as z from "zod";
+import type { Source } from "../../steering/discovery/types.ts";
+import type { ConsulLookup } from "../../steering/resource/listings.ts";
+import { type Instances, readInstances } from "./consul-instances.ts";
+import { credentialsOf, exchange, quoted, readJson, readRefusal } from "./http.ts";
+import { RefusalError, repeat } from "./repeat.ts";
+import { listOf, shaped } from "./shapes.ts";
+
+/** Between two requests. Each change sends the whole list, so a long one gets a longer pause. */
+const GAP_MS = { min: 250, perInstance: 0.2 };
+
+interface Reply extends Instances {
+  /** At least 1, because a query with 0 does not block. */
+  readonly index: bigint;
+  readonly isStale: boolean;
+  readonly isFiltered: boolean;
+}
+
+export const watchConsul: Source<ConsulLookup> = (lookup, sink, signal) => {
+  let index = 0n;
+  const step = async (): Promise<number> => {
+    const mayBeStale = lookup.staleMaxMs > 0;
+    let reply = await askHealth(lookup, index, mayBeStale, signal);
+    if (mayBeStale && (reply.isStale || reply.count === 0 || reply.index < index)) {
+      reply = await askHealth(lookup, 0n, false, signal);
+    }
+    if (reply.count === 0) await checkRights(lookup, reply.isFiltered, signal);
+    const warning = reply.isFiltered ? `ACLs hide instances: ${rightsText(lookup)}` : reply.warning;
+    // Also with an equal index: rights may have changed.
+    sink.replace(reply.targets, warning === undefined ? {} : { warning });
+    index = reply.index;
+    return Math.max(GAP_MS.min, reply.count * GAP_MS.perInstance);
+  };
+  const fail = (reason: string): void => {
+    // After a restart Consul may count anew, and would block until it reaches the old index.
+    index = 0n;
+    sink.fail(reason);
+  };
+  void repeat(step, fail, signal);
+};
+
+function requestOf(
+  lookup: ConsulLookup,
+  path: string,
+  query: readonly (readonly [string, string])[],
+  signal: AbortSignal,
+) {
+  const url = new URL(lookup.url);
+  url.pathname = `${url.pathname.replace(/\/$/, "")}/v1/${path}`;
+  const scope = { dc: lookup.datacenter, ns: lookup.namespace, partition: lookup.partition };
+  for (const [name, value] of [...Object.entries(scope), ...query]) {
+    if (value !== "") url.searchParams.append(name, value);
+  }
+  const { secureContext, token } = credentialsOf(lookup);
+  const headers = { ...(token !== "" && { "x-consul-token": token }) };
+  return { url, headers, secureContext, signal, timeoutMs: lookup.timeoutMs };
+}
+
+function askHealth(lookup: ConsulLookup, index: bigint, mayBeStale: boolean, signal: AbortSignal) {
+  const waitMs = index === 0n ? 0 : lookup.intervalMs;
+  const query = Object.entries({
+    filter: lookup.filter,
+    // An agent may be set to read stale data unless it is told otherwise.
+    [mayBeStale ? "stale" : "leader"]: "true",
+    ...(waitMs > 0 && { index: String(index), wait: `${waitMs}ms` }),
+  });
+  const tags = lookup.tags.map((tag) => ["tag", tag] as const);
+  const path = `health/service/${encodeURIComponent(lookup.service)}`;
+  const request = requestOf(lookup, path, [...query, ...tags], signal);
+  // Consul adds up to a sixteenth to the wait.
+  const timeoutMs = lookup.timeoutMs + Math.ceil((waitMs * 17) / 16);
+  return exchange({ ...request, timeoutMs }, async (response): Promise<Reply> => {
+    if (response.statusCode !== 200) throw await refusalOf(lookup, response);
+    const facts = factsOf(response.headers, lookup.staleMaxMs);
+    return { ...facts, ...readInstances(await readJson(response), lookup) };
+  });
+}
+
+function factsOf(headers: IncomingHttpHeaders, staleMaxMs: number) {
+  const index = String(headers["x-consul-index"]);
+  if (!/^\d{1,20}$/.test(index))
+    throw new Error("the reply has no X-Consul-Index: is this Consul?");
+  const ageMs = Number(headers["x-consul-lastcontact"] ?? 0);
+  return {
+    index: BigInt(index) || 1n,
+    isStale: headers["x-consul-knownleader"] === "false" || !(ageMs <= staleMaxMs),
+    isFiltered: headers["x-consul-results-filtered-by-acls"] === "true",
+  };
+}
+
+async function refusalOf(lookup: ConsulLookup, response: IncomingMessage): Promise<Error> {
+  const { statusCode, headers } = response;
+  // The errors of Consul are plain text. Other bodies are from something else, and are not shown.
+  const isPlain = headers["content-type"]?.startsWith("text/plain") === true;
+  const words = isPlain ? quoted(await readRefusal(response)) : "";
+  const hint = statusCode === 401 || statusCode === 403 ? `: ${rightsText(lookup)}` : "";
+  const text = `Consul answered with status ${statusCode}${words === "" ? "" : ` (${words})`}${hint}`;
+  return new RefusalError(text, headers["retry-after"]);
+}
+
+function rightsText({ service, tokenFile }: ConsulLookup): string {
+  const token = tokenFile === "" ? "tokenFile is needed, with a token" : "the token must be one";
+  return `${token} that may read service "${service}" and node_prefix ""`;
+}
+
+const decisions = listOf(z.object({ Allow: z.boolean() }));
+
+/**
+ * C2. The header of a filtered reply is missing before Consul 1.11, and for requests without a token.
+ * The route that Consul's own web page uses tells the rights; where it is not offered, the list counts.
+ */
+async function checkRights(lookup: ConsulLookup, isFiltered: boolean, signal: AbortSignal) {
+  const denied = new Error(`ACLs may hide all instances: ${rightsText(lookup)}`);
+  if (isFiltered) throw denied;
+  const { service, namespace, partition } = lookup;
+  const scope = { ...(partition && { Partition: partition }), Access: "read" };
+  const body = JSON.stringify([
+    { Resource: "service", Segment: service, ...scope, ...(namespace && { Namespace: namespace }) },
+    { Resource: "node", ...scope },
+  ]);
+  const request = requestOf(lookup, "internal/acl/authorize", [], signal);
+  await exchange({ ...request, method: "POST", body }, async (response) => {
+    if (response.statusCode !== 200) return;
+    if (shaped(decisions, await readJson(response)).some((one) => !one.Allow)) throw denied;
+  });
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Watches the addresses of a name. Each family is judged by itself:
+ *
+ *   addresses                    they replace the last ones
+ *   no data                      the family has none
+ *   timeout, SERVFAIL, REFUSED   the last ones stay, and the source fails
+ *   NXDOMAIN                     the same for five minutes, then none: they may have a new owner
+ */
+import { addressFromText, addressText } from "../../base/common/address.ts";
+import { Type } from "../../dns/protocol/iana.ts";
+import type { ClientSubnet } from "../../dns/protocol/message.ts";
+import type { Answered, Resolve } from "../net/resolver.ts";
+import type { HostLookup, LookupFacts, Source, Target } from "../../steering/discovery/types.ts";
+import {
+  believe,
+  type DnsWorld,
+  type Records,
+  type Round,
+  realWorld,
+  recordsFrom,
+  watchDns,
+} from "./dns-watch.ts";
+
+/** Of one family; an answer over TCP can have thousands. */
+export const ADDRESSES_MAX = 64;
+
+interface Family {
+  readonly key: "v4" | "v6";
+  readonly records: Records;
+  addresses: readonly string[];
+  /** Null: the last question was answered. */
+  failure: string | null;
+  /** The failure is an NXDOMAIN that is not believed yet. */
+  isDoubted: boolean;
+  scope: number;
+}
+
+export function createHostSource(world: DnsWorld): Source<HostLookup> {
+  return (lookup, sink, signal, context) => {
+    const { last } = context;
+    const families = (["v4", "v6"] as const).map((key): Family => {
+      const addresses = [...(last?.targets.values() ?? [])].flatMap((one) => one[key] ?? []).sort();
+      return {
+        key,
+        records: recordsFrom(last),
+        addresses,
+        failure: null,
+        isDoubted: false,
+        scope: 0,
+      };
+    });
+    const subnet = subnetOf(lookup.subnet);
+    let facts: LookupFacts = last ?? {};
+    const ask = async (resolve: Resolve): Promise<Round> => {
+      const answers = await Promise.all(
+        [Type.A, Type.AAAA].map((type) => resolve({ name: lookup.name, type, subnet, signal })),
+      );
+      for (const [i, family] of families.entries()) take(family, answers[i]!, world.now());
+      const round = roundOf(families, subnet !== undefined, facts);
+      facts = round.facts;
+      return round;
+    };
+    watchDns(world, context, sink, signal, ask, lookup.isEndpoint ? 0 : undefined);
+  };
+}
+
+export const watchHost = createHostSource(realWorld);
+
+function take(family: Family, received: Answered | string, now: number): void {
+  const answer = believe(family.records, received, now);
+  family.failure = typeof answer === "string" ? answer : null;
+  family.isDoubted = family.failure !== null && typeof received !== "string";
+  if (typeof answer === "string") return;
+  family.addresses = [...new Set(answer.rdatas.map(addressText))].sort().slice(0, ADDRESSES_MAX);
+  family.scope = answer.scope;
+}
+
+function roundOf(families: readonly Family[], hasSubnet: boolean, before: LookupFacts): Round {
+  const answered = families.filter(({ failure }) => failure === null);
+  const useful = answered.filter(({ addresses }) => addresses.length > 0);
+  // Some servers return NXDOMAIN for the family that a name lacks (RFC 4074 §4.2).
+  const failed = families.filter(
+    ({ failure, isDoubted, addresses }) =>
+      failure !== null && !(isDoubted && useful.length > 0 && addresses.length === 0),
+  );
+  const targets = families.flatMap(({ key, addresses }) =>
+    addresses.map((address): Target => ({ id: address, [key]: address })),
+  );
+  const [first] = failed;
+  if (answered.length === 0) {
+    const { failingFamily, ttlSecs, ignoresSubnet } = before;
+    const facts = {
+      ...(ttlSecs !== undefined && { ttlSecs }),
+      ...(ignoresSubnet && { ignoresSubnet }),
+    };
+    // The failure is no longer that of one family.
+    return {
+      targets: failingFamily === undefined ? null : targets,
+      facts,
+      failure: first!.failure,
+      timing: [],
+    };
+  }
+  const timing = (useful.length > 0 ? useful : answered).map(({ records }) => records);
+  const isKept = useful.length === 0 && targets.length > 0;
+  const isMissing = families.every(({ records }) => records.missingSince !== null);
+  const ignores = hasSubnet && useful.length > 0 && useful.every(({ scope }) => scope === 0);
+  const ttlSecs = Math.min(...timing.map(({ fullTtlSecs }) => fullTtlSecs));
+  const facts: LookupFacts = {
+    ttlSecs: isKept ? (before.ttlSecs ?? ttlSecs) : ttlSecs,
+    ...((isKept ? before.ignoresSubnet : ignores) && { ignoresSubnet: true }),
+    ...(isMissing && targets.length === 0 && { missing: true }),
+    ...(first && { failingFamily: first.key === "v4" ? 4 : 6 }),
+  };
+  const failure = first ? `${first.key === "v4" ? "A" : "AAAA"}: ${first.failure}` : null;
+  return { targets, facts, failure, timing };
+}
+
+/** The bits behind the prefix are zero, as in an answer. */
+function subnetOf(text: string | undefined): ClientSubnet | undefined {
+  const [host = "", bits = ""] = text?.split("/") ?? [];
+  const octets = addressFromText(host);
+  if (octets === null) return undefined;
+  const source = Number(bits);
+  const address = octets.map(
+    (octet, i) => octet & (0xff00 >> Math.min(8, Math.max(0, source - i * 8))),
+  );
+  return { family: octets.length === 4 ? 1 : 2, source, scope: 0, address };
+}

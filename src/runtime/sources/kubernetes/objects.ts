@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The kinds of objects that are followed in Kubernetes, and what is kept of each. */
+import * as z from "zod";
+import type { Phase } from "../../../steering/discovery/types.ts";
+import type { KubernetesLookup } from "../../../steering/resource/listings.ts";
+import { listOf, type Mapping } from "../shapes.ts";
+import { type Location, locationOf, locationText, pickLabels, prefixedLabels } from "../targets.ts";
+import { type ApiObject, type Collection, metadataFields } from "./follow.ts";
+
+export const SERVICE_NAME = "kubernetes.io/service-name";
+
+/** The kinds whose labels and annotations a target can have, as `pod:example.org/weight`. */
+export const OWNERS = ["pod", "node", "service"] as const;
+export type Owner = (typeof OWNERS)[number];
+
+/** One mention of a target. A Pod has one for each address family, and more while it changes slices. */
+export interface Mention {
+  readonly id: string;
+  readonly location: Location;
+  readonly port: number | undefined;
+  readonly phase: Phase;
+  readonly labels: Mapping | undefined;
+  /** By `namespace/name`. */
+  readonly owners: Readonly<Partial<Record<Owner, string>>>;
+}
+
+/** What one slice or Service says. */
+export interface Mentions {
+  readonly mentions: readonly Mention[];
+  readonly warning?: string;
+}
+
+const flag = z.boolean().nullish();
+export const text = z.string().nullish();
+export const ports = listOf(z.object({ name: text, port: z.int().min(0).max(65_535).nullish() }));
+
+const sliceFields = z.object({
+  metadata: metadataFields,
+  addressType: z.string(),
+  ports,
+  endpoints: listOf(
+    z.object({
+      addresses: listOf(z.string()),
+      conditions: z.object({ ready: flag, serving: flag, terminating: flag }).nullish(),
+      targetRef: z.object({ kind: text, name: text, namespace: text }).nullish(),
+      nodeName: text,
+      zone: text,
+    }),
+  ),
+});
+type Slice = z.infer<typeof sliceFields>;
+
+export function slicesOf(lookup: KubernetesLookup): Collection<Slice, Mentions> {
+  const { service, selector } = lookup;
+  // A slice has the labels of its Service.
+  const terms = [service === "" ? "" : `${SERVICE_NAME}=${service}`, selector];
+  return {
+    resource: "endpointslices",
+    group: "discovery.k8s.io",
+    hasNamespace: true,
+    selectors: { labelSelector: terms.filter((term) => term !== "").join() },
+    fields: sliceFields,
+    keep: (slice) => mentionsOfSlice(slice, lookup),
+  };
+}
+
+function mentionsOfSlice(slice: Slice, lookup: KubernetesLookup): Mentions | null {
+  const { name, namespace, labels, annotations } = slice.metadata;
+  if (slice.endpoints.length === 0) return null;
+  const port = portOf(slice.ports, lookup.port);
+  const subject = `EndpointSlice ${namespace}/${name}`;
+  if (port === null) return { mentions: [], warning: `${subject} has no port ${lookup.port}` };
+  const service = labels?.[SERVICE_NAME];
+  const mentions = slice.endpoints.flatMap((endpoint): Mention | readonly [] => {
+    const { addresses, conditions, targetRef, nodeName: node, zone } = endpoint;
+    // Kubernetes gives no meaning to further addresses.
+    const location = locationOf(addresses[0] ?? "");
+    if (location === null) return [];
+    const pod = targetRef?.kind === "Pod" ? targetRef.name : null;
+    const podNamespace = targetRef?.namespace || namespace;
+    const known = { "topology.kubernetes.io/zone": zone, zone, node, namespace, service };
+    return {
+      id: pod ? idOf(pod, podNamespace, lookup) : locationText(location),
+      location,
+      port,
+      phase: phaseOfPod(conditions),
+      labels: pickLabels(lookup.labels, known, labels, annotations).labels,
+      owners: {
+        ...(pod && { pod: `${podNamespace}/${pod}` }),
+        ...(node && { node: `/${node}` }),
+        ...(typeof service === "string" && { service: `${namespace}/${service}` }),
+      },
+    };
+  });
+  if (mentions.length === slice.endpoints.length) return { mentions };
+  return { mentions, warning: `${subject} has endpoints without a valid address` };
+}
+
+/** `serving` stays true while a Pod ends, and `ready` does with publishNotReadyAddresses. */
+export function phaseOfPod(conditions: Slice["endpoints"][number]["conditions"]): Phase {
+  const { ready, serving, terminating } = conditions ?? {};
+  if (terminating) return (serving ?? true) ? "leaving" : "gone";
+  return (ready ?? serving ?? true) ? "ready" : "starting";
+}
+
+export function serviceSelectors({ service, selector }: KubernetesLookup) {
+  return { labelSelector: selector, fieldSelector: service && `metadata.name=${service}` };
+}
+
+/** Null if no wanted label is one of this kind: then the kind is not followed, and needs no rights. */
+export function ownersOf(
+  owner: Owner,
+  lookup: KubernetesLookup,
+): Collection<ApiObject, Mapping> | null {
+  const prefix = `${owner}:`;
+  const hasPods = lookup.role === "endpoints" || lookup.role === "nodes";
+  if (!hasPods || !lookup.labels.some((n) => n.startsWith(prefix))) return null;
+  return {
+    resource: `${owner}s`,
+    group: "",
+    hasNamespace: owner !== "node",
+    // Not by `selector`, which may name labels that only slices have.
+    selectors: owner === "service" ? serviceSelectors({ ...lookup, selector: "" }) : {},
+    onlyMetadata: true,
+    fields: z.object({ metadata: metadataFields }),
+    keep({ metadata: { labels, annotations } }) {
+      const found = prefixedLabels(lookup.labels, prefix, labels, annotations);
+      return Object.keys(found).length === 0 ? null : found;
+    },
+  };
+}
+
+export function idOf(name: string, namespace: string, lookup: KubernetesLookup): string {
+  return lookup.namespace === "*" ? `${name}.${namespace}` : name;
+}
+
+/** Null if there is none of that name. */
+export function portOf(all: z.infer<typeof ports>, name: string): number | undefined | null {
+  if (name === "") return (all.length === 1 && all[0]!.port) || undefined;
+  const found = all.find((one) => one.name === name);
+  return found === undefined ? null : found.port || undefined;
+}

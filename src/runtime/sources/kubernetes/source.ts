@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Targets from one Kubernetes cluster.
+ *
+ * It does not use `@kubernetes/client-node`: that brings generated code for the whole API and its own
+ * HTTP and WebSocket clients, for the two kinds of request that are needed here.
+ *
+ * Invariants
+ *   S1  Nothing is reported until each followed kind has been listed, so no target lacks its labels.
+ *   S2  The source fails while any of its watches does.
+ *   S3  A ready target that vanishes stays for LINGER_MS. Kubernetes moves an endpoint between slices
+ *       in two writes, and it is to keep its health and its clients.
+ */
+
+import { sameValue } from "../../../base/common/same-value.ts";
+import { ENDPOINTS_MAX } from "../../../base/layout/limits.ts";
+import type { Sink, Source, Target } from "../../../steering/discovery/types.ts";
+import type { KubernetesLookup } from "../../../steering/resource/listings.ts";
+import { createAccess } from "./access.ts";
+import { backendsOf, balancersOf, joinBackends } from "./balancers.ts";
+import { type ApiObject, type Collection, type Follower, follow } from "./follow.ts";
+import { createMerger, type Merger, type Table } from "./merge.ts";
+import { joinNodes, NODES } from "./nodes.ts";
+import { OWNERS, ownersOf, slicesOf } from "./objects.ts";
+
+/** Events of this time make one report. */
+const GATHER_MS = 10;
+const LINGER_MS = 1000;
+
+/** `onWaived` is given for optional objects: without the right to read them, the source goes on as if there were none. */
+type Start = <T extends ApiObject, Kept>(
+  collection: Collection<T, Kept>,
+  table: Table<Kept>,
+  onWaived?: (isWaived: boolean) => void,
+) => void;
+
+export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) => {
+  const cluster = { lookup, signal, access: createAccess(lookup, signal) };
+  const merger = createMerger(lookup.labels);
+  const unlisted = new Set<object>();
+  const problems = new Map<object, string>();
+  const report = createReport(merger, sink, () => reportSoon());
+  let isDue = false;
+
+  function reportSoon(): void {
+    if (isDue) return;
+    isDue = true;
+    setTimeout(() => {
+      isDue = false;
+      if (signal.aborted) return;
+      const [problem] = problems.values();
+      if (unlisted.size === 0) report(problem);
+      else if (problem !== undefined) sink.fail(problem);
+    }, GATHER_MS);
+  }
+
+  startRole(lookup, merger, (collection, table, onWaived) => {
+    unlisted.add(collection);
+    const onList: Follower<Parameters<typeof table.set>[1]>["onList"] = (objects) => {
+      for (const key of [...table.keys()]) if (!objects.has(key)) table.set(key, null);
+      for (const [key, object] of objects) table.set(key, object);
+      unlisted.delete(collection);
+      reportSoon();
+    };
+    follow(cluster, collection, {
+      onList,
+      onChange(key, object) {
+        table.set(key, object);
+        if (merger.size() > ENDPOINTS_MAX) throw new Error(TOO_MANY);
+        reportSoon();
+      },
+      onProblem(reason, isForbidden) {
+        const isWaived = onWaived !== undefined && isForbidden === true;
+        if (reason === null || isWaived) problems.delete(collection);
+        else problems.set(collection, reason);
+        const warning = `Pods behind the balancers are not checked: ${reason}`;
+        if (onWaived) merger.mentions.set("", isWaived ? { mentions: [], warning } : null);
+        // After another failure the slices are still unknown.
+        if (isWaived || reason === null) onWaived?.(isWaived);
+        if (isWaived) onList(new Map());
+        reportSoon();
+      },
+    });
+  });
+};
+
+function startRole(lookup: KubernetesLookup, merger: Merger, start: Start): void {
+  for (const owner of OWNERS) {
+    const collection = ownersOf(owner, lookup);
+    if (collection !== null) start(collection, merger.owner(owner));
+  }
+  if (lookup.role === "endpoints") {
+    start(slicesOf(lookup), merger.mentions);
+  } else if (lookup.role === "nodes") {
+    const { slices, nodes } = joinNodes(merger.mentions);
+    start(slicesOf(lookup), slices);
+    start(NODES, nodes);
+  } else {
+    const { balancers, backends, hideSlices } = joinBackends(merger.mentions, lookup);
+    start(balancersOf(lookup), balancers);
+    // Up to version 0.3 this role needed no right for slices.
+    start(backendsOf(lookup), backends, lookup.role === "loadBalancers" ? hideSlices : undefined);
+  }
+}
+
+const TOO_MANY = `more than ${ENDPOINTS_MAX} targets`;
+
+/** Reports what has changed. `wake` asks for another call. */
+function createReport(merger: Merger, sink: Sink, wake: () => void) {
+  const reported = new Map<string, Target>();
+  /** S3: until when, in that order. */
+  const lingering = new Map<string, number>();
+  let timer: NodeJS.Timeout | undefined;
+  /** Null before the first report. */
+  let last: { problem: string | undefined; warning: string | undefined } | null = null;
+
+  const takeChanges = () => {
+    const nowMs = performance.now();
+    const put: Target[] = [];
+    const removed: string[] = [];
+    for (const [id, target] of merger.takeTouched()) {
+      const before = reported.get(id);
+      if (target !== null) {
+        lingering.delete(id);
+        if (!sameValue(before, target)) put.push(target);
+      } else if (before === undefined || lingering.has(id)) continue;
+      else if (before.phase) removed.push(id);
+      else lingering.set(id, nowMs + LINGER_MS);
+    }
+    clearTimeout(timer);
+    for (const [id, untilMs] of lingering) {
+      if (untilMs > nowMs) {
+        timer = setTimeout(wake, untilMs - nowMs).unref();
+        break;
+      }
+      lingering.delete(id);
+      removed.push(id);
+    }
+    for (const target of put) reported.set(target.id, target);
+    for (const id of removed) reported.delete(id);
+    return { put, removed };
+  };
+
+  return (problem: string | undefined): void => {
+    if (merger.size() > ENDPOINTS_MAX) {
+      sink.fail(TOO_MANY);
+      last &&= { ...last, problem: TOO_MANY };
+      return;
+    }
+    const { put, removed } = takeChanges();
+    const warning = merger.warning();
+    const facts = warning === undefined ? {} : { warning };
+    if (last === null || (last.problem !== undefined && problem === undefined)) {
+      sink.replace([...reported.values()], facts);
+    } else if (put.length + removed.length > 0 || warning !== last.warning) {
+      sink.change(put, removed, facts);
+    }
+    if (problem !== undefined && problem !== last?.problem) sink.fail(problem);
+    last = { problem, warning };
+  };
+}

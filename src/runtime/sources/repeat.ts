@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The loop of a source that asks a server: its pauses, and longer ones after failures. */
+import { setTimeout as pause } from "node:timers/promises";
+import { reasonOf } from "../../base/common/reason.ts";
+
+const BACKOFF_MS = { first: 500, max: 15_000 };
+/** A server cannot keep a source from asking for longer. */
+const RETRY_AFTER_MS_MAX = 300_000;
+
+/** A failure after which the server has asked for a pause (RFC 9110 §10.2.3). */
+export class RefusalError extends Error {
+  readonly retryAfterMs: number;
+  constructor(message: string, retryAfter: string | undefined) {
+    super(message);
+    this.retryAfterMs = Math.min(Math.max(Number(retryAfter) * 1000 || 0, 0), RETRY_AFTER_MS_MAX);
+  }
+}
+
+/** Doubles with each failure. Half of it is random, so that servers which failed together part. */
+export function backoffMs(failures: number, random: number = Math.random()): number {
+  return (Math.min(BACKOFF_MS.first * 2 ** (failures - 1), BACKOFF_MS.max) * (1 + random)) / 2;
+}
+
+/**
+ * Runs `step` again and again until `signal` ends it. A step gives the least time from its own start
+ * to that of the next, in milliseconds, or throws. Never rejects.
+ */
+export async function repeat(
+  step: () => Promise<number>,
+  fail: (reason: string, error: unknown) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  let failures = 0;
+  while (!signal.aborted) {
+    const startMs = performance.now();
+    let waitMs: number;
+    try {
+      waitMs = (await step()) - (performance.now() - startMs);
+      failures = 0;
+    } catch (error) {
+      if (signal.aborted) return;
+      failures += 1;
+      waitMs = Math.max(
+        backoffMs(failures),
+        error instanceof RefusalError ? error.retryAfterMs : 0,
+      );
+      fail(reasonOf(error), error);
+    }
+    if (waitMs > 0) await pause(waitMs, undefined, { signal }).catch(() => {});
+  }
+}
