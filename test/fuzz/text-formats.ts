@@ -3,6 +3,7 @@
 
 import { tokenOf } from "../../src/app/api/access.ts";
 import { parseSelector, sumSeries } from "../../src/base/common/prometheus.ts";
+import { readRecordData } from "../../src/dns/formats/record-data.ts";
 import { Type } from "../../src/dns/protocol/iana.ts";
 import { nameFromText } from "../../src/dns/protocol/names.ts";
 import { readReply } from "../../src/features/anycast/bird.ts";
@@ -12,7 +13,6 @@ import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";
 import { importKnot } from "../../src/features/import/knot/convert.ts";
 import { importNsd } from "../../src/features/import/nsd/convert.ts";
 import { parseQueryList } from "../../src/reconciler/what-if/query-list.ts";
-import { readRecordData } from "../../src/dns/formats/record-data.ts";
 import { readHead } from "../../src/runtime/dataplane/stream/https-query.ts";
 import { parseListen } from "../../src/state/config/listen.ts";
 import { parseTree } from "../../src/state/revision/revision.ts";

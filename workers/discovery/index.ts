@@ -2,8 +2,8 @@
 /** Thread discovery: looks up host names and watches the sources of endpoints. */
 import { parentPort } from "node:worker_threads";
 import { giveWay, NICE_CONTROL } from "../../src/base/system/priority.ts";
-import { sources } from "../../src/runtime/sources/index.ts";
 import { createWatcher } from "../../src/features/discovery/thread.ts";
+import { sources } from "../../src/runtime/sources/index.ts";
 import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 
 guardThread("discovery");

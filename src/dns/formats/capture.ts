@@ -14,12 +14,7 @@ import {
   readerOfOctets,
 } from "../../base/system/octet-reader.ts";
 import { EdnsOption } from "../protocol/iana.ts";
-import {
-  isMessage,
-  type Question,
-  readClientSubnet,
-  readMessage,
-} from "../protocol/message.ts";
+import { isMessage, type Question, readClientSubnet, readMessage } from "../protocol/message.ts";
 
 /** What stands before the IP header, by the number of the link type (tcpdump.org/linktypes.html). */
 const LINK_HEADERS: Readonly<Record<number, number>> = {

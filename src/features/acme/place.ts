@@ -13,6 +13,7 @@
  *   P3  With `mayRead`, other zones count as absent. A name outside the caller's zones is denied,
  *       whether this server has it or not.
  */
+
 import { Type } from "../../dns/protocol/iana.ts";
 import {
   equalName,
@@ -21,16 +22,9 @@ import {
   nameToText,
   parentName,
 } from "../../dns/protocol/names.ts";
-import type { RRset } from "../../dns/zone/records.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { sourceZone, type ZonePlace, zoneNode } from "../../serving/table/zone-records.ts";
-
-export interface ChallengePlace {
-  readonly zone: string;
-  readonly owner: Uint8Array;
-  /** P2. */
-  readonly beside: readonly RRset[];
-}
+import type { ChallengePlace } from "../../state/store/challenge-rows.ts";
 
 export interface NoPlace {
   readonly refusal: string;

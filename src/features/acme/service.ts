@@ -30,12 +30,10 @@ import type {
   ChallengeRequest,
   ChallengeStatus,
 } from "../../state/documents/documents.ts";
-import { servingOf } from "../../state/store/progress.ts";
-import type { Write } from "../../state/store/transaction.ts";
-import { zoneScope } from "../../state/store/zone-rows.ts";
 import {
   CHALLENGE_SCOPE,
   type Challenge,
+  type ChallengePlace,
   challengeOf,
   decodeChallenge,
   deleteChallenge,
@@ -46,8 +44,11 @@ import {
   whyFull,
   zoneKeys,
 } from "../../state/store/challenge-rows.ts";
+import { servingOf } from "../../state/store/progress.ts";
+import type { Write } from "../../state/store/transaction.ts";
+import { zoneScope } from "../../state/store/zone-rows.ts";
 import { type OldChallenges, openOldChallenges } from "./file.ts";
-import { type ChallengePlace, type NoPlace, placeChallenge } from "./place.ts";
+import { type NoPlace, placeChallenge } from "./place.ts";
 
 /** After a failure to end what is over. Milliseconds. */
 const RETRY_MS = 5000;

@@ -9,13 +9,13 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { reasonOf } from "../../base/common/reason.ts";
 import { withChanges } from "../../base/common/sorted-list.ts";
+import { createProducer, type Producer } from "../../reconciler/desired/catalog-producer.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import { warned } from "../../state/documents/symptom.ts";
+import { CATALOGS_SCOPE, readStates } from "../../state/store/catalog-rows.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
 import type { DesiredState, ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 import { openLossGuard } from "./loss.ts";
-import { createProducer, type Producer } from "../../reconciler/desired/catalog-producer.ts";
-import { CATALOGS_SCOPE, readStates } from "../../state/store/catalog-rows.ts";
 
 /** From a failure to the next attempt. Milliseconds. */
 const RETRY_MS = 2000;

@@ -16,6 +16,7 @@ import { openSurveys } from "../../cluster/survey/control.ts";
 import type { Earlier } from "../../cluster/thread/earlier-servers.ts";
 import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
 import { watchCertificates } from "../../reconciler/reload/expiries.ts";
+import { resourceService } from "../../reconciler/resources/service.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
 import { type Symptom, warned } from "../../state/documents/symptom.ts";
@@ -23,7 +24,6 @@ import type { ClusterReply, PromotionDocument } from "../../state/revision/docum
 import type { Tree, TreeChanges } from "../../state/revision/revision.ts";
 import type { ServerReport } from "../../state/revision/served.ts";
 import { service as drainService } from "../drain/service.ts";
-import { service as resourceService } from "../../reconciler/resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
 import { createClusterService } from "./control/cluster.ts";
 import { createFirstRows } from "./control/first-rows.ts";

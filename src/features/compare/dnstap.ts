@@ -2,9 +2,9 @@
 /** The queries in a file of dnstap: a Frame Stream of protocol buffers (https://dnstap.info). */
 import protobuf from "protobufjs/light.js";
 import { type OctetReader, PIECE_SIZE_MAX } from "../../base/system/octet-reader.ts";
+import { type CapturedQuery, queryOf } from "../../dns/formats/capture.ts";
 import { get32 } from "../../dns/protocol/sink.ts";
 import { DNSTAP_CONTENT_TYPE } from "../../runtime/telemetry/dnstap.ts";
-import { type CapturedQuery, queryOf } from "../../dns/formats/capture.ts";
 
 const fields = {
   type: { id: 1, type: "uint32" },

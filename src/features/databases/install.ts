@@ -34,6 +34,7 @@ import { FILE_SIZE_MAX, readRegular } from "../../base/system/file.ts";
 import { builtinFile, packagedFile } from "../../reconciler/compile/builtin-map.ts";
 import { problemIn } from "../../reconciler/compile/lists.ts";
 import { GEOFEED } from "../../reconciler/compile/map.ts";
+import { whatIf } from "../../reconciler/what-if/what-if.ts";
 import { createAuthorities } from "../../runtime/net/authorities.ts";
 import {
   type Downloaded,
@@ -48,7 +49,6 @@ import { beginFile, syncFolder } from "../../state/files/write-file.ts";
 import { stateCode } from "../../steering/geo/states.ts";
 import { buildTime } from "../../steering/mmdb/build-time.ts";
 import { readMmdb, walkMmdb } from "../../steering/mmdb/mmdb.ts";
-import { whatIf } from "../../reconciler/what-if/what-if.ts";
 import { databaseIn } from "./archive.ts";
 import { condense } from "./condense.ts";
 import {

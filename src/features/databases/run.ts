@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `azimuth database`. */
 import { hash } from "node:crypto";
+import { whatIfText } from "../../reconciler/what-if/text.ts";
 import { lazy } from "../../runtime/terminal/command.ts";
 import {
   jsonText,
@@ -22,7 +23,6 @@ import type {
   DatabaseOutcome,
   DatabaseStatus,
 } from "../../state/documents/databases.ts";
-import { whatIfText } from "../../reconciler/what-if/text.ts";
 import type { DatabaseRequest } from "./install.ts";
 
 /** Imported on first use. */

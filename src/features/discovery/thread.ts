@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The work of the thread `discovery`: runs a source for each lookup, and sends what they report. */
 import { reasonOf } from "../../base/common/reason.ts";
+import type { Sources } from "../../runtime/sources/index.ts";
 import type { Lookup, Source, SourceContext } from "../../steering/discovery/types.ts";
 import type { SourceReport } from "../../steering/discovery/watch.ts";
 import { type Collector, createCollector } from "./sink.ts";
-import type { Sources } from "../../runtime/sources/index.ts";
 
 /** Lookups by key, each with its context. One that runs already begins again. */
 export interface WatchOrder {

@@ -2,6 +2,7 @@
 /** Asks one source once from this machine, without a server. */
 import { resolve } from "node:path";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
+import { sources } from "../../runtime/sources/index.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import { allowedPart } from "../../steering/discovery/addresses.ts";
@@ -10,7 +11,6 @@ import type { SourceReport } from "../../steering/discovery/watch.ts";
 import { resourceOf } from "../../steering/resource/changes.ts";
 import { byCode } from "../../steering/resource/decode/decode-rows.ts";
 import type { Endpoint } from "../../steering/resource/types.ts";
-import { sources } from "../../runtime/sources/index.ts";
 import { createWatcher } from "./thread.ts";
 
 export interface Tried {

@@ -2,6 +2,7 @@
 /** Adds to the reply of a dry run what applies to its subject now, and the effect on the traffic. */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
+import { impactService } from "../../reconciler/impact/service.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { ForcedReply, ForcedStatus } from "../../state/documents/documents.ts";
 import { resumeEndpoints, waitingOf } from "../../steering/planning/delays.ts";
@@ -14,7 +15,6 @@ import {
 } from "../../steering/planning/forced-order.ts";
 import { served } from "../../steering/planning/state.ts";
 import type { EndpointIndex, IndexedEndpoint } from "../../steering/rules/endpoints.ts";
-import { service as impact } from "../../reconciler/impact/service.ts";
 
 const PRESENT_MAX = 5;
 
@@ -36,7 +36,7 @@ export async function completeDryRun(
   const present = statuses.filter((one) => deciding.has(one.subject)).slice(0, PRESENT_MAX);
   const resumed = request.action === "resume" ? waiting : [];
   const delays = resumeEndpoints(judged.delays, resumed, now());
-  const predicted = await services.get(impact).predict({ forced, delays }, request.scope);
+  const predicted = await services.get(impactService).predict({ forced, delays }, request.scope);
   const warnings = [...reply.result.warnings, ...predicted.warnings];
   return { result: { ...reply.result, ...predicted, warnings, present, waiting: waiting.length } };
 }

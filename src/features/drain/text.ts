@@ -8,6 +8,7 @@
  * one for each machine. Policies with the same changes share a line too.
  */
 
+import { impactText } from "../../reconciler/impact/text.ts";
 import { countsCell, state } from "../../runtime/terminal/state-text.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
 import type {
@@ -17,7 +18,6 @@ import type {
 } from "../../state/documents/documents.ts";
 import { downForText } from "../../steering/health/endpoint-status.ts";
 import { SERVER, sourceText } from "../../steering/planning/forced.ts";
-import { impactText } from "../../reconciler/impact/text.ts";
 import { loadLines, unknownLoadLines } from "./load-text.ts";
 
 /** Names of regions or policies that are shown before the rest is a number. */

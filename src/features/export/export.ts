@@ -28,6 +28,7 @@ import { stateFolderOf } from "../../state/config/node/written.ts";
 import { readConfig } from "../../state/config/read-text.ts";
 import { nodeText, sharedStamp, withoutNode } from "../../state/config/shared.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
+import { editYaml } from "../../state/config/yaml-edit.ts";
 import { conflictLines } from "../../state/merge/steering/merge.ts";
 import {
   isInside,
@@ -55,7 +56,6 @@ import {
   writeExport,
 } from "./folder.ts";
 import { addKeys, addSteering, addZones, createDraft } from "./sections.ts";
-import { editYaml } from "../../state/config/yaml-edit.ts";
 import { zoneFiles } from "./zone-files.ts";
 
 export interface ExportReport {

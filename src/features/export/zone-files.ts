@@ -26,6 +26,7 @@ import {
 } from "../../state/merge/records/export-line.ts";
 import { rrsetsAt } from "../../state/merge/records/judge.ts";
 import { isInside } from "../../state/revision/revision.ts";
+import { withoutChallenges } from "../../state/store/challenge-rows.ts";
 import { type StorePoint, versionAt } from "../../state/store/history-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { baseOf, readRRsetRows, readZoneHead, zoneScope } from "../../state/store/zone-rows.ts";
@@ -35,7 +36,6 @@ import { placeNowhere } from "../../steering/resource/place.ts";
 import { steeringIn } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { Written } from "../../steering/resource/written.ts";
-import { withoutChallenges } from "../../state/store/challenge-rows.ts";
 import type { Draft } from "./sections.ts";
 
 export interface ZoneSources {

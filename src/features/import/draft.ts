@@ -18,6 +18,7 @@ import { tsigAlgorithmOf } from "../../dns/protocol/tsig-record.ts";
 import { parseAddress, parsePrefix } from "../../steering/geo/prefix.ts";
 import { LIST_MAX } from "../../steering/resource/schema/schema-transfer.ts";
 import { parseServer } from "../../steering/resource/server-address.ts";
+import { type Sections, STEERING_SECTIONS } from "../../steering/translate/ids.ts";
 import { rightsOf, type ZoneRule } from "./rights.ts";
 
 /** Something that was not mapped. */
@@ -111,8 +112,6 @@ export interface DraftZone {
 }
 
 /** Sections that steer clients, in the order of the print. */
-const STEERING = ["pops", "probes", "pools", "maps", "policies"] as const;
-type Steering = (typeof STEERING)[number];
 
 /** Settings of a catalog's members. What stands here is not taken from the catalog's row. */
 export type DraftMembers = Pick<
@@ -146,7 +145,7 @@ export interface Draft {
   /** Options of the node beside `listen`. */
   readonly node: Map<string, unknown>;
   /** Rows by id. */
-  readonly steering: Readonly<Record<Steering, Map<string, object>>>;
+  readonly steering: Sections;
   readonly files: ImportedFile[];
   /** For zone files that had to be changed. Absolute. */
   readonly zonesFolder: string;
@@ -498,7 +497,7 @@ export function wireName(name: string): string {
 export function draftYaml(draft: Draft, source: string): string {
   const rows = <T>(map: ReadonlyMap<string, { readonly id: string; readonly fields: T }>) =>
     Object.fromEntries([...map.values()].map(({ id, fields }) => [id, fields]));
-  const steering = STEERING.filter((name) => draft.steering[name].size > 0);
+  const steering = STEERING_SECTIONS.filter((name) => draft.steering[name].size > 0);
   const document = {
     node: { listen: [...new Set(draft.listen)], ...Object.fromEntries(draft.node) },
     ...Object.fromEntries(steering.map((name) => [name, Object.fromEntries(draft.steering[name])])),

@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { addressText } from "../../base/common/address.ts";
 import { hashText } from "../../base/common/hash.ts";
 import { getCluster } from "../../cluster/access.ts";
+import { impactService } from "../../reconciler/impact/service.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import { leaseHost } from "../../reconciler/service-host/leases.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
@@ -30,7 +31,6 @@ import { probeDocuments, probeLatencies } from "../../steering/planning/probe-la
 import type { LatencyDocument } from "../../steering/planning/report-shapes.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { TRIAL_ROUND_MS } from "../../steering/rules/trials.ts";
-import { service as impactService } from "../../reconciler/impact/service.ts";
 import { createEstimator, type Estimator } from "./estimator.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
 import { createForgetOrders } from "./forget-orders.ts";

@@ -6,6 +6,7 @@
  * Each server judges the requests and agents that it sees itself, so a follower reports its own.
  */
 
+import { impactService } from "../../reconciler/impact/service.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import { healthRole } from "../../runtime/failover/cluster-health.ts";
 import type { BrowserRequest } from "../../runtime/http/browser-request.ts";
@@ -13,7 +14,6 @@ import type { Symptom } from "../../state/documents/symptom.ts";
 import type { ReportOutcome } from "../../steering/planning/latencies.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import { indexDestinations } from "../../steering/planning/unreached.ts";
-import { service as impactService } from "../../reconciler/impact/service.ts";
 import { type BrowserReport, service as latencyService } from "../latency/service.ts";
 import { createUserLocator } from "../latency/users.ts";
 import { AgentWatch } from "./agents.ts";

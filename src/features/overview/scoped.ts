@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the overview with the queries of this server, or of its whole cluster. */
 import { getCluster } from "../../cluster/access.ts";
+import { impactService } from "../../reconciler/impact/service.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { HistorySpan } from "../../state/documents/documents.ts";
 import {
@@ -12,7 +13,6 @@ import {
   type SurveyQuestion,
   sumOf,
 } from "../../state/documents/survey.ts";
-import { service as impact } from "../../reconciler/impact/service.ts";
 import { createClusterHistory, sumsOfHistory } from "./cluster-history.ts";
 import { columnsOfSteps, type TrafficQuery } from "./columns.ts";
 import type { Overview } from "./overview.ts";
@@ -26,7 +26,7 @@ export interface Counted<T> {
 export type Scoped = ReturnType<typeof createScoped>;
 
 export function createScoped(own: Overview, { data, services }: Host) {
-  const { trafficIn } = services.get(impact);
+  const { trafficIn } = services.get(impactService);
   const isOwn = (scope: Scope): boolean => scope === "server" || !data.node.cluster;
   const history = createClusterHistory((question) => getCluster(services).survey(question)!);
   return {

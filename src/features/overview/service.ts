@@ -2,6 +2,7 @@
 /** Samples the counters for the overview, and saves its history. */
 
 import { counters } from "../../base/layout/counters.ts";
+import { impactService } from "../../reconciler/impact/service.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import {
   allAnswerTimes,
@@ -12,7 +13,6 @@ import {
 } from "../../runtime/dataplane/reader-counts.ts";
 import { totalsByPop, watchTallies } from "../../runtime/dataplane/tallies.ts";
 import { keyOf } from "../../runtime/telemetry/breakdown.ts";
-import { service as impact } from "../../reconciler/impact/service.ts";
 import { createOverview } from "./overview.ts";
 import {
   createSavedBreakdowns,
@@ -35,7 +35,7 @@ export const service = defineService("overview", (host): Scoped & Service => {
     queries: () => counting.reduce((sum, reader) => sum + queriesOf(memory, reader), 0),
     durations: () => allAnswerTimes(memory, data.readers),
     answers: () => (hasNews() ? totalsByPop(tallies, readersEnd(data)) : null),
-    traffic: host.services.get(impact).traffic,
+    traffic: host.services.get(impactService).traffic,
     kinds: () => [
       ...codes().map(([name, count]) => [keyOf("code", name), count] as const),
       ...types().map(([name, count]) => [keyOf("type", name), count] as const),

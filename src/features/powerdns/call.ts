@@ -5,9 +5,9 @@ import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Problem, Reply } from "../../runtime/http/problem.ts";
 import { mayRead, refuseManage } from "../../runtime/http/rights.ts";
 import type { RouteRequest } from "../../runtime/http/route.ts";
+import { type Fields, nameOfId, Refusal } from "../../runtime/powerdns/fields.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import type { ZoneService } from "../zones/service.ts";
-import { type Fields, nameOfId, Refusal } from "../../runtime/powerdns/fields.ts";
 
 export interface Call {
   readonly host: Host;

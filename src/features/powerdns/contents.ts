@@ -11,13 +11,13 @@ import { typeText } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
+import { type Comment, LUA, rdataKey } from "../../runtime/powerdns/rrsets.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { copiedRRsets, sourceZone, zoneNode } from "../../serving/table/zone-records.ts";
 import { measureZone } from "../../serving/table/zone-volume.ts";
 import { service as acmeService } from "../acme/service.ts";
 import { reserveNames } from "./copies.ts";
 import { contentsOf, disabledBeside, extraKey, NO_EXTRA, readExtras } from "./extras.ts";
-import { type Comment, LUA, rdataKey } from "../../runtime/powerdns/rrsets.ts";
 import { sentDynamics } from "./steering.ts";
 
 /** acme.sh reads it with a regular expression that needs this order of fields. */

@@ -2,9 +2,9 @@
 /** Limits the memory of replies with large zones: each has a copy of its zone until it is sent. */
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
+import { Refusal } from "../../runtime/powerdns/fields.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
-import { Refusal } from "../../runtime/powerdns/fields.ts";
 
 /** Names of a zone that is not counted. A new zone has fewer, so the reply to its creation passes. */
 const SMALL_MAX = 60_000;

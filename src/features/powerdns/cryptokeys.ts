@@ -5,14 +5,21 @@ import { nameFromText } from "../../dns/protocol/names.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
 import { algorithmOf } from "../../runtime/keys/algorithms.ts";
 import { digest, publicKeyObject } from "../../runtime/keys/key-pair.ts";
+import {
+  countAt,
+  type Fields,
+  flagAt,
+  quoted,
+  Refusal,
+  textAt,
+} from "../../runtime/powerdns/fields.ts";
+import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import { dnskeyOf, dnskeyText, dsRdata, dsText, flagsOf } from "../../serving/sign/key-records.ts";
 import { signs, specOf, type ZoneKey } from "../../serving/sign/key-state.ts";
 import { zoneAt } from "../../steering/resource/changes.ts";
 import { SIGNING_ALGORITHMS } from "../../steering/resource/signing.ts";
 import { type Call, secretDocument, zoneOf } from "./call.ts";
-import { countAt, type Fields, flagAt, quoted, Refusal, textAt } from "../../runtime/powerdns/fields.ts";
 import { editZone } from "./manage.ts";
-import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import { dnssecFor, isSigned, keyStateOf } from "./signing.ts";
 
 /** SHA-1 must not be used for new DS records (RFC 8624 §3.3). */

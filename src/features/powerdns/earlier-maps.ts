@@ -8,12 +8,16 @@
  *                 of room. A map that anything else uses stays too.
  */
 import type { Prepared } from "../../reconciler/desired/store.ts";
+import { resourceService } from "../../reconciler/resources/service.ts";
+import type { Resource, ResourceChange } from "../../reconciler/resources/types.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
-import { service as resourceService } from "../../reconciler/resources/service.ts";
-import type { Resource, ResourceChange } from "../../reconciler/resources/types.ts";
 import { nameMap, type Row } from "../../steering/translate/octodns/dynamic-rows.ts";
-import { hasPrivateSubnet, SharedMaps, type WrittenMap } from "../../steering/translate/octodns/shared-maps.ts";
+import {
+  hasPrivateSubnet,
+  SharedMaps,
+  type WrittenMap,
+} from "../../steering/translate/octodns/shared-maps.ts";
 
 /**
  * `isShort`: one of these maps has found no room in the table or in memory. False if the store takes no change now, as

@@ -12,11 +12,11 @@
 import { nameToText } from "../../dns/protocol/names.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
 import type { RRset } from "../../dns/zone/records.ts";
+import { readContent } from "../../runtime/powerdns/content.ts";
+import { type Comment, type Edit, type Records, rdataKey } from "../../runtime/powerdns/rrsets.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Key, Write } from "../../state/store/transaction.ts";
 import { notesScope } from "../../state/store/zone-rows.ts";
-import { readContent } from "../../runtime/powerdns/content.ts";
-import { type Comment, type Edit, type Records, rdataKey } from "../../runtime/powerdns/rrsets.ts";
 
 const PAGE_ROWS = 200;
 

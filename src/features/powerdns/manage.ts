@@ -5,16 +5,6 @@ import type { Reply } from "../../runtime/http/problem.ts";
 import { refuseManage } from "../../runtime/http/rights.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import {
-  refused,
-  type ZoneFailure,
-  type ZoneOptions,
-  type ZoneOutcome,
-  type ZoneProperties,
-  type ZoneResource,
-} from "../zones/resource.ts";
-import { type Call, requireRight, zoneOf } from "./call.ts";
-import { rrsetsAt } from "./contents.ts";
-import {
   type Fields,
   isMissing,
   listAt,
@@ -24,11 +14,21 @@ import {
   textAt,
   textsAt,
 } from "../../runtime/powerdns/fields.ts";
+import { NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
+import { readEdits } from "../../runtime/powerdns/rrsets.ts";
+import {
+  refused,
+  type ZoneFailure,
+  type ZoneOptions,
+  type ZoneOutcome,
+  type ZoneProperties,
+  type ZoneResource,
+} from "../zones/resource.ts";
+import { type Call, requireRight, zoneOf } from "./call.ts";
+import { rrsetsAt } from "./contents.ts";
 import { replaceRecords } from "./patch.ts";
 import { auditedEdits, type OtherRows, planEdits } from "./plan.ts";
-import { NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import { wantsRRsets, zoneReply } from "./read.ts";
-import { readEdits } from "../../runtime/powerdns/rrsets.ts";
 import { firstSerial } from "./serials.ts";
 import { editedBy } from "./settings.ts";
 import { steeredIn } from "./steering.ts";

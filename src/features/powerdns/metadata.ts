@@ -6,14 +6,14 @@
 
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
+import { quoted, Refusal, textAt, textsAt } from "../../runtime/powerdns/fields.ts";
+import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import { parsePrefix } from "../../steering/geo/prefix.ts";
 import { DEFAULTS } from "../../steering/resource/added-lists.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import type { ZoneProperties } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";
-import { quoted, Refusal, textAt, textsAt } from "../../runtime/powerdns/fields.ts";
 import { editZone } from "./manage.ts";
-import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import {
   type AccessRow,
   keyId,

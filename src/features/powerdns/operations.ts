@@ -3,11 +3,11 @@
 import { problemReply, type Reply } from "../../runtime/http/problem.ts";
 import type { RouteRequest } from "../../runtime/http/route.ts";
 import type { ControlView } from "../../runtime/http/view.ts";
+import { type Fields, Refusal } from "../../runtime/powerdns/fields.ts";
 import { service as zoneService } from "../zones/service.ts";
 import { documentOf, withBody } from "./body.ts";
 import { type Call, parameterOf } from "./call.ts";
 import * as cryptokeys from "./cryptokeys.ts";
-import { type Fields, Refusal } from "../../runtime/powerdns/fields.ts";
 import { changeZone, createZone, deleteZone } from "./manage.ts";
 import { addMetadata, deleteMetadata, getMetadata, listMetadata, putMetadata } from "./metadata.ts";
 import { changeRecords } from "./patch.ts";

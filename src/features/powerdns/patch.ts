@@ -7,14 +7,14 @@ import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
 import { nameAuthor } from "../../runtime/http/route.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
+import { listAt, Refusal } from "../../runtime/powerdns/fields.ts";
+import { NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
+import { DELETION, type Edit, readEdits, typeOf } from "../../runtime/powerdns/rrsets.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";
 import { readContents } from "./contents.ts";
 import { extraKey } from "./extras.ts";
-import { listAt, Refusal } from "../../runtime/powerdns/fields.ts";
 import { auditedEdits, planEdits } from "./plan.ts";
-import { NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
-import { DELETION, type Edit, readEdits, typeOf } from "../../runtime/powerdns/rrsets.ts";
 import { serialToPass } from "./serials.ts";
 
 /** A change whose other rows were changed meanwhile is planned again, so many times. */

@@ -4,20 +4,20 @@
 import { Type, typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
+import { resourceService } from "../../reconciler/resources/service.ts";
+import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 import { refuseWrite } from "../../runtime/http/rights.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
+import { Refusal } from "../../runtime/powerdns/fields.ts";
+import { type Edit, LUA } from "../../runtime/powerdns/rrsets.ts";
 import { VALUE_SIZE_MAX } from "../../runtime/telemetry/audit-entry.ts";
 import type { Range, Write } from "../../state/store/transaction.ts";
 import { ownerKeys, zoneScope } from "../../state/store/zone-rows.ts";
 import { namesAt } from "../../steering/resource/steered-names.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
-import { service as resourceService } from "../../reconciler/resources/service.ts";
-import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 import { type Call, requireRight } from "./call.ts";
 import { rrsetsAt, temporaryRecords, typeWord, without } from "./contents.ts";
 import { extraKey, extraWrites } from "./extras.ts";
-import { Refusal } from "../../runtime/powerdns/fields.ts";
-import { type Edit, LUA } from "../../runtime/powerdns/rrsets.ts";
 import { planSteering, type SteeringPlan, steeredIn } from "./steering.ts";
 
 /** Rows beside those of the zone. */

@@ -4,13 +4,13 @@ import { isSubdomain, lowerName, nameFromText, nameToText } from "../../dns/prot
 import { type Reply, TEXT_MEDIA } from "../../runtime/http/problem.ts";
 import { mayRead } from "../../runtime/http/rights.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
+import { idOf, nameAt, quoted, Refusal } from "../../runtime/powerdns/fields.ts";
+import { documentReply, listPieces, piecesReply } from "../../runtime/powerdns/protocol.ts";
+import { typeOf } from "../../runtime/powerdns/rrsets.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import { type Call, isShown, parameterOf, zoneOf } from "./call.ts";
 import { type RRsetDocument, readContents, typeWord } from "./contents.ts";
 import { reserveCopy } from "./copies.ts";
-import { idOf, nameAt, quoted, Refusal } from "../../runtime/powerdns/fields.ts";
-import { documentReply, listPieces, piecesReply } from "../../runtime/powerdns/protocol.ts";
-import { typeOf } from "../../runtime/powerdns/rrsets.ts";
 import { zoneDetails, zoneOutline, zoneSummary } from "./settings.ts";
 
 export function listZones(call: Call): Reply {

@@ -6,9 +6,9 @@
 
 import { PROBLEM_MEDIA, type Problem, type Reply } from "../../runtime/http/problem.ts";
 import { noQuery, type RouteRow } from "../../runtime/http/route.ts";
+import { DIALECT_MEDIA, ROUTES, SERVERS } from "../../runtime/powerdns/protocol.ts";
 import { BODY_MAX } from "./body.ts";
 import type { Operation } from "./operations.ts";
-import { DIALECT_MEDIA, ROUTES, SERVERS } from "../../runtime/powerdns/protocol.ts";
 
 const table: readonly (readonly [RouteRow["method"], string, Operation, ...unknown[]])[] = [
   ["GET", "/api/v1", "getApi"],

@@ -5,9 +5,9 @@ import { version } from "../../base/system/version.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
 import { countingReaders, queriesOf } from "../../runtime/dataplane/reader-counts.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
-import { type Call, parameterOf, zoneOf } from "./call.ts";
 import { nameAt, quoted, Refusal } from "../../runtime/powerdns/fields.ts";
 import { documentReply, SERVER, SERVERS } from "../../runtime/powerdns/protocol.ts";
+import { type Call, parameterOf, zoneOf } from "./call.ts";
 
 const SERVER_DOCUMENT = {
   config_url: `${SERVER}/config{/config_setting}`,

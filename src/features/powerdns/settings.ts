@@ -6,10 +6,6 @@
 
 import { serialAdd } from "../../dns/zone/serial.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
-import { DEFAULTS } from "../../steering/resource/added-lists.ts";
-import { parseServer, printServer } from "../../steering/resource/server-address.ts";
-import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
-import type { ZoneProperties, ZoneResource } from "../zones/resource.ts";
 import {
   type Fields,
   idOf,
@@ -21,6 +17,10 @@ import {
   textsAt,
 } from "../../runtime/powerdns/fields.ts";
 import { SERVER } from "../../runtime/powerdns/protocol.ts";
+import { DEFAULTS } from "../../steering/resource/added-lists.ts";
+import { parseServer, printServer } from "../../steering/resource/server-address.ts";
+import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
+import type { ZoneProperties, ZoneResource } from "../zones/resource.ts";
 import { dnssecAfter, isSigned, nsec3Of } from "./signing.ts";
 
 const KINDS: Readonly<Record<string, string>> = {

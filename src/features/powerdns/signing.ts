@@ -2,6 +2,7 @@
 /** Signing, as PowerDNS shows it: `dnssec` and `nsec3param` of a zone, and its `cryptokeys`. */
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
+import { type Fields, isMissing, Refusal, textAt } from "../../runtime/powerdns/fields.ts";
 import {
   DEFAULT_ALGORITHM,
   isKeyState,
@@ -13,7 +14,6 @@ import { zoneAt } from "../../steering/resource/changes.ts";
 import { DEFAULT_SIGNING, readDnssec } from "../../steering/resource/signing.ts";
 import type { SigningPolicy } from "../../steering/resource/types.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
-import { type Fields, isMissing, Refusal, textAt } from "../../runtime/powerdns/fields.ts";
 
 const NSEC3 = "1 0 0 -";
 

@@ -12,17 +12,22 @@ import { groupKeys } from "../../base/common/packed-map.ts";
 import { listInterfaceAddresses } from "../../base/system/interfaces.ts";
 import { typeNumber } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { type Resources, resourceService } from "../../reconciler/resources/service.ts";
+import type { Resource, ResourceChange } from "../../reconciler/resources/types.ts";
 import type { Host, OtherRows } from "../../reconciler/service-host/service.ts";
+import { Refusal } from "../../runtime/powerdns/fields.ts";
+import { DELETION, type Edit, LUA } from "../../runtime/powerdns/rrsets.ts";
 import { findOwnKind } from "../../steering/discovery/addresses.ts";
 import { valueAt } from "../../steering/resource/place.ts";
 import { namesAt, packedNames, withNames } from "../../steering/resource/steered-names.ts";
 import type { SteeredNames, Steering } from "../../steering/resource/types.ts";
-import { type Resources, service as resourceService } from "../../reconciler/resources/service.ts";
-import type { Resource, ResourceChange } from "../../reconciler/resources/types.ts";
 import type { DynamicRecord } from "../../steering/translate/octodns/dynamic.ts";
-import { dynamicRows, POP_ROW, policyIdOf, type Surroundings } from "../../steering/translate/octodns/dynamic-rows.ts";
-import { Refusal } from "../../runtime/powerdns/fields.ts";
-import { DELETION, type Edit, LUA } from "../../runtime/powerdns/rrsets.ts";
+import {
+  dynamicRows,
+  POP_ROW,
+  policyIdOf,
+  type Surroundings,
+} from "../../steering/translate/octodns/dynamic-rows.ts";
 import { SharedMaps } from "../../steering/translate/octodns/shared-maps.ts";
 
 export interface SentDynamic {

@@ -18,11 +18,18 @@ import {
 } from "../../reconciler/desired/stored-keys.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
+import {
+  type Fields,
+  idOf,
+  nameAt,
+  nameOfId,
+  Refusal,
+  textAt,
+} from "../../runtime/powerdns/fields.ts";
+import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 import type { Write } from "../../state/store/transaction.ts";
 import type { TsigKey, Zone } from "../../steering/resource/types.ts";
 import { type Call, secretDocument } from "./call.ts";
-import { type Fields, idOf, nameAt, nameOfId, Refusal, textAt } from "../../runtime/powerdns/fields.ts";
-import { documentReply, NO_CONTENT } from "../../runtime/powerdns/protocol.ts";
 
 /** Characters, as in the files. */
 const SECRET_MAX = 1024;

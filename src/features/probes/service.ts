@@ -2,6 +2,7 @@
 /** The health and load of endpoints in the control thread: their list, metrics and saved state. */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
+import { forcedStatuses } from "../../reconciler/service-host/forced-statuses.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { Ranked } from "../../runtime/http/ranked.ts";
 import type { EndpointStatus } from "../../state/documents/documents.ts";
@@ -19,7 +20,6 @@ import { loadOf, resourcesOf } from "../../steering/planning/loads.ts";
 import { served } from "../../steering/planning/state.ts";
 import type { Endpoint } from "../../steering/resource/types.ts";
 import { shownEndpoints } from "../../steering/rules/endpoints.ts";
-import { forcedStatuses } from "../drain/service.ts";
 import { createHistory, type HistoryOf } from "./history.ts";
 import { countChanges, endpointFamilies } from "./metrics.ts";
 import { createObserved, type Observed } from "./observed.ts";

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Who has access by a store that was restored or recovered. It knows nothing of later revocations. */
+
+import { revokedFile } from "../../state/files/revoked-tokens.ts";
 import {
   decodeRow,
   INVITATIONS_SCOPE,
@@ -7,7 +9,6 @@ import {
   isUsable,
 } from "../../state/store/member-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
-import { revokedFile } from "../../state/files/revoked-tokens.ts";
 import { isExpired, isRevoked, readTokens, type TokenRow } from "../../state/store/token-rows.ts";
 
 export interface Access {

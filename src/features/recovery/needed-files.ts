@@ -6,11 +6,11 @@ import { textOf } from "../../base/common/text.ts";
 import { findCredentialSource, KEYS_FOLDER } from "../../base/system/credentials.ts";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { readRegular } from "../../base/system/file.ts";
+import { listFiles } from "../../runtime/sources/file.ts";
+import { listAccessFiles } from "../../runtime/sources/kubernetes/access.ts";
 import type { Loaded } from "../../state/config/load.ts";
 import { parseOptions } from "../../steering/agent/options.ts";
 import type { Listing } from "../../steering/resource/listings.ts";
-import { listFiles } from "../../runtime/sources/file.ts";
-import { listAccessFiles } from "../../runtime/sources/kubernetes/access.ts";
 
 export type Sources = Pick<Loaded, "node" | "state" | "files" | "folders">;
 

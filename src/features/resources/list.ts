@@ -1,16 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The list of steering resources. A part of it costs what it has, however many steered names there are. */
+
+import {
+  differsFromFiles,
+  keysIn,
+  namesByZone,
+  type Readable,
+  resourceIn,
+} from "../../reconciler/resources/read.ts";
+import type { Resource } from "../../reconciler/resources/types.ts";
 import { LIMIT_MAX, longPageReply, type PageQuery, pageReply } from "../../runtime/http/paging.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
+import type { ResourceDocument } from "../../state/documents/schema-resources.ts";
 import {
   fullId,
   type ResourceKey,
   type ResourceKind,
   resourceKinds,
 } from "../../steering/resource/overlay/keys.ts";
-import type { ResourceDocument } from "../../state/documents/schema-resources.ts";
-import { differsFromFiles, keysIn, namesByZone, type Readable, resourceIn } from "../../reconciler/resources/read.ts";
-import type { Resource } from "../../reconciler/resources/types.ts";
 
 export interface ListQuery extends PageQuery {
   readonly kind?: ResourceKind | undefined;

@@ -2,13 +2,13 @@
 /** Adds, replaces or removes a machine: one change of the resources of machine-plan.ts. */
 
 import { attempts } from "../../base/system/attempts.ts";
+import type { Resources } from "../../reconciler/resources/service.ts";
+import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { openGazetteer } from "./gazetteer.ts";
 import type { Addition, MachineResult, Replacement } from "./machine-documents.ts";
 import { type PlanContext, planAddition, planRemoval, planReplacement } from "./machine-plan.ts";
 import { findChange, refusalReply, resultOf, unknownReply } from "./replies.ts";
-import type { Resources } from "../../reconciler/resources/service.ts";
-import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 
 export type MachineTask =
   | { readonly add: Addition }

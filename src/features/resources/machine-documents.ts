@@ -3,7 +3,12 @@
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { type ResultDocument, resultShape } from "../../state/documents/schema-resources.ts";
-import { addressesField, type PlacedAddress, placedShape, poolField } from "../../state/documents/schema-steered-name.ts";
+import {
+  addressesField,
+  type PlacedAddress,
+  placedShape,
+  poolField,
+} from "../../state/documents/schema-steered-name.ts";
 
 export const MACHINES_PATH = "/api/v1/machines";
 

@@ -8,17 +8,22 @@
  */
 import { normaliseAddress } from "../../base/common/address.ts";
 import { firstLines } from "../../base/common/list-text.ts";
+import { type Readable, tagOf } from "../../reconciler/resources/read.ts";
+import {
+  type Refusal,
+  type Refused,
+  type ResourceChange,
+  refused,
+} from "../../reconciler/resources/types.ts";
+import type { PlacedAddress } from "../../state/documents/schema-steered-name.ts";
 import { byCode } from "../../steering/resource/decode/decode-rows.ts";
 import { fullId, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import { endpointsOf } from "../../steering/resource/overlay/view.ts";
 import type { Written } from "../../steering/resource/written.ts";
 import type { Gazetteer } from "./gazetteer.ts";
 import type { Addition, Replacement } from "./machine-documents.ts";
-import type { PlacedAddress } from "../../state/documents/schema-steered-name.ts";
 import { createEndpointNamer, keyForAddress, type Placement, placeAddresses } from "./places.ts";
 import { findPool, indexAddresses, listWrittenAddresses } from "./pools.ts";
-import { type Readable, tagOf } from "../../reconciler/resources/read.ts";
-import { type Refusal, type Refused, type ResourceChange, refused } from "../../reconciler/resources/types.ts";
 
 export interface PlanContext {
   readonly served: Readable;

@@ -2,17 +2,17 @@
 /** Steers a name in one step: one change of the resources of name-plan.ts, which replaces the name's addresses. */
 
 import { attempts } from "../../base/system/attempts.ts";
+import type { Readable } from "../../reconciler/resources/read.ts";
+import type { Resources } from "../../reconciler/resources/service.ts";
+import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
+import type { NameRequest, NameResult } from "../../state/documents/schema-steered-name.ts";
 import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import { valueIn } from "../../steering/resource/overlay/view.ts";
 import { openGazetteer } from "./gazetteer.ts";
-import type { NameRequest, NameResult } from "../../state/documents/schema-steered-name.ts";
 import { changesOf, sharePool, wishOf } from "./name-plan.ts";
 import { findPoolsWith } from "./pools.ts";
-import type { Readable } from "../../reconciler/resources/read.ts";
 import { findChange, nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
-import type { Resources } from "../../reconciler/resources/service.ts";
-import type { ChangeOptions } from "../../reconciler/resources/types.ts";
 
 /** Another request may add the same map or POP at the same time. The next try uses that one. */
 const TRIES_MAX = 20;

@@ -7,12 +7,15 @@
  * Invariant
  *   only-adds   No resource is changed or replaced. An id that is taken gets a number.
  */
+
+import type { Readable } from "../../reconciler/resources/read.ts";
+import { type Refused, type ResourceChange, refused } from "../../reconciler/resources/types.ts";
+import { ADDRESSES_MAX, type NameRequest } from "../../state/documents/schema-steered-name.ts";
 import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import { endpointsOf, type Sections } from "../../steering/resource/overlay/view.ts";
 import { valueAt } from "../../steering/resource/place.ts";
 import { BUILTIN_MAP, type Written, type WrittenSection } from "../../steering/resource/written.ts";
 import type { Gazetteer } from "./gazetteer.ts";
-import { ADDRESSES_MAX, type NameRequest } from "../../state/documents/schema-steered-name.ts";
 import {
   createEndpointNamer,
   freeId,
@@ -22,8 +25,6 @@ import {
   placeAddresses,
 } from "./places.ts";
 import { findPool, findSimplePolicy, listWrittenAddresses } from "./pools.ts";
-import type { Readable } from "../../reconciler/resources/read.ts";
-import { type Refused, type ResourceChange, refused } from "../../reconciler/resources/types.ts";
 
 /** What a request means, whatever the server has. */
 export interface Wish extends Placement {

@@ -3,7 +3,11 @@
 import { describeSharedPool } from "../../base/common/shared-pool-text.ts";
 import type { Call, Outcome } from "../../runtime/terminal/command.ts";
 import { cell, tableText } from "../../runtime/terminal/table.ts";
-import { NAMES_PATH, type NameResult, nameResultShape } from "../../state/documents/schema-steered-name.ts";
+import {
+  NAMES_PATH,
+  type NameResult,
+  nameResultShape,
+} from "../../state/documents/schema-steered-name.ts";
 import { addressesText, joinParts, linesText, probesText, warningLines } from "./result-text.ts";
 import { parseAddresses, runStep, type StepOptions } from "./step-run.ts";
 

@@ -2,10 +2,10 @@
 /** Gives addresses their POPs by the names of places, and finds ids that are free. */
 import { normaliseAddress } from "../../base/common/address.ts";
 import type { FieldError } from "../../runtime/http/problem.ts";
+import type { GivenAddress, PlacedAddress } from "../../state/documents/schema-steered-name.ts";
 import type { Sections } from "../../steering/resource/overlay/view.ts";
 import type { Written } from "../../steering/resource/written.ts";
 import { type Gazetteer, kmBetween, type Place } from "./gazetteer.ts";
-import type { GivenAddress, PlacedAddress } from "../../state/documents/schema-steered-name.ts";
 
 export interface Placement {
   readonly addresses: readonly PlacedAddress[];

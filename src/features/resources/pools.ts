@@ -2,6 +2,8 @@
 /** Finds pools and endpoints as they are written: by a steered name, or by an address. */
 import { normaliseAddress } from "../../base/common/address.ts";
 import { listText } from "../../base/common/list-text.ts";
+import type { Readable } from "../../reconciler/resources/read.ts";
+import { type Refused, refused } from "../../reconciler/resources/types.ts";
 import { keyText, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import {
   endpointsOf,
@@ -12,9 +14,7 @@ import {
 } from "../../steering/resource/overlay/view.ts";
 import { valueAt } from "../../steering/resource/place.ts";
 import { suggestionText } from "../../steering/resource/suggest.ts";
-import type { Readable } from "../../reconciler/resources/read.ts";
 import { nameKey } from "./replies.ts";
-import { type Refused, refused } from "../../reconciler/resources/types.ts";
 
 const NAMED_MAX = 5;
 

@@ -2,18 +2,18 @@
 /** What the routes of resources share: the key of a name, and outcomes as replies. */
 import { listAbsent } from "../../base/common/absent-text.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
+import { NOT_COMBINED } from "../../reconciler/resources/lags.ts";
+import type { Readable } from "../../reconciler/resources/read.ts";
+import type { Changed, DryRun, Refused } from "../../reconciler/resources/types.ts";
 import { fieldReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { ERRORS_MAX } from "../../runtime/http/route.ts";
+import type { ResultDocument } from "../../state/documents/schema-resources.ts";
 import { readHistory } from "../../state/store/history-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { zoneAt } from "../../steering/resource/changes.ts";
 import { keyText, type ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import { valueIn } from "../../steering/resource/overlay/view.ts";
-import type { ResultDocument } from "../../state/documents/schema-resources.ts";
-import { NOT_COMBINED } from "../../reconciler/resources/lags.ts";
 import { documentOf } from "./list.ts";
-import type { Readable } from "../../reconciler/resources/read.ts";
-import type { Changed, DryRun, Refused } from "../../reconciler/resources/types.ts";
 
 export const unknownReply = (): Reply =>
   problemReply(503, `No resources are known: ${NOT_COMBINED}.`);

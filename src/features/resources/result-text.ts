@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The result of a change of resources, or of its dry run, as text for people. */
 import { absentLines } from "../../base/common/absent-text.ts";
-import { cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
-import { KIND_WORDS, type ResourceKind } from "../../steering/resource/overlay/keys.ts";
 import { impactText } from "../../reconciler/impact/text.ts";
 import { whatIfText } from "../../reconciler/what-if/text.ts";
+import { cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
 import type { ResourceDocument, ResultDocument } from "../../state/documents/schema-resources.ts";
 import type { PlacedAddress } from "../../state/documents/schema-steered-name.ts";
+import { KIND_WORDS, type ResourceKind } from "../../steering/resource/overlay/keys.ts";
 
 export const DRY_RUN_TEXT = "Nothing was changed: this was a dry run.\n";
 

@@ -3,6 +3,10 @@
 
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
+import { missing } from "../../reconciler/resources/edit.ts";
+import { type Readable, resourceIn } from "../../reconciler/resources/read.ts";
+import type { Resources } from "../../reconciler/resources/service.ts";
+import { type ResourceChange } from "../../reconciler/resources/types.ts";
 import { pageQuery } from "../../runtime/http/paging.ts";
 import { fieldReply, jsonReply, type Reply } from "../../runtime/http/problem.ts";
 import {
@@ -15,10 +19,20 @@ import {
   type RouteRow,
   routeOf,
 } from "../../runtime/http/route.ts";
+import {
+  ID_DOC,
+  kindField,
+  resourceShape,
+  resultShape,
+  writtenField,
+} from "../../state/documents/schema-resources.ts";
+import {
+  NAMES_PATH,
+  nameRequestShape,
+  nameResultShape,
+} from "../../state/documents/schema-steered-name.ts";
 import { type ResourceKey, resourceKinds } from "../../steering/resource/overlay/keys.ts";
 import { BUILTIN_MAP, isMapping } from "../../steering/resource/written.ts";
-import { ID_DOC, kindField, resourceShape, resultShape, writtenField } from "../../state/documents/schema-resources.ts";
-import { missing } from "../../reconciler/resources/edit.ts";
 import { documentOf, listReply } from "./list.ts";
 import type { MachineTask } from "./machine-change.ts";
 import {
@@ -27,11 +41,8 @@ import {
   machineResultShape,
   replacementShape,
 } from "./machine-documents.ts";
-import { NAMES_PATH, nameRequestShape, nameResultShape } from "../../state/documents/schema-steered-name.ts";
-import { type Readable, resourceIn } from "../../reconciler/resources/read.ts";
 import { findChange, nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
-import { type Resources, service } from "../../reconciler/resources/service.ts";
-import { type ResourceChange } from "../../reconciler/resources/types.ts";
+import { service } from "./service.ts";
 
 const route = routeOf(service);
 

@@ -11,14 +11,14 @@ import { ask, type Question } from "../../runtime/terminal/request.ts";
 import { cell, tableText } from "../../runtime/terminal/table.ts";
 import { readConfigFile } from "../../state/config/load.ts";
 import { parseYaml } from "../../state/config/yaml.ts";
-import type { ResourceKind } from "../../steering/resource/overlay/keys.ts";
-import { isMapping, mergePatch, type Written } from "../../steering/resource/written.ts";
 import {
   type ResourceDocument,
   type ResultDocument,
   resourceShape,
   resultShape,
 } from "../../state/documents/schema-resources.ts";
+import type { ResourceKind } from "../../steering/resource/overlay/keys.ts";
+import { isMapping, mergePatch, type Written } from "../../steering/resource/written.ts";
 import { runAddMachine, runPrune, runRemoveMachine } from "./machine-run.ts";
 import { type NameOptions, runSteer } from "./name-run.ts";
 import { type DoneVerb, linesText, resultText, titleOf } from "./result-text.ts";

@@ -6,6 +6,7 @@
  * server ends the sessions of which one alias had another mark when they began. No clocks are compared, and a
  * server that was cut off follows the order when it returns. A survey then asks how many that mark has ended.
  */
+
 import { randomUUID } from "node:crypto";
 import { getCluster } from "../../cluster/access.ts";
 import type { Committed } from "../../reconciler/desired/store.ts";
@@ -13,11 +14,10 @@ import { defineService, type Host, type Service } from "../../reconciler/service
 import { createTokens, readClientSecret } from "../../runtime/net/token-file.ts";
 import type { OidcConfig } from "../../state/config/node/api.ts";
 import { addSum, type Coverage, type Sums, sumOf } from "../../state/documents/survey.ts";
+import { SIGN_OUT_SCOPE } from "../../state/store/sign-out-rows.ts";
 import { putText } from "../../state/store/transaction.ts";
 import type { Person } from "./person.ts";
 import { createSessionTable, type Session, type SessionTable } from "./table.ts";
-
-export const SIGN_OUT_SCOPE = "sign-outs";
 
 export interface SessionService extends Service, Pick<SessionTable, "find" | "list" | "end"> {
   /** Null if sign-in is off. */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Edits this server's own options, and keeps the rest of the file as it is. */
 import { parseYaml } from "../../state/config/yaml.ts";
-import { isMapping, type Written } from "../../steering/resource/written.ts";
 import { editYaml } from "../../state/config/yaml-edit.ts";
+import { isMapping, type Written } from "../../steering/resource/written.ts";
 
 export type Path = readonly string[];
 

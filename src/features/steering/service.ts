@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gives the summaries of policies and pools. It does nothing until they are asked for. */
 
+import { type ImpactService, impactService } from "../../reconciler/impact/service.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
 import { roundRate } from "../../steering/planning/traffic.ts";
-import type { ImpactService } from "../../reconciler/impact/service.ts";
-import { service as impactService } from "../../reconciler/impact/service.ts";
 import type { PolicySummary, PoolSummary } from "./schemas.ts";
 import type { Summary } from "./summaries.ts";
 

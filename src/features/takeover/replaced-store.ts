@@ -14,13 +14,17 @@
 import { rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
+import { createProducer } from "../../reconciler/desired/catalog-producer.ts";
 import { TSIG_SCOPE } from "../../reconciler/desired/stored-keys.ts";
 import { combineContext, readStored } from "../../reconciler/desired/stored-steering.ts";
 import { ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import { AS_SERVED } from "../../reconciler/reload/config-reader.ts";
+import { joinRows } from "../../reconciler/resources/join.ts";
 import { loadConfig } from "../../state/config/load.ts";
 import { DATABASE_SCOPE } from "../../state/documents/databases.ts";
 import { merge } from "../../state/merge/steering/merge.ts";
+import { CATALOGS_SCOPE, writesOfLaterSerial } from "../../state/store/catalog-rows.ts";
+import { CHALLENGE_SCOPE } from "../../state/store/challenge-rows.ts";
 import { DOUBTS_SCOPE } from "../../state/store/doubt-rows.ts";
 import { HISTORY_SCOPE, PIECES_SCOPE } from "../../state/store/history-rows.ts";
 import { MARK_SCOPE } from "../../state/store/journal-rows.ts";
@@ -29,17 +33,19 @@ import { LOOKUP_SCOPE } from "../../state/store/lookup-rows.ts";
 import { INVITATIONS_SCOPE, MEMBERS_SCOPE } from "../../state/store/member-rows.ts";
 import { OWN_DS_SCOPE } from "../../state/store/own-ds-rows.ts";
 import { type LiveRow, openStoreReader, type StoreReader } from "../../state/store/reader.ts";
+import { SIGN_OUT_SCOPE } from "../../state/store/sign-out-rows.ts";
 import { readOverrides, STEERING_SCOPE } from "../../state/store/steering-rows.ts";
+import {
+  isRevoked,
+  joiningTokens,
+  readTokens,
+  TOKEN_SCOPE,
+  tokenChange,
+} from "../../state/store/token-rows.ts";
 import { LAST_SERIALS_SCOPE, ZONE_SCOPES } from "../../state/store/zone-rows.ts";
 import { zoneAt } from "../../steering/resource/changes.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
-import { CHALLENGE_SCOPE } from "../../state/store/challenge-rows.ts";
-import { createProducer } from "../../reconciler/desired/catalog-producer.ts";
-import { CATALOGS_SCOPE, writesOfLaterSerial } from "../../state/store/catalog-rows.ts";
-import { joinRows } from "../../reconciler/resources/join.ts";
-import { SIGN_OUT_SCOPE } from "../sessions/service.ts";
-import { isRevoked, joiningTokens, readTokens, TOKEN_SCOPE, tokenChange } from "../../state/store/token-rows.ts";
 import type { Takeover } from "./journals.ts";
 import { type Merge, noteLost, type Step, write } from "./merge.ts";
 import { takeZones } from "./replaced-zones.ts";

@@ -6,6 +6,7 @@ import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
 import type { ReplacedRows, ReplacedRowsJob } from "../../reconciler/compile/replaced-rows.ts";
 import { decodeStoredZone, ZONES_SCOPE } from "../../reconciler/desired/stored-zone-rows.ts";
 import { laterSerial } from "../../state/merge/records/judge.ts";
+import { readStates } from "../../state/store/catalog-rows.ts";
 import type { LiveRow } from "../../state/store/reader.ts";
 import { decodeCounter, nextCount, type Write } from "../../state/store/transaction.ts";
 import {
@@ -26,7 +27,6 @@ import {
 import { zoneAt } from "../../steering/resource/changes.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
-import { readStates } from "../../state/store/catalog-rows.ts";
 import { batched, type Merge, noteLost, type Step, write } from "./merge.ts";
 import { rrsetLines } from "./unmerged.ts";
 

@@ -8,10 +8,10 @@
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
+import { REVOKED_FILE_NAME, revokedFile, writeRevoked } from "../../state/files/revoked-tokens.ts";
 import { logProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import type { Lag } from "../../state/store/progress.ts";
-import { REVOKED_FILE_NAME, revokedFile, writeRevoked } from "../../state/files/revoked-tokens.ts";
 import {
   isExpired,
   isRevoked,

@@ -25,9 +25,9 @@ import { createVerifier, type StreamVerifier, signRequest } from "../../dns/prot
 import type { ZoneExchange } from "../../runtime/dataplane/transfer-link.ts";
 import { tsigCrypto } from "../../runtime/net/tsig.ts";
 import type { TransferContext, WantedChanges } from "../../runtime/threads/transfer/context.ts";
+import { createNameServers, isNameServer } from "../../runtime/threads/transfer/name-servers.ts";
 import { createNotifyPlan, type NotifyTask } from "../../serving/transfer/notify.ts";
 import type { Remote, ZoneTransfer } from "../../steering/resource/types.ts";
-import { createNameServers, isNameServer } from "../../runtime/threads/transfer/name-servers.ts";
 import { createTlsSender, isNotifiedOverTls } from "./notify-tls.ts";
 
 /** For each server. */

@@ -5,13 +5,13 @@
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { version } from "../../base/system/version.ts";
+import { impactService } from "../../reconciler/impact/service.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import type { Symptoms } from "../../state/documents/symptom.ts";
 import { logProblem } from "../../state/files/state-file.ts";
 import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import type { Traffic } from "../../steering/planning/traffic.ts";
-import { service as impact } from "../../reconciler/impact/service.ts";
 import { clientsOf } from "./clients.ts";
 import { watchCounters } from "./counters.ts";
 import { watchDisk } from "./disk.ts";
@@ -41,7 +41,7 @@ const WRITE_MS = 10_000;
 export function createWatch(host: Host): Watch {
   const { loop, services, data, log, now } = host;
   const { core } = loop;
-  const { traffic } = services.get(impact);
+  const { traffic } = services.get(impactService);
   const earlier = createEarlierTraffic(core, traffic);
   const counters = watchCounters(host);
   const disk = watchDisk(host.stateFolder);

@@ -9,6 +9,13 @@
  */
 
 import { attempts } from "../../base/system/attempts.ts";
+import { resourceService } from "../../reconciler/resources/service.ts";
+import type {
+  ChangeOptions,
+  PreparedChange,
+  Refused,
+  ResourceChange,
+} from "../../reconciler/resources/types.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { nameAuthor, type RouteRequest } from "../../runtime/http/route.ts";
 import {
@@ -19,8 +26,6 @@ import {
 } from "../../state/store/history-rows.ts";
 import { nameOfKey } from "../../state/store/zone-rows.ts";
 import { hasPrimaries } from "../../steering/resource/zone-settings.ts";
-import { service as resourceService } from "../../reconciler/resources/service.ts";
-import type { ChangeOptions, PreparedChange, Refused, ResourceChange } from "../../reconciler/resources/types.ts";
 import { refused, type ZoneOptions, type ZoneOutcome } from "../zones/resource.ts";
 import { service as zoneService } from "../zones/service.ts";
 import { concerns, isInEffect, listChanges } from "./history.ts";

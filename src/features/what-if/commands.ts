@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that try a configuration before it is in force. */
 
+import { percent, whatIfText } from "../../reconciler/what-if/text.ts";
 import { must, percentCheck, timeCheck } from "../../runtime/terminal/checks.ts";
 import {
   type Call,
@@ -22,7 +23,7 @@ import {
   json,
 } from "../../runtime/terminal/verb-rows.ts";
 import { parseMoment } from "../../steering/resource/moment.ts";
-import { percent, testText, whatIfText } from "../../reconciler/what-if/text.ts";
+import { testText } from "./text.ts";
 
 /** Imported on first use. */
 const own = {

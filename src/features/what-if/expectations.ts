@@ -17,10 +17,13 @@ import { isHidden } from "../../base/common/alias-id.ts";
 import { hasError } from "../../base/common/faults.ts";
 import { stripProvider } from "../../base/common/provider-region.ts";
 import { reasonOf } from "../../base/common/reason.ts";
-import { indexById } from "../../base/common/remembered.ts";
 import { typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { lookupWarnings } from "../../reconciler/desired/stored-lookups.ts";
+import { type AskedName, findSteered } from "../../reconciler/what-if/asked-names.ts";
+import { fullness, loadsOf, type Mix, mixOf } from "../../reconciler/what-if/fullness.ts";
+import { createSampler, type SampleClient } from "../../reconciler/what-if/samples.ts";
+import { asksSite, type Trial, tryConfig } from "../../reconciler/what-if/trial.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { type Distrust, findCheckoutBounds } from "../../state/config/bounds.ts";
 import { isAtOrBelow, refuseFile } from "../../state/config/file-bounds.ts";
@@ -36,10 +39,6 @@ import { resourceName } from "../../steering/resource/schema/schema-load.ts";
 import { suggestionText } from "../../steering/resource/suggest.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
 import { writtenId } from "../../steering/rules/endpoints.ts";
-import { type AskedName, findSteered } from "../../reconciler/what-if/asked-names.ts";
-import { fullness, loadsOf, type Mix, mixOf } from "../../reconciler/what-if/fullness.ts";
-import { createSampler, type SampleClient } from "../../reconciler/what-if/samples.ts";
-import { type Trial, tryConfig } from "../../reconciler/what-if/trial.ts";
 
 /** One expectation; `why` is null if it holds. */
 export interface TestResult {
@@ -174,11 +173,6 @@ async function judge(trial: Trial, one: Expectation): Promise<TestResult> {
 
 /** A resolver without client subnet that asks this server, or one at another place. */
 const SITE_CLIENT = /^site(?:\/(.+))?$/;
-
-/** Whether the place of the server decides for some clients of a name. */
-export function asksSite({ compiled }: Trial, { policy }: SteeredName): boolean {
-  return indexById(compiled.core.desired.policies).get(policy)?.client === "site";
-}
 
 /** Clients of a network or region that are asked about. */
 const CLIENTS_MAX = 64;

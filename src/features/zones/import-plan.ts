@@ -26,9 +26,9 @@ import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { currentRoot } from "../../serving/table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../serving/table/zone-records.ts";
 import { measureZone } from "../../serving/table/zone-volume.ts";
+import { withoutChallenges } from "../../state/store/challenge-rows.ts";
 import { baseOf } from "../../state/store/zone-rows.ts";
 import { namesAt } from "../../steering/resource/steered-names.ts";
-import { withoutChallenges } from "../../state/store/challenge-rows.ts";
 import { convertExport, importedOf } from "./exports.ts";
 import {
   type GivenRecords,

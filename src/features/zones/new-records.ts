@@ -4,6 +4,7 @@
  * none. They are checked like a zone file, so a zone that is accepted can be compiled.
  */
 
+import { isAscii, notAscii } from "../../dns/formats/record-data.ts";
 import type { RecordNote } from "../../dns/formats/records.ts";
 import { isMetaType, Type, typeText } from "../../dns/protocol/iana.ts";
 import { equalName, nameFromText, nameToText, ROOT_NAME } from "../../dns/protocol/names.ts";
@@ -18,7 +19,6 @@ import { nextCount } from "../../state/store/transaction.ts";
 import { zoneTemplateFields } from "../../steering/resource/schema/schema-template.ts";
 import type { ZoneTemplate } from "../../steering/resource/types.ts";
 import { givenRecords, INVALID, refusalOf, warningsOf } from "./given-records.ts";
-import { isAscii, notAscii } from "../../dns/formats/record-data.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 
 const LINES_MAX = 200;

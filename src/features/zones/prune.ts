@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The policies, pools, probes and POPs that a deleted zone leaves without a user. */
 
+import { resourceService } from "../../reconciler/resources/service.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Transaction } from "../../state/store/transaction.ts";
 import { resourceText } from "../../steering/resource/overlay/keys.ts";
-import { service as resourceService } from "../../reconciler/resources/service.ts";
 import { refused, type ZoneFailure, type ZoneOptions } from "./resource.ts";
 
 interface Orphans extends Pick<Transaction, "reads" | "writes"> {

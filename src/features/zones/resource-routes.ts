@@ -8,6 +8,7 @@
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { NEW_ZONE_BODY_MAX } from "../../base/common/new-zone.ts";
+import { isAscii, notAscii } from "../../dns/formats/record-data.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { tagsIn } from "../../runtime/http/condition.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
@@ -23,7 +24,6 @@ import {
 } from "../../runtime/http/route.ts";
 import { NAMESERVERS_MAX } from "../../steering/resource/schema/schema-template.ts";
 import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
-import { isAscii, notAscii } from "../../dns/formats/record-data.ts";
 import { dataShape, domainName, namedShape, readSets } from "./records/record-sets.ts";
 import {
   apexIn,

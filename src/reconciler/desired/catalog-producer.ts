@@ -15,7 +15,15 @@
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import { serialNewer } from "../../dns/zone/serial.ts";
-import { ZONES_SCOPE } from "./stored-zone-rows.ts";
+import {
+  CATALOGS_SCOPE,
+  type CatalogState,
+  putState,
+  readMembers,
+  readStates,
+  writesOfMember,
+  writesOfNewCatalog,
+} from "../../state/store/catalog-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import { nextCount, type Transaction, type Write } from "../../state/store/transaction.ts";
 import {
@@ -27,15 +35,7 @@ import {
 } from "../../state/store/zone-rows.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts";
 import type { DesiredState, ProducedCatalog } from "../../steering/resource/types.ts";
-import {
-  CATALOGS_SCOPE,
-  type CatalogState,
-  putState,
-  readMembers,
-  readStates,
-  writesOfMember,
-  writesOfNewCatalog,
-} from "../../state/store/catalog-rows.ts";
+import { ZONES_SCOPE } from "./stored-zone-rows.ts";
 
 /** P4: about ten milliseconds of the control thread. */
 const ZONES_OF_STEP = 250;

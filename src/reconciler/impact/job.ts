@@ -7,7 +7,6 @@
 import { isHidden } from "../../base/common/alias-id.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import type { CoreView } from "../core/state.ts";
 import { runOnce } from "../../runtime/threads/run-once.ts";
 import type { Impact } from "../../state/documents/documents.ts";
 import type { EndpointVerdict, ForcedState } from "../../steering/health/verdict.ts";
@@ -22,6 +21,7 @@ import { innerPolicies } from "../../steering/resource/chain.ts";
 import { applyPeriods } from "../../steering/resource/periods.ts";
 import { sampleNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
+import type { CoreView } from "../core/state.ts";
 
 export type Change =
   | { readonly forced: readonly ForcedState[]; readonly delays: Delays }

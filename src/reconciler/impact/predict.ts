@@ -3,7 +3,6 @@
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { compileMap } from "../compile/map.ts";
 import type { Impact } from "../../state/documents/documents.ts";
 import { distanceKm } from "../../steering/geo/distance.ts";
 import type { Region } from "../../steering/geo/types.ts";
@@ -13,6 +12,7 @@ import { isBranch, policyOfBranch } from "../../steering/resource/shares.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { LearnedBalance } from "../../steering/rules/learned.ts";
 import { regionsOfPolicy } from "../../steering/rules/site-region.ts";
+import { compileMap } from "../compile/map.ts";
 import { type Clients, estimateLoads } from "./demand.ts";
 import type { Handover, ImpactJob } from "./job.ts";
 import { findWay, Moves } from "./moves.ts";

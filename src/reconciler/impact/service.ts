@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Knows the traffic of each region, and predicts what a change would do to it. */
-import { getCluster } from "../../cluster/access.ts";
-import { defineService, type Service } from "../service-host/service.ts";
+
 import { createRates } from "../../runtime/dataplane/rates.ts";
 import { readersEnd } from "../../runtime/dataplane/reader-counts.ts";
 import { createTurns } from "../../runtime/http/turns.ts";
-import type { Coverage, Scope } from "../../state/documents/survey.ts";
+import type { ServiceKey } from "../../runtime/http/view.ts";
+import type { Coverage, Scope, Survey, SurveyQuestion } from "../../state/documents/survey.ts";
 import { type Traffic, trafficOf } from "../../steering/planning/traffic.ts";
+import type { Host, Service } from "../service-host/service.ts";
 import { ratesOfSums, sumsOfRates } from "./cluster-traffic.ts";
 import type { Change, Predicted } from "./job.ts";
 
@@ -18,13 +19,18 @@ export interface ImpactService extends Service {
   predict(change: Change, scope?: Scope): Promise<Predicted>;
 }
 
-export const service = defineService("impact", (host): ImpactService => {
-  const { data, loop, entries, services, now } = host;
+export const impactService: ServiceKey<ImpactService> = { name: "impact" };
+
+/** `askServers` returns null without a cluster. */
+export function createImpactService(
+  host: Host,
+  askServers: (question: SurveyQuestion) => Promise<Survey> | null,
+): ImpactService {
+  const { data, loop, entries, now } = host;
   const rates = createRates(loop.publisher.tallies, readersEnd(data));
   const traffic = (): Traffic => trafficOf(loop.core, rates.read(now()));
   const trafficIn: ImpactService["trafficIn"] = async (scope) => {
-    const survey =
-      scope === "cluster" ? await getCluster(services).survey({ topic: "regions" }) : null;
+    const survey = scope === "cluster" ? await askServers({ topic: "regions" }) : null;
     if (survey === null) return { traffic: traffic() };
     const all = ratesOfSums(survey.sums, rates.read(now()));
     return { traffic: trafficOf(loop.core, all), coverage: survey.coverage };
@@ -52,4 +58,4 @@ export const service = defineService("impact", (host): ImpactService => {
         };
       }),
   };
-});
+}

@@ -6,12 +6,6 @@ import { attempts } from "../../base/system/attempts.ts";
 import { isMemoryTight } from "../../base/system/heap.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { explainSteeringShortage } from "../desired/steering-budget.ts";
-import { reflattenedZones } from "../desired/wanted-transfers.ts";
-import { reviewAliasesOfZones, reviewCnames } from "../live-review/aliases.ts";
-import type { ChangedType } from "../live-review/rollout.ts";
-import { steeredTypes } from "../review/addresses.ts";
-import type { Host } from "../service-host/service.ts";
 import { createTurns } from "../../runtime/http/turns.ts";
 import { rrsetText } from "../../state/merge/records/judge.ts";
 import { isSame } from "../../state/merge/steering/three-way.ts";
@@ -23,7 +17,13 @@ import { resourceOf, zoneAt } from "../../steering/resource/changes.ts";
 import { valueIn } from "../../steering/resource/overlay/view.ts";
 import { isSecondary } from "../../steering/resource/roles.ts";
 import { namesAt } from "../../steering/resource/steered-names.ts";
-import { service as impact } from "../impact/service.ts";
+import { explainSteeringShortage } from "../desired/steering-budget.ts";
+import { reflattenedZones } from "../desired/wanted-transfers.ts";
+import { impactService } from "../impact/service.ts";
+import { reviewAliasesOfZones, reviewCnames } from "../live-review/aliases.ts";
+import type { ChangedType } from "../live-review/rollout.ts";
+import { steeredTypes } from "../review/addresses.ts";
+import type { Host } from "../service-host/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
 import { setsInTheWay } from "./fit.ts";
 import { listFailures, NOT_COMBINED, readMapFailure } from "./lags.ts";
@@ -174,7 +174,7 @@ async function withTriedProbes(
 
   // The first prediction took these machines for healthy.
   const { impact: _, ...rest } = tried;
-  const predicted = await services.get(impact).predict({ states, tried: failing });
+  const predicted = await services.get(impactService).predict({ states, tried: failing });
   const warnings = [...new Set([...tried.warnings, ...predicted.warnings])];
   return { ...rest, ...predicted, warnings, probes };
 }
@@ -245,7 +245,7 @@ async function tryChange(
   shownPolicy: string | undefined,
 ): Promise<DryRun | Refused> {
   const job = trialJob(configuration.state.loaded.node, states);
-  const predicting = services.get(impact).predict({ states });
+  const predicting = services.get(impactService).predict({ states });
   // Each of the two has a thread, with a copy of the maps.
   if (isMemoryTight()) await predicting;
   const [predicted, report] = await Promise.all([

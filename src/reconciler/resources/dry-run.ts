@@ -6,7 +6,6 @@
 
 import { indexById } from "../../base/common/remembered.ts";
 import { sameLargeValues } from "../../base/common/same-value.ts";
-import type { SigningZone } from "../offline/to-be-signed.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { runOnce } from "../../runtime/threads/run-once.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
@@ -15,6 +14,7 @@ import { resourceOf } from "../../steering/resource/changes.ts";
 import { dnssecOf } from "../../steering/resource/signing.ts";
 import { sampleNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, SteeredName } from "../../steering/resource/types.ts";
+import type { SigningZone } from "../offline/to-be-signed.ts";
 import type { TrialReport } from "./types.ts";
 
 type States = readonly [before: DesiredState, after: DesiredState];

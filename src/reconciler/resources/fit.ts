@@ -10,9 +10,6 @@ import { nameFromText } from "../../dns/protocol/names.ts";
 import { isSteeredAway } from "../../dns/zone/exclusion.ts";
 import { masterFile } from "../../dns/zone/master.ts";
 import type { RRset } from "../../dns/zone/records.ts";
-import { compileMap } from "../compile/map.ts";
-import { readZone } from "../compile/zone.ts";
-import type { CoreView } from "../core/state.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import type { FieldError } from "../../runtime/http/problem.ts";
 import { budgetExcess, budgetOf } from "../../serving/sign/budget.ts";
@@ -25,6 +22,9 @@ import { pathOfKey, type ResourceKey } from "../../steering/resource/overlay/key
 import { pathText, placeNowhere } from "../../steering/resource/place.ts";
 import { namesAt } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, GeoMap, SteeredName } from "../../steering/resource/types.ts";
+import { compileMap } from "../compile/map.ts";
+import { readZone } from "../compile/zone.ts";
+import type { CoreView } from "../core/state.ts";
 
 const isError = (one: Fault): boolean => severityOf(one) === "error";
 

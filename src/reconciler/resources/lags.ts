@@ -11,13 +11,13 @@
  * are two lags: the failure of version 3 alone, and one without a reason since version 4.
  */
 
-import type { Serving, ServingView } from "../core/serving.ts";
-import { faultText } from "../desired/unserved-text.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
 import { failureOfOneChange, type Lag, STEERING_WAIT_MS } from "../../state/store/progress.ts";
 import { STEERING_SCOPE } from "../../state/store/steering-rows.ts";
 import type { Row } from "../../state/store/transaction.ts";
 import { keyOf } from "../../steering/resource/overlay/keys.ts";
+import type { Serving, ServingView } from "../core/serving.ts";
+import { faultText } from "../desired/unserved-text.ts";
 
 export const NOT_COMBINED = "the server has no usable configuration or store, see `azimuth status`";
 

@@ -3,12 +3,6 @@
 
 import { listText } from "../../base/common/list-text.ts";
 import { Type } from "../../dns/protocol/iana.ts";
-import type { CoreView } from "../core/state.ts";
-import { reviewAddresses, steeredTypes } from "../review/addresses.ts";
-import { warnOfForcedStates } from "../review/changed-endpoints.ts";
-import { givesAddress, NEEDS_FORCE } from "../review/records.ts";
-import { type ServedNames, servedNames } from "../review/served-names.ts";
-import { reviewZones } from "../review/zones.ts";
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import type { TableImage } from "../../serving/table/table-image.ts";
 import { adjustWrittenRows } from "../../state/merge/steering/after-export.ts";
@@ -40,6 +34,12 @@ import { applyPeriods } from "../../steering/resource/periods.ts";
 import { type Path, pathText } from "../../steering/resource/place.ts";
 import { lostToRolloutText } from "../../steering/resource/staged.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
+import type { CoreView } from "../core/state.ts";
+import { reviewAddresses, steeredTypes } from "../review/addresses.ts";
+import { warnOfForcedStates } from "../review/changed-endpoints.ts";
+import { givesAddress, NEEDS_FORCE } from "../review/records.ts";
+import { type ServedNames, servedNames } from "../review/served-names.ts";
+import { reviewZones } from "../review/zones.ts";
 import { type Edit, type EditInput, editResources } from "./edit.ts";
 import { budgetErrors, nameErrors, steeringErrors } from "./fit.ts";
 import { refuseFiles, refuseRequests } from "./guards.ts";

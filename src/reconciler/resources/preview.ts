@@ -2,7 +2,6 @@
 /** What a revision would do to the steering resources that were changed by API. */
 
 import { listText } from "../../base/common/list-text.ts";
-import type { NextRevision, RevisionEffects } from "../service-host/service.ts";
 import { conflictLines, type Merged, merge } from "../../state/merge/steering/merge.ts";
 import { isRolledPast } from "../../state/merge/steering/seen.ts";
 import { isRollback, withZones, zoneAt } from "../../steering/resource/changes.ts";
@@ -16,6 +15,7 @@ import {
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { writtenRows } from "../../steering/resource/written.ts";
+import type { NextRevision, RevisionEffects } from "../service-host/service.ts";
 import { type Present, steeredPart } from "./prepare.ts";
 
 /** Not the next number, which a withdrawn rollout may have had: rows win against that revision alone. */

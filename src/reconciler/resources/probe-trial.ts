@@ -9,10 +9,10 @@
  */
 import { hasTls, isOutside } from "../../base/common/probe.ts";
 import { sameValue } from "../../base/common/same-value.ts";
-import { listChangedPools, type States } from "../review/changed-endpoints.ts";
 import { createAuthorities } from "../../runtime/net/authorities.ts";
 import { createSecrets, createTokens } from "../../runtime/net/token-file.ts";
 import { includesRole, type Role } from "../../state/documents/roles.ts";
+import type { TriedProbe } from "../../state/documents/schema-resources.ts";
 import {
   addressWithPort,
   type EndpointTargets,
@@ -24,7 +24,7 @@ import type { ProbeTarget } from "../../steering/health/types.ts";
 import { type EndpointVerdict, judgeEndpoint } from "../../steering/health/verdict.ts";
 import type { ProbeResult, ProbeRunner } from "../../steering/plugins/probe.ts";
 import type { Pool } from "../../steering/resource/types.ts";
-import type { TriedProbe } from "../../state/documents/schema-resources.ts";
+import { listChangedPools, type States } from "../review/changed-endpoints.ts";
 
 /** As many as one request may have addresses. They are sent at the same time. */
 const TRIED_MAX = 64;

@@ -8,12 +8,12 @@
  * Maps stay too: they hold what was learned about clients, and the next name needs one.
  */
 import { isHidden } from "../../base/common/alias-id.ts";
-import type { States } from "../review/changed-endpoints.ts";
 import { includesRole, type Role } from "../../state/documents/roles.ts";
 import { namedPolicy } from "../../steering/resource/chain.ts";
 import { keyText, type ResourceKey, wholeOf } from "../../steering/resource/overlay/keys.ts";
 import { policiesIn } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Policy, Pool } from "../../steering/resource/types.ts";
+import type { States } from "../review/changed-endpoints.ts";
 import type { ResourceChange } from "./types.ts";
 
 type Kind = "policies" | "pools" | "probes" | "pops";

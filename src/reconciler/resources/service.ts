@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
 
-import type { StoreChanges } from "../desired/store.ts";
-import { defineService, type Host, type Service } from "../service-host/service.ts";
+import type { ServiceKey } from "../../runtime/http/view.ts";
 import { warned } from "../../state/documents/symptom.ts";
 import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
 import { findEndpointsAt } from "../../steering/planning/machines.ts";
 import type { ResourceKey, ResourceKind } from "../../steering/resource/overlay/keys.ts";
 import type { Staged } from "../../steering/resource/staged.ts";
 import { writtenRows } from "../../steering/resource/written.ts";
+import type { StoreChanges } from "../desired/store.ts";
+import type { Host, Service } from "../service-host/service.ts";
 import type { Changes } from "./changes.ts";
 import { createLastRows } from "./last-rows.ts";
 import { previewRevision } from "./preview.ts";
@@ -31,7 +32,9 @@ export interface Resources extends Service, Changes, Pick<Host, "store"> {
   stage(staged: Staged | null): Staged | null;
 }
 
-export const service = defineService("resources", (host): Resources => {
+export const resourceService: ServiceKey<Resources> = { name: "resources" };
+
+export function createResourceService(host: Host): Resources {
   const { configuration, loop } = host;
   const stored = createStored(host);
   const upkeep = createUpkeep(host, stored);
@@ -103,4 +106,4 @@ export const service = defineService("resources", (host): Resources => {
     change: async (...request) => (await own()).change(...request),
     dryRun: async (...request) => (await own()).dryRun(...request),
   };
-});
+}

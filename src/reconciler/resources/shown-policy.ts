@@ -2,6 +2,7 @@
 /** Who goes where under one policy of a dry run: by region for a map, and by continent for a table. */
 
 import { continents } from "../../base/common/countries.ts";
+import type { ContinentRow } from "../../state/documents/schema-steered-name.ts";
 import {
   groupRegions,
   type RegionGroups,
@@ -9,7 +10,6 @@ import {
 } from "../../steering/planning/destinations.ts";
 import type { Destination } from "../../steering/planning/report-shapes.ts";
 import type { SteeringCore } from "../../steering/planning/state.ts";
-import type { ContinentRow } from "../../state/documents/schema-steered-name.ts";
 
 export interface ShownPolicy {
   readonly destinations: readonly Destination[];

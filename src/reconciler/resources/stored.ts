@@ -8,9 +8,6 @@
  */
 
 import { reasonOf } from "../../base/common/reason.ts";
-import type { StoreChanges } from "../desired/store.ts";
-import { combineContext } from "../desired/stored-steering.ts";
-import type { Host } from "../service-host/service.ts";
 import { signingOf } from "../../state/config/node/section.ts";
 import { createOverridesAfterExport } from "../../state/merge/steering/after-export.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
@@ -22,6 +19,9 @@ import { RowMap } from "../../steering/resource/overlay/row-map.ts";
 import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { Staged } from "../../steering/resource/staged.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
+import type { StoreChanges } from "../desired/store.ts";
+import { combineContext } from "../desired/stored-steering.ts";
+import type { Host } from "../service-host/service.ts";
 import { SteeringLags } from "./lags.ts";
 import { readLastRows } from "./last-rows.ts";
 import { createOverlay } from "./overlay.ts";

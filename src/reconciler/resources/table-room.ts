@@ -4,12 +4,12 @@
 import { remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { ENDPOINT_SIZE, POLICY_SIZE } from "../../base/layout/gen/table.ts";
-import type { CoreView } from "../core/state.ts";
 import type { FieldError } from "../../runtime/http/problem.ts";
 import { BARE_MAP_SIZE, describeShortage, measureRoom } from "../../serving/table/room.ts";
 import type { TableImage } from "../../serving/table/table-image.ts";
 import { resourceOf } from "../../steering/resource/changes.ts";
 import type { DesiredState, Endpoint, GeoMap } from "../../steering/resource/types.ts";
+import type { CoreView } from "../core/state.ts";
 
 /** Measured with the databases that come with the program, for a map that is like none in the table. */
 const USUAL_MAP_MIB = { builtin: 14.5, other: 12 };

@@ -5,13 +5,13 @@ import type { FieldError } from "../../runtime/http/problem.ts";
 import type { WhatIfReport } from "../../state/documents/databases.ts";
 import type { Impact } from "../../state/documents/documents.ts";
 import type { Role } from "../../state/documents/roles.ts";
+import type { TriedProbe } from "../../state/documents/schema-resources.ts";
 import type { Author } from "../../state/store/history-rows.ts";
 import type { Unserved } from "../../state/store/progress.ts";
 import type { Transaction } from "../../state/store/transaction.ts";
 import type { ResourceKey } from "../../steering/resource/overlay/keys.ts";
 import type { SteeredNames } from "../../steering/resource/types.ts";
 import type { Written } from "../../steering/resource/written.ts";
-import type { TriedProbe } from "../../state/documents/schema-resources.ts";
 import type { ShownPolicy } from "./shown-policy.ts";
 
 export interface Resource extends ResourceKey {

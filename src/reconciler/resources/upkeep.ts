@@ -4,9 +4,9 @@
  * transaction removes overridden rows and renews the copies. Any server of a cluster may be the first.
  */
 
-import type { Host } from "../service-host/service.ts";
 import { conflictLines, type Merged, wantedCopies } from "../../state/merge/steering/merge.ts";
 import { STEERING_SCOPE, steeringWrites } from "../../state/store/steering-rows.ts";
+import type { Host } from "../service-host/service.ts";
 import type { Stored } from "./stored.ts";
 
 export interface Upkeep {

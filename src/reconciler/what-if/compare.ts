@@ -5,10 +5,9 @@ import type { MapNetworks } from "../../serving/table/map-networks.ts";
 import type { WhatIfCase, WhatIfMove } from "../../state/documents/databases.ts";
 import { SITE_REGION } from "../../steering/geo/location.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
-import { asksSite } from "../../features/what-if/expectations.ts";
 import type { SampleClient } from "./samples.ts";
 import { createSampleAsker } from "./shared-samples.ts";
-import type { Trial } from "./trial.ts";
+import { asksSite, type Trial } from "./trial.ts";
 import { answersOf, changedPart, moveTexts, placesOf } from "./trial-answers.ts";
 
 /** Moves that are listed; of more the number is given. */

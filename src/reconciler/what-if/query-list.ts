@@ -7,8 +7,8 @@
  */
 import { textOf } from "../../base/common/text.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { type Address, parseLogged, parsePrefix } from "../../steering/geo/prefix.ts";
 import { capturedClients, isCapture } from "../../dns/formats/capture.ts";
+import { type Address, parseLogged, parsePrefix } from "../../steering/geo/prefix.ts";
 import type { SampleClient } from "./samples.ts";
 
 /** Ten million lines with counts. */

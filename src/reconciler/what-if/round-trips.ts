@@ -2,11 +2,11 @@
 /** Judges the choice of POPs by round trips that the operator has measured. */
 import { textOf } from "../../base/common/text.ts";
 import { readRegular } from "../../base/system/file.ts";
-import { LATENCY_SIZE_MAX } from "../compile/map.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import type { RoundTrips } from "../../state/documents/databases.ts";
 import { percentileOf, readMeasurements } from "../../steering/geo/latency.ts";
 import { networkAround } from "../../steering/geo/resolvers.ts";
+import { LATENCY_SIZE_MAX } from "../compile/map.ts";
 import type { TrialAnswer } from "./trial-answers.ts";
 
 export interface MeasuredNetwork {

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The reports of `what-if` and `test` as text for people. */
+/** The comparison of two trials as text for people. */
 
 import { policyText } from "../../base/common/alias-id.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
 import type { WhatIfCase, WhatIfReport } from "../../state/documents/databases.ts";
-import type { TestReport } from "../../features/what-if/expectations.ts";
 
 /** Names that a heading lists; of more it gives the number. */
 const NAMES_MAX = 3;
@@ -106,17 +105,6 @@ function caseText({ pops, moves, moreMoves }: WhatIfCase, colour: boolean): stri
 function fullCell(filled: number | null): Cell {
   if (filled === null) return cell("");
   return cell(percent(filled), filled > 1 ? "bad" : filled > 0.85 ? "warn" : "plain");
-}
-
-export function testText({ results }: TestReport, colour: boolean): string {
-  const lines = results.map(({ what, why }) =>
-    why === null
-      ? `${paint("ok", "good", colour)}      ${printable(what)}\n`
-      : `${paint("FAILED", "bad", colour)}  ${printable(what)}\n        ${printable(why)}\n`,
-  );
-  const failed = results.filter(({ why }) => why !== null).length;
-  const all = `${results.length} expectation${results.length === 1 ? "" : "s"}`;
-  return `${lines.join("")}${all}, ${failed} failed\n`;
 }
 
 /** `12.3 %`; a share above zero is never printed as 0.0. */

@@ -13,15 +13,6 @@ import { typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { isMessage, readMessage } from "../../dns/protocol/message.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
-import {
-  type Compiled,
-  type CompileOptions,
-  compileAll,
-  compileLoaded,
-} from "../offline/compiled.ts";
-import { createScorer } from "../offline/offline-strategies.ts";
-import { namesToBeSigned, type SigningZone } from "../offline/to-be-signed.ts";
-import { kernelOver } from "../service-host/explainer.ts";
 import { explain } from "../../serving/answer/explain.ts";
 import { createSelector, type Selection } from "../../serving/answer/select.ts";
 import { aliasOwners } from "../../serving/table/alias-nodes.ts";
@@ -38,6 +29,15 @@ import { applyPeriods } from "../../steering/resource/periods.ts";
 import { placeNowhere } from "../../steering/resource/place.ts";
 import { namesIn } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, SteeredName } from "../../steering/resource/types.ts";
+import {
+  type Compiled,
+  type CompileOptions,
+  compileAll,
+  compileLoaded,
+} from "../offline/compiled.ts";
+import { createScorer } from "../offline/offline-strategies.ts";
+import { namesToBeSigned, type SigningZone } from "../offline/to-be-signed.ts";
+import { kernelOver } from "../service-host/explainer.ts";
 import { type AskedName, createIsByName, ownerFor } from "./asked-names.ts";
 import type { SampleClient } from "./samples.ts";
 
@@ -273,4 +273,9 @@ function statesOf({ loaded }: Compiled, down: readonly string[]): ForcedState[] 
     states.push({ ...found, state: "down", ...by });
   }
   return states;
+}
+
+/** Whether the place of the server decides for some clients of a name. */
+export function asksSite({ compiled }: Trial, { policy }: SteeredName): boolean {
+  return indexById(compiled.core.desired.policies).get(policy)?.client === "site";
 }

@@ -14,12 +14,12 @@
  */
 
 import { indexById } from "../../base/common/remembered.ts";
-import { lookupWarnings } from "../desired/stored-lookups.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { type Distrust } from "../../state/config/bounds.ts";
 import type { WhatIfReport } from "../../state/documents/databases.ts";
 import { reachOf } from "../../steering/resource/chain.ts";
 import type { SteeredName } from "../../steering/resource/types.ts";
+import { lookupWarnings } from "../desired/stored-lookups.ts";
 import { type Case, createComparer, type Names, type Pair } from "./compare.ts";
 import { fullness, loadsOf, type Mix, mixOf } from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";

@@ -3,11 +3,12 @@
  * Reads the `content` of a record. It is stricter than our own API where PowerDNS is: texts are in
  * quotes, and names have their final dot.
  */
+
+import { readRecordData } from "../../dns/formats/record-data.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { rdataNames } from "../../dns/protocol/rdata.ts";
 import { rdataFromText } from "../../dns/protocol/rdata-text.ts";
-import { readRecordData } from "../../dns/formats/record-data.ts";
 
 /** With any other origin than the root, a relative name is longer. */
 const OTHER_ORIGIN = nameFromText("x.")!;

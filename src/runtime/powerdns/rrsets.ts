@@ -4,8 +4,8 @@ import { isMetaType, Type, typeNumber } from "../../dns/protocol/iana.ts";
 import { isSubdomain, nameToText } from "../../dns/protocol/names.ts";
 import { canonicalRdata } from "../../dns/protocol/rdata.ts";
 import { TTL_MAX } from "../../dns/zone/records.ts";
-import { readContent } from "./content.ts";
 import { type DynamicRecord, readDynamic } from "../../steering/translate/octodns/dynamic.ts";
+import { readContent } from "./content.ts";
 import {
   countAt,
   type Fields,

@@ -5,13 +5,8 @@
  */
 
 import { monotonicMs } from "../../base/system/clock.ts";
+import type { LookupFacts, Sink, SourceContext, Target } from "../../steering/discovery/types.ts";
 import type { Answered, Resolve } from "../net/resolver.ts";
-import type {
-  LookupFacts,
-  Sink,
-  SourceContext,
-  Target,
-} from "../../steering/discovery/types.ts";
 
 const ASK_MIN_MS = 10_000;
 const ASK_MAX_MS = 3_600_000;

@@ -10,8 +10,8 @@
 import { addressFromText, addressText } from "../../base/common/address.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import type { ClientSubnet } from "../../dns/protocol/message.ts";
-import type { Answered, Resolve } from "../net/resolver.ts";
 import type { HostLookup, LookupFacts, Source, Target } from "../../steering/discovery/types.ts";
+import type { Answered, Resolve } from "../net/resolver.ts";
 import {
   believe,
   type DnsWorld,

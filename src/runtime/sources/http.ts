@@ -2,10 +2,10 @@
 /** Requests of sources: bounded in time and size, with errors in words for an operator. */
 import type { IncomingMessage } from "node:http";
 import { textOf } from "../../base/common/text.ts";
+import type { HttpSettings } from "../../steering/resource/listings.ts";
 import { createAuthorities } from "../net/authorities.ts";
 import { type HttpRequest, readBody, sendRequest } from "../net/http-client.ts";
 import { createTokens } from "../net/token-file.ts";
-import type { HttpSettings } from "../../steering/resource/listings.ts";
 import { DOCUMENT_SIZE_MAX, parseJson } from "./shapes.ts";
 
 const ERROR_SIZE_MAX = 16_384;

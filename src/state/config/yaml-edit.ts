@@ -13,8 +13,8 @@ import {
   visit,
   type YAMLMap,
 } from "yaml";
-import { parseYaml } from "./yaml.ts";
 import { canonicalText, isMapping, type Written } from "../../steering/resource/written.ts";
+import { parseYaml } from "./yaml.ts";
 
 const STYLE = { lineWidth: 0, aliasDuplicateObjects: false } as const;
 

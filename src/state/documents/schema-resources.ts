@@ -3,9 +3,9 @@
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import type { Plain } from "../../base/common/plain.ts";
+import { resourceKinds } from "../../steering/resource/overlay/keys.ts";
 import { databaseChangeShape } from "./schema-databases.ts";
 import { impactShape } from "./schema-impact.ts";
-import { resourceKinds } from "../../steering/resource/overlay/keys.ts";
 
 const text = z.string();
 

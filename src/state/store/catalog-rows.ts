@@ -5,6 +5,8 @@ import { Type } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { rdatasFromText } from "../../dns/protocol/rdata-text.ts";
 import { serialNewer } from "../../dns/zone/serial.ts";
+import { labelsOf, zoneTest } from "../../steering/resource/name-pattern.ts";
+import type { ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 import type { StoreReader } from "./reader.ts";
 import { nextCount, type Write } from "./transaction.ts";
 import {
@@ -18,8 +20,6 @@ import {
   writesOfNewZone,
   zoneScope,
 } from "./zone-rows.ts";
-import { labelsOf, zoneTest } from "../../steering/resource/name-pattern.ts";
-import type { ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 
 /** The key of a row is the apex of a catalog. */
 export const CATALOGS_SCOPE = "catalogs";

@@ -8,7 +8,6 @@ import { equalRdata } from "../../dns/protocol/rdata.ts";
 import { type RRset, rrsetKey } from "../../dns/zone/records.ts";
 import type { StoreReader } from "./reader.ts";
 import type { Write } from "./transaction.ts";
-import type { ChallengePlace } from "../../features/acme/place.ts";
 
 export const CHALLENGE_SCOPE = "acme";
 /** Seconds. Resolvers that have asked for one challenge must soon see the next at the same name. */
@@ -33,6 +32,13 @@ export const challengeShape = z.object({
   until: z.iso.datetime(),
   beside: z.array(recordShape).describe("Records that go with the last challenge below them."),
 });
+
+export interface ChallengePlace {
+  readonly zone: string;
+  readonly owner: Uint8Array;
+  /** Copies of the wildcard records that the new name would hide (RFC 4592 §2.2.1). */
+  readonly beside: readonly RRset[];
+}
 
 type SavedRecord = z.infer<typeof recordShape>;
 export type Challenge = z.infer<typeof challengeShape>;

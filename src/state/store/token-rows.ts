@@ -5,10 +5,11 @@
  * A revoked token keeps its row. The store forgets deleted rows after a while, and a server that
  * joins with an old copy would then add the token again.
  */
+
+import type { Rights } from "../../steering/resource/types.ts";
 import { type Role, roles } from "../documents/roles.ts";
 import type { StoreReader } from "./reader.ts";
 import type { Put, Transaction } from "./transaction.ts";
-import type { Rights } from "../../steering/resource/types.ts";
 
 export const TOKEN_SCOPE = "api-tokens";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The form into which every importer translates steering: class of clients → ordered tiers →
- * weighted record sets with checks. `write.ts` makes configuration of it.
+ * weighted record sets with checks. The other files here make rows of it.
  *
  * The form says what the old server does. It knows nothing of Azimuth's defaults, which differ from
  * those of all others, so only the writer has to know these.
@@ -11,12 +11,11 @@
  *   F2  A tier serves only while all tiers before it are down. One without checks is never down.
  *   F3  A weight of 0 is a standby: it serves only while all others of its tier are down.
  */
-import type { Place } from "../../features/import/draft.ts";
 
 /** One name with one policy. Give each type its own, unless both address families fail together. */
 export interface SteeredName {
   /** Where it is written, for notes. */
-  readonly at: Place;
+  readonly at: { readonly file: string; readonly line: number };
   /** Absolute, lower case, with the final dot. */
   readonly owner: string;
   /** Such as `["A"]`, `["A", "AAAA"]`, `["CNAME"]` or `["TXT"]`. */

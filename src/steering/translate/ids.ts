@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Ids of the rows that steer clients. Equal rows are written once, under the first name. */
-import type { Draft } from "../../features/import/draft.ts";
 
-export type Sections = Draft["steering"];
+/** The sections of azimuth.yaml that steer clients, in the order in which they are written. */
+export const STEERING_SECTIONS = ["pops", "probes", "pools", "maps", "policies"] as const;
+
+/** Rows by id. */
+export type Sections = Readonly<Record<(typeof STEERING_SECTIONS)[number], Map<string, object>>>;
 
 /** Writes a row under one of the wanted ids, and returns the id. */
 export type PutRow = (section: keyof Sections, wanted: readonly string[], fields: object) => string;

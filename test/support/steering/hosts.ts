@@ -4,8 +4,8 @@ import { addressFromText } from "../../../src/base/common/address.ts";
 import { Class, Type } from "../../../src/dns/protocol/iana.ts";
 import type { ResourceRecord } from "../../../src/dns/protocol/message.ts";
 import { nameFromText } from "../../../src/dns/protocol/names.ts";
-import type { DnsWorld } from "../../../src/runtime/sources/dns-watch.ts";
 import type { Answered, Asked } from "../../../src/runtime/net/resolver.ts";
+import type { DnsWorld } from "../../../src/runtime/sources/dns-watch.ts";
 import type {
   Found,
   Lookup,

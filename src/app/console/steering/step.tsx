@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the dialogs of one step share: addresses with their places, the dry run, and the change with its undo. */
 
-import type { ResultDocument } from "../../../state/documents/schema-resources.ts";
 import type { ProblemCode } from "../../../runtime/http/problem.ts";
+import type { ResultDocument } from "../../../state/documents/schema-resources.ts";
 import { apiPath, type Method, Refusal, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { tell } from "../parts/dialog.tsx";

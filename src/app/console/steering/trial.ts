@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The requests for a change of a resource: its dry run, and the change itself. */
-import type { ResourceDocument, ResultDocument } from "../../../state/documents/schema-resources.ts";
+import type {
+  ResourceDocument,
+  ResultDocument,
+} from "../../../state/documents/schema-resources.ts";
 import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { fieldIn, isMapping, merged, patchOf } from "./difference.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The names of a zone that policies answer, and the targets of its ALIAS records. */
 
-import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
 import type { PolicyStatus, ZoneStatus } from "../../../state/documents/documents.ts";
+import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
 import { href, useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
 import { apiPath, Refusal } from "../data/client.ts";

@@ -2,8 +2,8 @@
 /** Finds the servers of a zone's parent by the system's resolver. Zones with the same parent share a lookup. */
 import { Resolver } from "node:dns/promises";
 import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
-import type { ServerAddress } from "../../../steering/resource/server-address.ts";
 import { createAddressLookup } from "../../../runtime/net/address-lookup.ts";
+import type { ServerAddress } from "../../../steering/resource/server-address.ts";
 
 export interface NamedServer {
   readonly name: string;

@@ -4,10 +4,10 @@ import { nameFromText } from "../../../dns/protocol/names.ts";
 import type { TsigKey } from "../../../dns/protocol/tsig.ts";
 import { serialNewer } from "../../../dns/zone/serial.ts";
 import { createKeyring } from "../../../reconciler/reload/keyring.ts";
+import { createNameServers } from "../../../runtime/threads/transfer/name-servers.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import { servedZone, zoneNode } from "../../../serving/table/zone-records.ts";
 import type { Remote } from "../../../steering/resource/types.ts";
-import { createNameServers } from "../../../runtime/threads/transfer/name-servers.ts";
 import type { Asker, Found } from "./ask.ts";
 import type { Shared } from "./context.ts";
 

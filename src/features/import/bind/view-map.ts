@@ -12,8 +12,8 @@ import { combineSteps, coverOf, NONE } from "../../../steering/geo/partition.ts"
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
 import { embeddedPrefixes } from "../../../steering/geo/private.ts";
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
-import { prefixOfWords } from "../gdnsd/grain.ts";
 import { freeId } from "../../../steering/translate/ids.ts";
+import { prefixOfWords } from "../gdnsd/grain.ts";
 import type { AddressClasses } from "./address-classes.ts";
 import type { Client } from "./match.ts";
 import type { Places } from "./places.ts";

@@ -4,8 +4,8 @@
  * file, and each other name and type gets the answer of every view.
  */
 import { isSteerable, typeNumber } from "../../../dns/protocol/iana.ts";
-import { wireName } from "../draft.ts";
 import { type RecordSet, setOf } from "../../../steering/translate/form.ts";
+import { wireName } from "../draft.ts";
 import {
   createLookup,
   type Lookup,

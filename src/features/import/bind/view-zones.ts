@@ -10,11 +10,11 @@
 import { getOrCompute } from "../../../base/common/remembered.ts";
 import { readRegular } from "../../../base/system/file.ts";
 import { typeNumber } from "../../../dns/protocol/iana.ts";
+import type { Route, SteeredName } from "../../../steering/translate/form.ts";
+import { rowWriter } from "../../../steering/translate/ids.ts";
 import { type Draft, note, type ReadText, wireName } from "../draft.ts";
 import { noteUnmapped } from "../harmless.ts";
 import { type FormerSigner, isFromSigner, isSignature } from "../signing.ts";
-import type { Route, SteeredName } from "../../../steering/translate/form.ts";
-import { rowWriter } from "../../../steering/translate/ids.ts";
 import { writeSteering } from "../steering/write.ts";
 import { locateCopy, makeAbsolute, type Nodes, printNodes, scanNodes } from "../zone-records.ts";
 import { addedZones } from "./added-zones.ts";

@@ -8,6 +8,7 @@
  * up beside the file `config`.
  */
 import { join, resolve } from "node:path";
+import type { SteeredName } from "../../../steering/translate/form.ts";
 import {
   type Draft,
   folderOf,
@@ -19,7 +20,6 @@ import {
   type ReadText,
   wireName,
 } from "../draft.ts";
-import type { SteeredName } from "../../../steering/translate/form.ts";
 import { HARMLESS, type HeldNotes, holdNotes } from "./effects.ts";
 import { type GdnsdMap, type MapSource, mapOf, type ReadDatabase } from "./maps.ts";
 import { fillOptions, type GdnsdOptions } from "./options.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `nets` of a gdnsd map: converts networks with their own datacenters to rows `net/<id>`. */
 import { parseAddress, parsePrefix, printPrefix } from "../../../steering/geo/prefix.ts";
-import { type Draft, note } from "../draft.ts";
 import { freeId } from "../../../steering/translate/ids.ts";
 import { V6_LENGTH_MAX } from "../../../steering/translate/maps.ts";
+import { type Draft, note } from "../draft.ts";
 import type { Rows } from "./places.ts";
 import type { Hash, Value } from "./text.ts";
 

@@ -9,9 +9,16 @@
  *       rows begin is kept.
  *   G3  Clients that get no address from gdnsd get none here.
  */
-import { type Draft, note, type Place } from "../draft.ts";
-import type { Member, RecordSet, Route, SteeredName, Tier } from "../../../steering/translate/form.ts";
+
+import type {
+  Member,
+  RecordSet,
+  Route,
+  SteeredName,
+  Tier,
+} from "../../../steering/translate/form.ts";
 import { NOWHERE, writtenPop } from "../../../steering/translate/ids.ts";
+import { type Draft, note, type Place } from "../draft.ts";
 import { isTogether } from "./families.ts";
 import type { GdnsdMap, Point } from "./maps.ts";
 import { type Lines, NOBODY, type Stage } from "./sets.ts";

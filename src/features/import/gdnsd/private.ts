@@ -14,8 +14,8 @@ import { embeddedPrefixes, privatePrefixes } from "../../../steering/geo/private
 import { pathOfRecord } from "../../../steering/geo/regions.ts";
 import { subtractPrefixes } from "../../../steering/geo/subtract.ts";
 import type { MapRules } from "../../../steering/geo/types.ts";
-import { note } from "../draft.ts";
 import { freeId } from "../../../steering/translate/ids.ts";
+import { note } from "../draft.ts";
 import { HARMLESS } from "./effects.ts";
 import { type GranularityInput, prefixOfWords } from "./grain.ts";
 

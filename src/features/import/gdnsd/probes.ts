@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Converts the hash `service_types` of gdnsd to probes. */
-import type { Draft, Place } from "../draft.ts";
-import { ImportError, note } from "../draft.ts";
+
 import { freeId } from "../../../steering/translate/ids.ts";
 import { plainProbe } from "../../../steering/translate/pools.ts";
+import type { Draft, Place } from "../draft.ts";
+import { ImportError, note } from "../draft.ts";
 import { HARMLESS, type HeldNotes } from "./effects.ts";
 import { type ConvertedType, commandProbeOf, fileProbeOf, type Pace } from "./outside.ts";
 import { type Hash, hashOf, integerOf, textOf, textsOf, type Value } from "./text.ts";

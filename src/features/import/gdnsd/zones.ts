@@ -7,8 +7,8 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
-import { type Draft, isFolder, note, type ReadText, wireName } from "../draft.ts";
 import type { SteeredName } from "../../../steering/translate/form.ts";
+import { type Draft, isFolder, note, type ReadText, wireName } from "../draft.ts";
 import { writeSteering } from "../steering/write.ts";
 import type { GdnsdOptions } from "./options.ts";
 import { isReflecting, writeReflectLine } from "./reflect.ts";

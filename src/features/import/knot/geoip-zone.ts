@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The records of a zone that mod-geoip falls back on, and the zone's file without those that are steered. */
 import { readRegular } from "../../../base/system/file.ts";
-import type { Draft } from "../draft.ts";
 import type { SteeredName } from "../../../steering/translate/form.ts";
+import type { Draft } from "../draft.ts";
 import {
   createLookup,
   locateCopy,

@@ -8,6 +8,15 @@
  */
 import { resolve } from "node:path";
 import {
+  type Geography,
+  routeOf,
+  type SteeredName,
+  setOf,
+  type Tier,
+  weightedOf,
+} from "../../../steering/translate/form.ts";
+import { freeId } from "../../../steering/translate/ids.ts";
+import {
   type Draft,
   type DraftZone,
   folderOf,
@@ -18,15 +27,6 @@ import {
   wireName,
 } from "../draft.ts";
 import { secondsOf, TIME_UNITS } from "../signing.ts";
-import {
-  type Geography,
-  routeOf,
-  type SteeredName,
-  setOf,
-  type Tier,
-  weightedOf,
-} from "../../../steering/translate/form.ts";
-import { freeId } from "../../../steering/translate/ids.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type OwnRecords, suffixesOf } from "../zone-records.ts";
 import { type Clients, geoClients, hasGap, readDatabase, subnetClients } from "./geoip-clients.ts";

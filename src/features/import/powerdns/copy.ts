@@ -10,9 +10,9 @@
  */
 
 import { storedKeyId } from "../../../reconciler/desired/stored-keys.ts";
+import { SERVER } from "../../../runtime/powerdns/protocol.ts";
 import type { ServerReply } from "../../../runtime/terminal/client.ts";
 import { DEFAULTS } from "../../../steering/resource/added-lists.ts";
-import { SERVER } from "../../../runtime/powerdns/protocol.ts";
 import {
   addKey,
   createDraft,

@@ -14,6 +14,14 @@ import { rdataToText } from "../../../dns/protocol/rdata.ts";
 import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
 import { parseAddress } from "../../../steering/geo/prefix.ts";
 import {
+  type Member,
+  memberOf,
+  type RecordSet,
+  type Site,
+  type SteeredName,
+  setOf,
+} from "../../../steering/translate/form.ts";
+import {
   type Draft,
   type DraftZone,
   ImportError,
@@ -24,14 +32,6 @@ import {
 } from "../draft.ts";
 import { readText } from "../read.ts";
 import { describeShorterDenial } from "../reflect.ts";
-import {
-  type Member,
-  memberOf,
-  type RecordSet,
-  type Site,
-  type SteeredName,
-  setOf,
-} from "../../../steering/translate/form.ts";
 import { isOn, type Settings } from "./access.ts";
 import { type Client, classify, Unconvertible } from "./clients.ts";
 import { filesIn } from "./conf.ts";

@@ -19,7 +19,11 @@ import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
 import { linesOf } from "../../../dns/zone/master.ts";
 import { soaWithSerial } from "../../../dns/zone/serial.ts";
 import { readDynamic } from "../../../steering/translate/octodns/dynamic.ts";
-import { dynamicRows, POP_ROW, policyIdOf } from "../../../steering/translate/octodns/dynamic-rows.ts";
+import {
+  dynamicRows,
+  POP_ROW,
+  policyIdOf,
+} from "../../../steering/translate/octodns/dynamic-rows.ts";
 import { SharedMaps } from "../../../steering/translate/octodns/shared-maps.ts";
 import { type Draft, type Effect, note, wireName } from "../draft.ts";
 import type { ZoneSource } from "./access.ts";

@@ -13,6 +13,14 @@ import { familiesAt, plainRecords } from "../../../dns/formats/route53-plain.ts"
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { zoneFileName } from "../../../runtime/keys/key-folder.ts";
 import {
+  type Route,
+  routeOf,
+  type SteeredName,
+  setsIn,
+  type Tier,
+  tiersIn,
+} from "../../../steering/translate/form.ts";
+import {
   type Draft,
   ImportError,
   type Imported,
@@ -23,14 +31,6 @@ import {
   type ReadText,
   wireName,
 } from "../draft.ts";
-import {
-  type Route,
-  routeOf,
-  type SteeredName,
-  setsIn,
-  type Tier,
-  tiersIn,
-} from "../../../steering/translate/form.ts";
 import { writeSteering } from "../steering/write.ts";
 import { type Export, readExport } from "./export.ts";
 import { CLOUDFRONT, isCloudFront, type RoutingContext, tiersOf, Unservable } from "./routing.ts";

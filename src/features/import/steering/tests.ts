@@ -8,6 +8,7 @@
  */
 import { Document, isMap, isSeq } from "yaml";
 import { defaultCountryFile } from "../../../base/system/default-country.ts";
+import { type Trial, trySteered } from "../../../reconciler/what-if/trial.ts";
 import { loadConfig } from "../../../state/config/load.ts";
 import { geoLayers } from "../../../steering/geo/layers.ts";
 import { ancestors, matchLocation } from "../../../steering/geo/location.ts";
@@ -16,7 +17,6 @@ import { namedPolicy } from "../../../steering/resource/chain.ts";
 import { stepsOf } from "../../../steering/resource/shares.ts";
 import { namesIn } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState, Policy, Pool } from "../../../steering/resource/types.ts";
-import { type Trial, trySteered } from "../../../reconciler/what-if/trial.ts";
 
 /** Each takes a moment to run, and more are not read by anybody. */
 const EXPECTATIONS_MAX = 500;

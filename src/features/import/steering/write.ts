@@ -1,11 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The one writer of steering: makes pools, probes, maps and policies of the form in `form.ts`. */
-import { type Draft, note, wireName } from "../draft.ts";
-import { type RecordSet, type Route, type SteeredName, type Tier, tiersIn } from "../../../steering/translate/form.ts";
+
+import {
+  type RecordSet,
+  type Route,
+  type SteeredName,
+  type Tier,
+  tiersIn,
+} from "../../../steering/translate/form.ts";
 import { rowWriter, type Sections } from "../../../steering/translate/ids.ts";
 import { writeMap } from "../../../steering/translate/maps.ts";
 import { writePolicy } from "../../../steering/translate/policies.ts";
 import { mapRows, withoutInherited } from "../../../steering/translate/rows.ts";
+import { type Draft, note, wireName } from "../draft.ts";
 
 /**
  * Writes the steered names of one zone into the draft, and returns `steer` for the row of that zone.

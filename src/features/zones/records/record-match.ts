@@ -9,6 +9,7 @@
 import { domainToASCII } from "node:url";
 import { ipv6Text } from "../../../base/common/address.ts";
 import * as layout from "../../../base/layout/gen/table.ts";
+import { isAscii } from "../../../dns/formats/record-data.ts";
 import { Type } from "../../../dns/protocol/iana.ts";
 import {
   escapedOctet,
@@ -22,7 +23,6 @@ import { copyEnd } from "../../../serving/table/build/name-ends.ts";
 import type { TableViews } from "../../../serving/table/reader.ts";
 import { RR_FIXED_SIZE } from "../../../serving/table/rrset.ts";
 import { readRRset } from "../../../serving/table/shard-nodes.ts";
-import { isAscii } from "../../../dns/formats/record-data.ts";
 
 /** The labels of a name in front of the apex. */
 export interface OwnerPlace {

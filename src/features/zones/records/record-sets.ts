@@ -2,6 +2,13 @@
 /** RRsets as clients of the API write them: their shape, and their conversion to octets. */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
+import {
+  hasOriginSign,
+  isAscii,
+  notAscii,
+  ORIGIN_SIGN,
+  readRecordData,
+} from "../../../dns/formats/record-data.ts";
 import { Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
 import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
 import { equalRdata } from "../../../dns/protocol/rdata.ts";
@@ -10,7 +17,6 @@ import type { FieldError } from "../../../runtime/http/problem.ts";
 import { ERRORS_MAX } from "../../../runtime/http/route.ts";
 import { inSlices } from "../../../runtime/http/work-queue.ts";
 import type { RecordSet } from "../../../state/documents/documents.ts";
-import { hasOriginSign, isAscii, notAscii, ORIGIN_SIGN, readRecordData } from "../../../dns/formats/record-data.ts";
 
 /** Octets before the data of a record whose name is compressed (RFC 1035 §4.1.3). */
 const RECORD_HEAD_SIZE = 12;

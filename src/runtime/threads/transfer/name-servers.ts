@@ -17,11 +17,11 @@ import {
   nameToText,
   parentName,
 } from "../../../dns/protocol/names.ts";
-import type { TransferContext } from "./context.ts";
 import type { TableViews } from "../../../serving/table/reader.ts";
 import { servedZone, type ZonePlace, zoneNode } from "../../../serving/table/zone-records.ts";
 import type { Remote, ZoneTransfer } from "../../../steering/resource/types.ts";
 import { createAddressLookup } from "../../net/address-lookup.ts";
+import type { TransferContext } from "./context.ts";
 
 /** Of the NS records of a zone, and of the addresses of each. Whoever may write NS records chooses them. */
 const NAMES_MAX = 32;

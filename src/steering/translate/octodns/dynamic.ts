@@ -8,13 +8,7 @@ import { addressText } from "../../../base/common/address.ts";
 import { continentOf, continents } from "../../../base/common/countries.ts";
 import { WEIGHT_MAX } from "../../../base/layout/limits.ts";
 import { isNameText } from "../../../dns/protocol/names.ts";
-import {
-  covers,
-  type Prefix,
-  parseAddress,
-  parsePrefix,
-  printPrefix,
-} from "../../geo/prefix.ts";
+import { covers, type Prefix, parseAddress, parsePrefix, printPrefix } from "../../geo/prefix.ts";
 
 const MARKER = /^(A|AAAA|CNAME) ";-- octodns-dynamic:v1:([\w=-]+)\n/;
 /** Characters of a whole record. */

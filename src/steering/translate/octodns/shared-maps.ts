@@ -18,8 +18,13 @@ import { sameValue } from "../../../base/common/same-value.ts";
 import { covers, type Prefix, parsePrefix, printPrefix } from "../../geo/prefix.ts";
 import { embeddedPrefixes, privatePrefixes } from "../../geo/private.ts";
 import { comparePrefixes } from "../../geo/rules.ts";
-import type { Resource } from "../../../reconciler/resources/types.ts";
 import { nameMap, type Row } from "./dynamic-rows.ts";
+
+/** A map or policy, with its value as in azimuth.yaml. */
+interface Resource {
+  readonly id: string;
+  readonly value: unknown;
+}
 
 /** Policies times regions of one map. Each pair is planned, so more records are cheaper in a second map. */
 const PLAN_ROWS_MAX = 1_000_000;

@@ -4,9 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 
-const PLUGINS = import.meta.resolve(
-  "../../../../src/runtime/sources/kubernetes/exec.ts",
-);
+const PLUGINS = import.meta.resolve("../../../../src/runtime/sources/kubernetes/exec.ts");
 const skip = process.getuid?.() !== 0 && "needs root";
 
 test("a credential plugin gets none of the server's ambient capabilities", { skip }, () => {

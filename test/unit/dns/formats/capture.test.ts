@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { addressFromText, addressText } from "../../../../src/base/common/address.ts";
-import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 import { capturedClients, isCapture } from "../../../../src/dns/formats/capture.ts";
+import { composeQuery } from "../../../../src/dns/protocol/compose.ts";
 
 const query = composeQuery({ name: "www.example.org.", type: "A" });
 const withSubnet = composeQuery({ name: "www.example.org.", type: "A", ecs: "198.51.100.0/24" });

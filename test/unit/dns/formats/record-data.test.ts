@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { readRecordData } from "../../../../src/dns/formats/record-data.ts";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
 import { rdataToText } from "../../../../src/dns/protocol/rdata.ts";
-import { readRecordData } from "../../../../src/dns/formats/record-data.ts";
 
 function served(type: number, text: string): string {
   const read = readRecordData(type, text);

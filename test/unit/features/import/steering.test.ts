@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { createDraft, draftYaml } from "../../../../src/features/import/draft.ts";
+import { writeSteering } from "../../../../src/features/import/steering/write.ts";
 import {
   type RecordSet,
   routeOf,
@@ -11,7 +12,6 @@ import {
   setOf,
   type Tier,
 } from "../../../../src/steering/translate/form.ts";
-import { writeSteering } from "../../../../src/features/import/steering/write.ts";
 
 const set = (...lasts: number[]): RecordSet =>
   setOf(

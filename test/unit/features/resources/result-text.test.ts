@@ -2,8 +2,8 @@
 /** The result of a change of resources as text. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ResultDocument } from "../../../../src/state/documents/schema-resources.ts";
 import { resultText, shortMovesText } from "../../../../src/features/resources/result-text.ts";
+import type { ResultDocument } from "../../../../src/state/documents/schema-resources.ts";
 
 const EMPTY: ResultDocument = {
   dryRun: false,

@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readPerson } from "../../../../src/features/sessions/claims.ts";
 import { describeSignOut } from "../../../../src/features/sessions/run.ts";
-import { SIGN_OUT_SCOPE, service } from "../../../../src/features/sessions/service.ts";
+import { service } from "../../../../src/features/sessions/service.ts";
 import type { Host } from "../../../../src/reconciler/service-host/service.ts";
 import { addSum, type Sums, sumOf } from "../../../../src/state/documents/survey.ts";
+import { SIGN_OUT_SCOPE } from "../../../../src/state/store/sign-out-rows.ts";
 import type { Put } from "../../../../src/state/store/transaction.ts";
 import { CONFIG, describeSignIn } from "./sample.ts";
 

@@ -3,10 +3,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { nameFromText } from "../../../../src/dns/protocol/names.ts";
-import { createProducer, type Producer } from "../../../../src/reconciler/desired/catalog-producer.ts";
-import { readStates, writesOfLaterSerial } from "../../../../src/state/store/catalog-rows.ts";
+import {
+  createProducer,
+  type Producer,
+} from "../../../../src/reconciler/desired/catalog-producer.ts";
 import { ZONES_SCOPE } from "../../../../src/reconciler/desired/stored-zone-rows.ts";
 import { readCatalog } from "../../../../src/serving/transfer/catalog.ts";
+import { readStates, writesOfLaterSerial } from "../../../../src/state/store/catalog-rows.ts";
 import { openStoreReader } from "../../../../src/state/store/reader.ts";
 import { openStoreWriter } from "../../../../src/state/store/writer.ts";
 import { readRRsetRows, readZoneHead, zoneScope } from "../../../../src/state/store/zone-rows.ts";

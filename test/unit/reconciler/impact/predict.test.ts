@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import { jobOf } from "../../../../src/reconciler/impact/job.ts";
 import { predict } from "../../../../src/reconciler/impact/predict.ts";
 import { impactText } from "../../../../src/reconciler/impact/text.ts";
-import { createCore, step } from "../../../../src/reconciler/core/core.ts";
 import type { Impact } from "../../../../src/state/documents/documents.ts";
 import { destinationsOf } from "../../../../src/steering/planning/destinations.ts";
 import { decideForced } from "../../../../src/steering/planning/forced-order.ts";

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
-import { whatIf } from "../../../../src/reconciler/what-if/what-if.ts";
 import { checkConfig, explainConfig } from "../../../../src/reconciler/offline/offline.ts";
 import { createScorer } from "../../../../src/reconciler/offline/offline-strategies.ts";
+import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
+import { whatIf } from "../../../../src/reconciler/what-if/what-if.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 
 const WITH_STRATEGY = TRIAL_CONFIG.replace("state: state }", "state: state, strategies: own }");

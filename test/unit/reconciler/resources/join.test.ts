@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { joinRows } from "../../../../src/reconciler/resources/join.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
+import { joinRows } from "../../../../src/reconciler/resources/join.ts";
 import { changeOf, createWorld } from "../../steering/resource/overlay/support.ts";
 
 type World = ReturnType<typeof createWorld>;

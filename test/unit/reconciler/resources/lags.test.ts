@@ -9,10 +9,10 @@ import {
   summarise,
   unservedFollowers,
 } from "../../../../src/cluster/publish/follower-progress.ts";
-import { SteeringLags } from "../../../../src/reconciler/resources/lags.ts";
 import { createCore } from "../../../../src/reconciler/core/core.ts";
 import { createServingView } from "../../../../src/reconciler/core/serving.ts";
 import { putZone } from "../../../../src/reconciler/core/zone-table.ts";
+import { SteeringLags } from "../../../../src/reconciler/resources/lags.ts";
 import {
   NO_PROGRESS,
   STEERING_WAIT_MS,

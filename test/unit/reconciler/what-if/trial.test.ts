@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
 import { createExplainer } from "../../../../src/reconciler/service-host/explainer.ts";
+import { tryConfig } from "../../../../src/reconciler/what-if/trial.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 import { trialFolder } from "../../../support/steering/trial.ts";
 

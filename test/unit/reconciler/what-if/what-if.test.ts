@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { explainConfig } from "../../../../src/reconciler/offline/offline.ts";
 import { whatIfText } from "../../../../src/reconciler/what-if/text.ts";
 import type { WhatIfRequest } from "../../../../src/reconciler/what-if/what-if.ts";
 import { whatIf } from "../../../../src/reconciler/what-if/what-if.ts";
-import { explainConfig } from "../../../../src/reconciler/offline/offline.ts";
 import { zoneText } from "../../../support/daemon.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/steering/trial.ts";
 

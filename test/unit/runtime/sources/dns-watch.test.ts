@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
-import { createHostSource } from "../../../../src/runtime/sources/host.ts";
 import type { Answered } from "../../../../src/runtime/net/resolver.ts";
+import { createHostSource } from "../../../../src/runtime/sources/host.ts";
 import { answered, simulate } from "../../../support/steering/hosts.ts";
 
 const V4 = ["192.0.2.1"];

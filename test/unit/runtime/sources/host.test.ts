@@ -2,11 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../../src/dns/protocol/iana.ts";
-import {
-  ADDRESSES_MAX,
-  createHostSource,
-} from "../../../../src/runtime/sources/host.ts";
 import type { Answered } from "../../../../src/runtime/net/resolver.ts";
+import { ADDRESSES_MAX, createHostSource } from "../../../../src/runtime/sources/host.ts";
 import type { Found, HostLookup } from "../../../../src/steering/discovery/types.ts";
 import {
   answered,

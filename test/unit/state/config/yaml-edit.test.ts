@@ -2,8 +2,8 @@
 /** Edits of a YAML text that keep its comments. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { editYaml } from "../../../../src/state/config/yaml-edit.ts";
 import { parseYaml } from "../../../../src/state/config/yaml.ts";
+import { editYaml } from "../../../../src/state/config/yaml-edit.ts";
 import { mergePatch, type Written } from "../../../../src/steering/resource/written.ts";
 
 const TEXT = `# Head

@@ -2,10 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { balancersOf } from "../../../../../src/runtime/sources/kubernetes/balancers.ts";
-import {
-  ownersOf,
-  slicesOf,
-} from "../../../../../src/runtime/sources/kubernetes/objects.ts";
+import { ownersOf, slicesOf } from "../../../../../src/runtime/sources/kubernetes/objects.ts";
 import { kubernetesLookup, slice } from "../../../../support/steering/sources.ts";
 
 function ofSlice(value: object, more = {}) {

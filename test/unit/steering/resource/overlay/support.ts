@@ -2,10 +2,13 @@
 /** Small configurations, and changes by API on top of them, without a server. */
 
 import assert from "node:assert/strict";
-import { type Present, prepareChange } from "../../../../../src/reconciler/resources/prepare.ts";
-import type { ChangeOptions, ResourceChange } from "../../../../../src/reconciler/resources/types.ts";
 import { createCore } from "../../../../../src/reconciler/core/core.ts";
 import { combineContext } from "../../../../../src/reconciler/desired/stored-steering.ts";
+import { type Present, prepareChange } from "../../../../../src/reconciler/resources/prepare.ts";
+import type {
+  ChangeOptions,
+  ResourceChange,
+} from "../../../../../src/reconciler/resources/types.ts";
 import type { Memory } from "../../../../../src/runtime/dataplane/memory.ts";
 import { createArena } from "../../../../../src/serving/table/arena.ts";
 import { createImage } from "../../../../../src/serving/table/table-image.ts";

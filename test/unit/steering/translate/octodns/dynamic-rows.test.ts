@@ -2,14 +2,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isLimitedEndpoint } from "../../../../../src/base/common/limited-endpoint.ts";
-import { type DynamicRecord, readDynamic } from "../../../../../src/steering/translate/octodns/dynamic.ts";
+import { idField } from "../../../../../src/steering/resource/fields.ts";
+import {
+  type DynamicRecord,
+  readDynamic,
+} from "../../../../../src/steering/translate/octodns/dynamic.ts";
 import {
   dynamicRows,
   nameMap,
   policyIdOf,
   type Surroundings,
 } from "../../../../../src/steering/translate/octodns/dynamic-rows.ts";
-import { idField } from "../../../../../src/steering/resource/fields.ts";
 import { dynamicContent, poolOf } from "../../../../support/migration/powerdns-client.ts";
 
 const PLAIN: Surroundings = { database: { country: "default" }, hasProbe: false };

@@ -2,9 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { Row } from "../../../../../src/steering/translate/octodns/dynamic-rows.ts";
-import { SharedMaps, type WrittenMap } from "../../../../../src/steering/translate/octodns/shared-maps.ts";
 import { covers, type Prefix, parsePrefix } from "../../../../../src/steering/geo/prefix.ts";
+import type { Row } from "../../../../../src/steering/translate/octodns/dynamic-rows.ts";
+import {
+  SharedMaps,
+  type WrittenMap,
+} from "../../../../../src/steering/translate/octodns/shared-maps.ts";
 
 /** The stored rows, changed one request at a time. A record is its subnets, and each has a pool of its own name. */
 function createRows() {
