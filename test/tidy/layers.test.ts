@@ -9,13 +9,16 @@ import {
   folderOf,
   type Import,
   importsOf,
+  isGenerated,
   PURE_FOLDERS,
   rankOf,
   read,
   sources,
 } from "./tree.ts";
 
-const imports: readonly Import[] = sources().flatMap(importsOf);
+/** Rows and runners of probes are imported through generated lists. */
+const steeringLists = filesIn("src/steering", ".ts").filter(isGenerated);
+const imports: readonly Import[] = [...sources(), ...steeringLists].flatMap(importsOf);
 const place = (i: Import) => `${i.from}:${i.line}`;
 const list = (lines: readonly string[]) => `\n  ${lines.join("\n  ")}`;
 const isCore = (path: string) => PURE_FOLDERS.includes(folderOf(path) ?? "");
@@ -128,6 +131,15 @@ test("the control plane is handed its plug-ins and does not fetch them", () => {
     sources().filter((path) => folderOf(path) === "steering/planning"),
     ["steering/plugins"],
   );
+});
+
+test("the prober loads no schemas", () => {
+  const loaded = reachedFrom("workers/prober/index.ts");
+  assert.ok(loaded.has("src/steering/plugins/probe-dns/run.ts"));
+  const wrong = imports
+    .filter((i) => i.to === "zod" && !i.typeOnly && loaded.has(i.from))
+    .map((i) => `${loaded.get(i.from)} imports ${i.from}, which loads zod`);
+  assert.equal(wrong.length, 0, list(wrong));
 });
 
 /** Files and packages that are loaded together with the features' files of this name. */

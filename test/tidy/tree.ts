@@ -95,6 +95,8 @@ export function rankOf(folder: string): number {
 /** The folder of a path: `src/dns/protocol/names.ts` → `dns/protocol`, `workers/udp/index.ts` → `workers`, else null. */
 export function folderOf(path: string): string | null {
   if (path.startsWith("workers/")) return "workers";
+  // The row of a probe lies beside its runner, but is a part of the schema and follows its rules.
+  if (/^src\/steering\/plugins\/probe-[^/]+\/row\.ts$/.test(path)) return "steering/resource";
   return /^src\/(cluster|[^/]+\/[^/]+|[^/]+)\//.exec(path)?.[1] ?? null;
 }
 

@@ -3,24 +3,29 @@
  * The kinds and the settings of probes. They are here because src/steering/resource decodes them and src/steering/health
  * uses them, and neither folder imports the other.
  */
+import { probeFacts } from "./gen/probe-facts.ts";
+import { type KindFacts, type SentKind, sentKinds } from "./probe-kinds.ts";
 
-export const probeKinds = [
-  "http",
-  "https",
-  "tcp",
-  "grpc",
-  "grpcs",
-  "tls",
-  "udp",
-  "dns",
-  "icmp",
-  "push",
-  "file",
-  "command",
-] as const;
+export const probeKinds = [...sentKinds, "push", "file", "command"] as const;
 export type ProbeKind = (typeof probeKinds)[number];
 
-export type OutsideKind = "push" | "file" | "command";
+export type OutsideKind = Exclude<ProbeKind, SentKind>;
+
+// If the compiler misses a kind here, run `npm run gen`.
+const FACTS: Partial<Record<ProbeKind, KindFacts>> = probeFacts satisfies Record<
+  SentKind,
+  KindFacts
+>;
+
+/** Undefined for a kind whose verdict comes from outside. */
+export function findKindFacts(kind: ProbeKind): KindFacts | undefined {
+  return FACTS[kind];
+}
+
+/** The sent kinds that have a key which not every probe has. */
+export function listKindsWith(key: string): readonly SentKind[] {
+  return sentKinds.filter((kind) => FACTS[kind]!.keys.includes(key));
+}
 
 /** Whether the verdict comes from outside, so that the server itself sends nothing. */
 export function isOutside(kind: ProbeKind): kind is OutsideKind {
@@ -32,12 +37,12 @@ export const PROGRAM_NAME = /^\w[\w.+-]{0,254}$/;
 
 /** Whether the probe speaks TLS. */
 export function hasTls(kind: ProbeKind): boolean {
-  return kind === "https" || kind === "grpcs" || kind === "tls";
+  return FACTS[kind]?.usesTls === true;
 }
 
 /** Whether the probe sends requests with headers. */
 export function hasHeaders(kind: ProbeKind): boolean {
-  return kind === "http" || kind === "https" || kind === "grpc" || kind === "grpcs";
+  return FACTS[kind]?.requests !== undefined;
 }
 
 /** Rounds in a row that turn a track up (`rise`) or down (`fall`). */
@@ -46,12 +51,15 @@ export interface Thresholds {
   readonly fall: number;
 }
 
-/** How to ask. An optional setting is present only if it was written. */
+/**
+ * How to ask. An optional setting is present only if it was written. The values of keys that a plug-in defines
+ * are in the same object, and its row has their types.
+ */
 export interface ProbeSettings extends Thresholds {
   readonly kind: ProbeKind;
   /** 0 for ICMP. */
   readonly port: number;
-  /** HTTP only, as are path, statuses and json. */
+  /** HTTP only, as are path and statuses. */
   readonly method: "HEAD" | "GET";
   readonly path: string;
   /** Host header or authority, and with TLS the name of the certificate; "" for the address. */
@@ -75,8 +83,6 @@ export interface ProbeSettings extends Thresholds {
   readonly expectHex?: string;
   /** TCP, TLS and UDP: the request in the same form, also if it was written as text. */
   readonly sendHex?: string;
-  readonly json?: JsonCheck;
-  readonly query?: DnsQuery;
   /** gRPC: the service that is asked about; "" for the server as a whole. */
   readonly service: string;
   /** TLS: whether the certificate must be right. */
@@ -111,29 +117,6 @@ export interface SecretHeader {
   readonly written: string;
   /** The file has a bearer token, and not the whole value. */
   readonly isToken?: true;
-}
-
-export type JsonScalar = string | number | boolean | null;
-
-/** A field of a JSON body. It must exist, and meet all conditions that are given. */
-export interface JsonCheck {
-  readonly path: string;
-  readonly oneOf?: readonly JsonScalar[];
-  readonly min?: number;
-  readonly max?: number;
-}
-
-/** What a DNS probe asks, and the answer that it accepts. */
-export interface DnsQuery {
-  /** Absolute, in lower case. */
-  readonly name: string;
-  /** Mnemonics, as are the codes. */
-  readonly type: string;
-  readonly rcodes: readonly string[];
-  /** Records that the answer must all have, as `rdataToText` prints them. */
-  readonly data: readonly string[];
-  readonly recurse: boolean;
-  readonly tcp: boolean;
 }
 
 /** Settings of one endpoint. They replace those of each probe that has them; headers are added. */

@@ -17,7 +17,13 @@
 import { addressFromText, addressText } from "../../base/common/address.ts";
 import { hashText, mixHash, NAME_HASH_ROOT } from "../../base/common/hash.ts";
 import { isLimitedEndpoint } from "../../base/common/limited-endpoint.ts";
-import { hasHeaders, hasTls, isOutside, probeChoiceOf } from "../../base/common/probe.ts";
+import {
+  findKindFacts,
+  hasHeaders,
+  hasTls,
+  isOutside,
+  probeChoiceOf,
+} from "../../base/common/probe.ts";
 import { plainId } from "../../base/common/staged-id.ts";
 import { probeFor } from "./endpoint-probe.ts";
 import { outsideTarget } from "./outside.ts";
@@ -113,11 +119,14 @@ export function targetKey(probe: ProbeSettings, address: string, port: number): 
   if (!hasHeaders(kind) && !hasTls(kind)) return JSON.stringify([asked, pace, ...more]);
   const tls = hasTls(kind) ? [probe.verify, probe.ca] : [];
   const line = [probe.host.toLowerCase(), probe.requestsPerConnection, ...tls];
-  const question =
-    kind === "http" || kind === "https"
-      ? [probe.method, probe.path, probe.expect, ...probe.statuses.flat()]
-      : [probe.service];
+  const question = isHttp(probe)
+    ? [probe.method, probe.path, probe.expect, ...probe.statuses.flat()]
+    : [probe.service];
   return JSON.stringify([asked, line, question, pace, ...more]);
+}
+
+function isHttp({ kind }: ProbeSettings): boolean {
+  return findKindFacts(kind)?.requests === "http";
 }
 
 /** The part of a key that has the kind of its probe, the address and the port. */
@@ -127,23 +136,28 @@ export function askedPart(key: string): string {
 
 /** Empty without optional settings. A digest, because they can be long, and keys are written to files. */
 function optionalPart(probe: ProbeSettings): readonly string[] {
-  const { sni, headers, json, withholdsSecrets, sendHex, expectHex, query } = probe;
-  const expect = hasHeaders(probe.kind) || probe.expect === "" ? undefined : probe.expect;
+  const { sni, headers, withholdsSecrets, sendHex, expectHex } = probe;
+  const expect = isHttp(probe) || probe.expect === "" ? undefined : probe.expect;
   const secrets = probe.secrets?.map(({ header, written, isToken }) => [header, written, isToken]);
   const text = JSON.stringify({
     sni,
     headers,
     secrets,
     withholdsSecrets,
-    json,
     sendHex,
     expect,
     expectHex,
-    query,
+    ...pickOwnSettings(probe),
   });
   const hash = (seed: number) => (mixHash(hashText(seed, text)) >>> 0).toString(16);
   const digest = text === "{}" ? [] : [`${hash(NAME_HASH_ROOT)}-${hash(text.length)}`];
   return probe.observe ? [...digest, `observe ${probeIdOf(probe)}`] : digest;
+}
+
+/** The values of the keys that the plug-in of its kind defines. */
+function pickOwnSettings(probe: ProbeSettings): object | undefined {
+  const keys = findKindFacts(probe.kind)?.ownKeys;
+  return keys && Object.fromEntries(keys.map((key) => [key, probe[key as keyof ProbeSettings]]));
 }
 
 /** The id of the probe that a target was made from; of equal probes, one. */
@@ -208,7 +222,8 @@ function sentTarget(
   address: string,
 ): ProbeTarget | null {
   if (address === "") return null;
-  const port = probePort === 0 || probe.kind === "icmp" ? probe.port : probePort;
+  const hasNoPorts = findKindFacts(probe.kind)?.port === 0;
+  const port = probePort === 0 || hasNoPorts ? probe.port : probePort;
   const family = address.includes(":") ? 6 : 4;
   return { key: targetKey(probe, address, port), probe, address, port, family };
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The common keys of each kind of resource as fields of a form. All other keys are edited as text. */
+import { findKindFacts, listKindsWith } from "../../../base/common/probe.ts";
+import { type SentKind, sentKinds } from "../../../base/common/probe-kinds.ts";
 import { wordsOf } from "../zones/words.ts";
 import { isMapping, type Mapping, withPart } from "./difference.ts";
 import type { Kind } from "./trial.ts";
@@ -42,50 +44,38 @@ const number = (key: string, label: string, otherwise: string, hint = ""): Field
   return { key, label, type: "number", otherwise, hint };
 };
 
-const HTTP = ["http", "https"];
-const HOSTS = [...HTTP, "tls", "grpc", "grpcs"];
-const DIALOGUES = ["tcp", "tls", "udp"];
+/** The form offers these before the other kinds. */
+const USUAL_KINDS: readonly SentKind[] = ["http", "https", "tcp", "tls", "icmp", "udp"];
 
-/** A `dns` probe needs a query, and `file` and `command` need files: these are written as text. */
-const PROBE_KINDS = {
-  http: "HTTP request",
-  https: "HTTPS request",
-  tcp: "TCP connection",
-  tls: "TLS handshake",
-  icmp: "ping",
-  udp: "UDP datagram",
-  grpc: "gRPC health check",
-  grpcs: "gRPC health check over TLS",
-  push: "verdicts by API",
-} as const;
+/** Kinds without a label are written as text, and so are `file` and `command`, which need files. */
+function listProbeChoices(): Record<string, string> {
+  const choices: Record<string, string> = {};
+  for (const kind of [...USUAL_KINDS, ...sentKinds]) {
+    const label = findKindFacts(kind)?.label;
+    if (label !== undefined) choices[kind] = label;
+  }
+  return { ...choices, push: "verdicts by API" };
+}
 
-const SENT = [...new Set([...HOSTS, ...DIALOGUES, "icmp", "dns"])];
+const limitToKinds = (row: FieldRow): FieldRow => ({ ...row, kinds: listKindsWith(row.key) });
 
 export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
   // The view Zones has their form.
   names: [],
   probes: [
-    { key: "kind", label: "Kind", choices: PROBE_KINDS, isRequired: true },
-    {
-      ...number("port", "Port", "", "If empty, 80, or 443 with TLS."),
-      kinds: SENT.filter((one) => one !== "icmp"),
-    },
-    { key: "path", label: "Path", otherwise: "/", kinds: HTTP },
-    { key: "host", label: "Host name", hint: "For the request and the certificate.", kinds: HOSTS },
-    { key: "method", label: "Method", choices: { HEAD: "HEAD", GET: "GET" }, kinds: HTTP },
-    { key: "service", label: "Service", kinds: ["grpc", "grpcs"] },
-    { key: "send", label: "Text to send", kinds: DIALOGUES },
-    {
-      key: "expect",
-      label: "Expected text",
-      hint: "The reply must contain it.",
-      kinds: [...HTTP, ...DIALOGUES],
-    },
-    { ...number("intervalMs", "Interval in ms", "3000"), kinds: SENT },
-    { ...number("timeoutMs", "Time limit in ms", "500", "Of one attempt."), kinds: SENT },
-    { ...number("retries", "Retries in a round", "2"), kinds: SENT },
-    { ...number("fall", "Failed rounds until down", "1"), kinds: SENT },
-    { ...number("rise", "Good rounds until up", "3"), kinds: SENT },
+    { key: "kind", label: "Kind", choices: listProbeChoices(), isRequired: true },
+    limitToKinds(number("port", "Port", "", "If empty, 80, or 443 with TLS.")),
+    limitToKinds({ key: "path", label: "Path", otherwise: "/" }),
+    limitToKinds({ key: "host", label: "Host name", hint: "For the request and the certificate." }),
+    limitToKinds({ key: "method", label: "Method", choices: { HEAD: "HEAD", GET: "GET" } }),
+    limitToKinds({ key: "service", label: "Service" }),
+    limitToKinds({ key: "send", label: "Text to send" }),
+    limitToKinds({ key: "expect", label: "Expected text", hint: "The reply must contain it." }),
+    { ...number("intervalMs", "Interval in ms", "3000"), kinds: sentKinds },
+    { ...number("timeoutMs", "Time limit in ms", "500", "Of one attempt."), kinds: sentKinds },
+    { ...number("retries", "Retries in a round", "2"), kinds: sentKinds },
+    { ...number("fall", "Failed rounds until down", "1"), kinds: sentKinds },
+    { ...number("rise", "Good rounds until up", "3"), kinds: sentKinds },
   ],
   maps: [
     {

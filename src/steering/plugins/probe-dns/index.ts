@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The probe kind `dns`: does a name server or resolver give the expected answer? */
+import { kindsByPlugin } from "../../../base/common/gen/probe-facts.ts";
 import { lazyRunner, type ProbePlugin } from "../probe.ts";
 
 export const probeDns: ProbePlugin = {
-  kinds: ["dns"],
+  kinds: kindsByPlugin.dns,
   start: (tools) =>
     lazyRunner(async () => {
       const { runDnsProbe } = await import("./run.ts");

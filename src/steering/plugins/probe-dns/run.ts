@@ -4,7 +4,6 @@
  * attempt goes on over TCP (RFC 7766 §5).
  */
 import { randomInt } from "node:crypto";
-import type { DnsQuery } from "../../../base/common/probe.ts";
 import { composeQuery } from "../../../dns/protocol/compose.ts";
 import { rcodeText, Type, typeNumber } from "../../../dns/protocol/iana.ts";
 import {
@@ -18,14 +17,16 @@ import { rdataToText } from "../../../dns/protocol/rdata.ts";
 import type { ProbeTarget } from "../../health/types.ts";
 import { exchangeDatagrams, exchangeOverStream } from "../exchange.ts";
 import { attempt, type ProbeResult, type ProbeTools, type Settle } from "../probe.ts";
+import type { DnsQuery, DnsSettings } from "./row.ts";
 
 /** In the third octet of the header (RFC 1035 §4.1.1). */
 const QR = 0x80;
 const TC = 0x02;
 
 export function runDnsProbe(target: ProbeTarget, tools: ProbeTools): Promise<ProbeResult> {
-  const query = target.probe.query!;
-  return attempt(target.probe.timeoutMs, (settle) => {
+  const probe: DnsSettings = target.probe;
+  const query = probe.query!;
+  return attempt(probe.timeoutMs, (settle) => {
     const id = randomInt(0x10000);
     const { name, type, recurse: rd } = query;
     const message = composeQuery({ id, name, type, rd, edns: {} });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks one field of a JSON body. */
 import { atPath } from "../../../base/common/json-path.ts";
-import type { JsonCheck, JsonScalar } from "../../../base/common/probe.ts";
+import type { JsonCheck, JsonScalar } from "./row.ts";
 
 /** Characters. Reasons reach the log and all readers of the API, and a longer text may be a secret. */
 const SHOWN_MAX = 16;

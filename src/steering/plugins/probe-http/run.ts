@@ -10,6 +10,7 @@ import { type BodyReader, type HttpLine, isCompressed, type ResponseHead } from 
 import { startHttpRequests } from "../http-requests.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { jsonFailure } from "./json.ts";
+import type { HttpSettings } from "./row.ts";
 
 /** Octets of a body that are read: to find a text, and to use the connection again. */
 export const BODY_SIZE_MAX = 65_536;
@@ -25,16 +26,16 @@ function ask(
   closed: (error: Error) => void,
   own: RequestHeaders,
 ): void {
-  const { expect, json } = target.probe;
+  const { expect, json }: HttpSettings = target.probe;
   // A text is not found in a compressed body (RFC 9110 §12.5.3).
   const isRead = expect !== "" || json !== undefined;
   const headers = isRead ? { "accept-encoding": "identity", ...own } : own;
-  const onResponse = (head: ResponseHead) => judgeHead(target, head, line, settle);
+  const onResponse = (head: ResponseHead) => judgeHead(target.probe, head, line, settle);
   line.send({ target, headers, settle, closed, onResponse });
 }
 
 function judgeHead(
-  { probe }: ProbeTarget,
+  probe: HttpSettings,
   head: ResponseHead,
   line: HttpLine,
   settle: Settle,
@@ -64,7 +65,7 @@ function skipBody(line: HttpLine): BodyReader {
 }
 
 function judgeBody(
-  probe: ProbeTarget["probe"],
+  probe: HttpSettings,
   head: ResponseHead,
   line: HttpLine,
   settle: Settle,
@@ -100,13 +101,13 @@ function judgeBody(
   };
 }
 
-function encodingHint({ headers = {} }: ProbeTarget["probe"], head: ResponseHead): string {
+function encodingHint({ headers = {} }: HttpSettings, head: ResponseHead): string {
   if (!isCompressed(head)) return "";
   const cause = "accept-encoding" in headers ? "as `headers` allow" : "without being asked to";
   return `: the server compressed the body ${cause}`;
 }
 
-function statusHint({ method, withholdsSecrets }: ProbeTarget["probe"], status: number): string {
+function statusHint({ method, withholdsSecrets }: HttpSettings, status: number): string {
   if (method === "HEAD" && (status === 405 || status === 501)) {
     return ": the server may not support HEAD, try method: GET";
   }

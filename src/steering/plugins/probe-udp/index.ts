@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The probe kind `udp`: does a datagram get the expected answer? The first answer decides. */
+import { kindsByPlugin } from "../../../base/common/gen/probe-facts.ts";
 import type { ProbeTarget } from "../../health/types.ts";
 import { dialogueOf, exchangeDatagrams } from "../exchange.ts";
 import { attempt, type ProbePlugin, type ProbeResult } from "../probe.ts";
 
 export const probeUdp: ProbePlugin = {
-  kinds: ["udp"],
+  kinds: kindsByPlugin.udp,
   start: () => ({ run, retain: () => {} }),
 };
 

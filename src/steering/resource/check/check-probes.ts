@@ -4,19 +4,16 @@
  * fail: they use TLS on a port that normally has none, or the other way round, or expect an unusual
  * certificate. Those are no errors: a port is only a number, and there are certificates for addresses.
  */
-import { hasTls, type ProbeChoice, probeChoiceOf } from "../../../base/common/probe.ts";
+import {
+  findKindFacts,
+  hasTls,
+  type ProbeChoice,
+  probeChoiceOf,
+} from "../../../base/common/probe.ts";
 import { type Path, valueAt } from "../place.ts";
 import { PROBE_KEY_KINDS } from "../schema/schema-probes.ts";
 import type { Endpoint, Pool, Probe } from "../types.ts";
 import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
-
-/** Kinds with and without TLS that ask the same. */
-const TWINS: Readonly<Partial<Record<Probe["kind"], Probe["kind"]>>> = {
-  http: "https",
-  https: "http",
-  grpc: "grpcs",
-  grpcs: "grpc",
-};
 
 /** Keys about endpoints that fail. */
 const NEED_PROBES = ["failoverDelaySecs", "failbackDelaySecs", "manualResume"] as const;
@@ -127,7 +124,7 @@ function hostDetail(name: string): string {
 
 /** `at` is where the port is written, if it is. */
 function checkPort(probe: Probe, port: number, at: Path, context: CheckContext): void {
-  const twin = TWINS[probe.kind];
+  const twin = findKindFacts(probe.kind)?.twin;
   const isWrong = hasTls(probe.kind) ? port === 80 : port === 443;
   if (twin === undefined || !isWrong || valueAt(context.raw, at) === undefined) return;
   const speaks = hasTls(probe.kind) ? "uses TLS" : "does not use TLS";

@@ -4,23 +4,18 @@
  * a header is never quoted in a fault.
  */
 
-import { type Fault, type FaultKey, fault } from "../../../base/common/faults.ts";
+import { type Fault, fault } from "../../../base/common/faults.ts";
 import {
-  type DnsQuery,
   type EndpointProbe,
+  findKindFacts,
   hasHeaders,
-  hasTls,
-  type JsonCheck,
-  type ProbeKind,
   type ProbeSettings,
   type SecretHeader,
 } from "../../../base/common/probe.ts";
-import { isMetaType, RCODES, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
-import { rdataToText } from "../../../dns/protocol/rdata.ts";
+import { ownKeys, probeRows } from "../gen/probe-rows.ts";
 import { asciiAuthority, asciiHost } from "../host.ts";
 import { type Path, type PlaceOf, valueAt } from "../place.ts";
-import { readRecord } from "../records.ts";
+import type { Report } from "../probe-row.ts";
 import {
   type EndpointProbeFields,
   PROBE_KEY_KINDS,
@@ -40,23 +35,12 @@ interface ProbeContext extends Findings {
   readonly resolvePath: (path: string) => string;
 }
 
-/** Adds a finding at a path inside the probe. */
-type Report = (key: FaultKey, at: Path, detail: string) => void;
-
 function reportAt(path: Path, { placeOf, faults }: Findings): Report {
   return (key, at, detail) => void faults.push(fault(key, placeOf([...path, ...at]), detail));
 }
 
-const DEFAULT_PORTS: Partial<Record<ProbeKind, number>> = { dns: 53, icmp: 0 };
-/** Of each row one key must be written. */
-const NEEDED_KEYS: Partial<Record<ProbeKind, readonly (readonly string[])[]>> = {
-  udp: [["port"], ["send", "sendHex"]],
-  dns: [["query"]],
-};
-
 export function decodeProbe(id: string, fields: ProbeFields, context: ProbeContext): Probe {
-  const { sni, headers, trustedHosts, json, query, file, maxAgeSecs, otherwise, command, ...rest } =
-    fields;
+  const { sni, headers, trustedHosts, file, maxAgeSecs, otherwise, command, ...rest } = fields;
   const {
     headerFiles: _files,
     tokenFile: _token,
@@ -65,7 +49,10 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
     expectHex: _wanted,
     ...plain
   } = rest;
-  const { kind, verify } = fields;
+  // Their decoded values come later in the probe, and digests depend on the order.
+  for (const key of Object.keys(ownKeys)) delete plain[key as keyof typeof ownKeys];
+  const { kind, verify, json } = fields;
+  const facts = findKindFacts(kind);
   const report = reportAt(["probes", id], context);
   const isWritten = (key: string) => valueAt(context.raw, ["probes", id, key]) !== undefined;
   for (const [key, kinds] of Object.entries(PROBE_KEY_KINDS)) {
@@ -88,7 +75,7 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
     const key = kind === "http" ? "CONFIG_PROBE_HOST_FORM" : "CONFIG_VALUE";
     report(key, ["host"], `${JSON.stringify(fields.host)} is not a host, or host and port`);
   }
-  for (const keys of NEEDED_KEYS[kind] ?? []) {
+  for (const keys of facts?.needs ?? []) {
     if (keys.some(isWritten)) continue;
     report("CONFIG_KEY_MISSING", ["kind"], `a ${kind} probe needs ${keys.join(" or ")}`);
   }
@@ -102,15 +89,14 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
     ),
     statuses,
     host: host ?? fields.host,
-    port: fields.port ?? DEFAULT_PORTS[kind] ?? (hasTls(kind) ? 443 : 80),
+    port: fields.port ?? facts?.port ?? 80,
     method: bodyKey === undefined ? fields.method : "GET",
     ca: fields.ca === undefined ? "" : context.resolvePath(fields.ca),
     ...(sni !== undefined && { sni: decodeName(sni, ["sni"], report) }),
     ...(headers && { headers: decodeHeaders(headers, report) }),
     ...(secrets.length > 0 && { secrets }),
     ...(trustedHosts && { trustedHosts: decodePatterns(trustedHosts, report) }),
-    ...(json && { json: decodeJson(json, report) }),
-    ...(query && { query: decodeQuery(query, report) }),
+    ...decodeOwnKeys(fields, report),
     ...decodeDialogue(fields, report),
   };
 }
@@ -232,24 +218,6 @@ function decodeSecrets(
   return secrets;
 }
 
-function decodeJson(fields: NonNullable<ProbeFields["json"]>, report: Report): JsonCheck {
-  const { path, equals, min, max } = fields;
-  const oneOf = equals === undefined ? fields.oneOf : [equals];
-  const ways = [equals, fields.oneOf, min ?? max].filter((one) => one !== undefined);
-  if (ways.length > 1) {
-    report("CONFIG_KEYS_EXCLUSIVE", ["json"], "give only one of equals, oneOf, and min with max");
-  }
-  if (min !== undefined && max !== undefined && min > max) {
-    report("CONFIG_VALUE", ["json", "max"], "max is less than min");
-  }
-  return {
-    path,
-    ...(oneOf && { oneOf }),
-    ...(min !== undefined && { min }),
-    ...(max !== undefined && { max }),
-  };
-}
-
 function decodeDialogue(
   { send, sendHex, expect, expectHex }: ProbeFields,
   report: Report,
@@ -267,24 +235,13 @@ function decodeDialogue(
   };
 }
 
-function decodeQuery(fields: NonNullable<ProbeFields["query"]>, report: Report): DnsQuery {
-  const name = nameToText(lowerName(nameFromText(fields.name)!));
-  const rcodes = fields.rcodes.map((text, i) => {
-    const code = text.toUpperCase();
-    const isKnown = RCODES.some(({ mnemonic }) => mnemonic === code);
-    if (!isKnown) report("CONFIG_VALUE", ["query", "rcodes", i], `${text} is not a response code`);
-    return code;
-  });
-  const type = typeNumber(fields.type);
-  if (type < 0 || isMetaType(type)) {
-    report("CONFIG_VALUE", ["query", "type"], `${fields.type} is not a record type`);
-    return fields;
+/** The keys of other kinds are decoded too, so that all errors are reported at once. */
+function decodeOwnKeys(fields: Readonly<Record<string, unknown>>, report: Report): object {
+  const values: Record<string, unknown> = {};
+  for (const { keys = {} } of probeRows) {
+    for (const [key, { decode }] of Object.entries(keys)) {
+      if (fields[key] !== undefined) values[key] = decode(fields[key], report);
+    }
   }
-  const data = fields.data.map((text, i) => {
-    const rdata = readRecord(type, text);
-    if (typeof rdata !== "string") return rdataToText(type, rdata);
-    report("CONFIG_RECORD", ["query", "data", i], `${typeText(type)} ${text}: ${rdata}`);
-    return text;
-  });
-  return { ...fields, name, type: typeText(type), rcodes, data };
+  return values;
 }

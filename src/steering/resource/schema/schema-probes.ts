@@ -1,13 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The schema of probes, and of what pools and endpoints set about them. */
+/**
+ * The schema of probes, and of what pools and endpoints set about them. The keys here are shared by several kinds,
+ * or stored with every probe. The others come from the rows of the plug-ins (probe-row.ts).
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
-import { type ProbeKind, probeKinds } from "../../../base/common/probe.ts";
+import {
+  findKindFacts,
+  hasTls,
+  listKindsWith,
+  type ProbeKind,
+  probeKinds,
+} from "../../../base/common/probe.ts";
+import { sentKinds } from "../../../base/common/probe-kinds.ts";
 import {
   flag,
   hostField,
   integer,
-  nameField,
   oneOf,
   optionalText,
   pathField,
@@ -15,6 +24,7 @@ import {
   reference,
   text,
 } from "../fields.ts";
+import { ownKeys, probeRows } from "../gen/probe-rows.ts";
 import { VERDICT_KEY_KINDS, verdictShape } from "./schema-verdicts.ts";
 
 /** Of one pool or endpoint. */
@@ -42,26 +52,6 @@ const headers = z.record(z.string(), z.union([z.string(), z.number()])).register
   "x-type": "texts by name",
 });
 
-const scalar = z.union([z.string().max(255), z.number(), z.boolean(), z.null()]);
-const bound = (description: string) => z.number().register(z.globalRegistry, { description });
-
-const json = deferStrictObject(() => ({
-  path: text({ max: 255, doc: "Path of the field, such as `status` or `checks.0.ok`." }),
-  equals: scalar.optional().register(z.globalRegistry, {
-    description: "Value that the field must have. The JSON type must match too.",
-    "x-type": "text, number, true, false or null",
-  }),
-  oneOf: z.array(scalar).min(1).max(32).optional().register(z.globalRegistry, {
-    description: "Accepted values of the field.",
-    "x-type": "list of values",
-  }),
-  min: bound("Smallest accepted value of the field.").optional(),
-  max: bound("Largest accepted value of the field.").optional(),
-})).register(z.globalRegistry, {
-  description:
-    "HTTP only: a field that the response must contain. The body must be JSON of at most 64 KiB.",
-});
-
 const octetText = (description: string) =>
   z.string().max(1024).register(z.globalRegistry, { description, "x-type": "text" });
 const hex = (description: string) =>
@@ -70,37 +60,9 @@ const hex = (description: string) =>
     "write up to 1024 pairs of hex digits, such as 0d 0a",
   ).register(z.globalRegistry, { description, "x-type": "hex digits" });
 
-const query = deferStrictObject(() => ({
-  name: nameField("Name to ask for."),
-  type: text({ max: 16, doc: "Record type to ask for." }).default("A"),
-  rcodes: z
-    .array(z.string().max(16))
-    .min(1)
-    .max(16)
-    .default(["NOERROR"])
-    .register(z.globalRegistry, {
-      description: "Accepted response codes, such as NOERROR and NXDOMAIN.",
-      "x-type": "list of codes",
-    }),
-  data: z.array(z.string().min(1).max(1024)).max(16).default([]).register(z.globalRegistry, {
-    description:
-      "Records that the answer must all contain, written as in a zone file but with fully qualified names.",
-    "x-type": "list of record data",
-  }),
-  recurse: flag("Request recursion, which is needed to probe a resolver.").default(true),
-  tcp: flag("Ask over TCP. Otherwise TCP is used only after a truncated answer.").default(false),
-})).register(z.globalRegistry, {
-  description: "DNS only: the query, and the answer that it must get.",
-});
-
 export const probeFields = deferStrictObject(() => ({
-  kind: oneOf(
-    probeKinds,
-    "Kind of probe: an HTTP request, a gRPC health check, a connection over TCP or TLS, a datagram, a DNS query or a ping. With `push`, `file` and `command` another program supplies the result.",
-  ),
-  port: port(
-    "Port on the endpoint; if not given, 443 with TLS, 53 for `dns`, else 80. `udp` needs one.",
-  ).optional(),
+  kind: oneOf(probeKinds, describeKinds()),
+  port: port(describePorts()).optional(),
   method: oneOf(
     ["HEAD", "GET"],
     "HTTP only: method of the request. It is GET if `expect` or `json` is given. Some pages refuse HEAD.",
@@ -138,8 +100,7 @@ export const probeFields = deferStrictObject(() => ({
   expectHex: hex(
     "TCP, TLS and UDP: bytes that the answer must contain, instead of `expect`.",
   ).optional(),
-  query: query.optional(),
-  json: json.optional(),
+  ...makeOwnFields(),
   service: optionalText({
     max: 255,
     doc: "gRPC only: name of the service to check. If empty, the whole server is checked.",
@@ -186,35 +147,60 @@ export const probeFields = deferStrictObject(() => ({
   observe: flag("Only report the results. They have no effect on answers.").optional(),
 })).meta({ description: "How to check whether an endpoint works." });
 
-const HTTP = ["http", "https"] as const;
-const REQUESTS = [...HTTP, "grpc", "grpcs"] as const;
-const TLS = ["https", "grpcs", "tls"] as const;
-const DIALOGUES = ["tcp", "tls", "udp"] as const;
+function describeKinds(): string {
+  const summaries = probeRows.map(({ summary }) => summary);
+  const sent = `${summaries.slice(0, -1).join(", ")} or ${summaries.at(-1)}`;
+  return `Kind of probe: ${sent}. With \`push\`, \`file\` and \`command\` another program supplies the result.`;
+}
+
+function describePorts(): string {
+  let defaults = "443 with TLS";
+  let needs = "";
+  for (const kind of sentKinds) {
+    const facts = findKindFacts(kind)!;
+    const isUsual = facts.port === 0 || facts.port === (hasTls(kind) ? 443 : 80);
+    if (facts.needs?.flat().includes("port")) needs += ` \`${kind}\` needs one.`;
+    else if (!isUsual) defaults += `, ${facts.port} for \`${kind}\``;
+  }
+  return `Port on the endpoint; if not given, ${defaults}, else 80.${needs}`;
+}
+
+type OwnKeys = typeof ownKeys;
+type OwnFields = { [Key in keyof OwnKeys]: z.ZodOptional<OwnKeys[Key]["schema"]> };
+
+function makeOwnFields(): OwnFields {
+  const fields = Object.entries(ownKeys).map(([key, { schema }]) => [key, schema.optional()]);
+  return Object.fromEntries(fields);
+}
+
+/** In the order of their findings. */
+const KEYS_OF_SOME_KINDS = [
+  "method",
+  "path",
+  "port",
+  "host",
+  "sni",
+  "forceHost",
+  "headers",
+  "headerFiles",
+  "tokenFile",
+  "trustedHosts",
+  "statuses",
+  "send",
+  "sendHex",
+  "expect",
+  "expectHex",
+  ...(Object.keys(ownKeys) as (keyof OwnKeys)[]),
+  "service",
+  "verify",
+  "ca",
+  "requestsPerConnection",
+] satisfies (keyof ProbeFields)[];
 
 /** Keys of a probe that only some kinds have. */
 export const PROBE_KEY_KINDS: Readonly<Record<string, readonly ProbeKind[]>> = {
   ...VERDICT_KEY_KINDS,
-  method: HTTP,
-  path: HTTP,
-  port: [...REQUESTS, ...DIALOGUES, "dns"],
-  host: [...REQUESTS, "tls"],
-  sni: TLS,
-  forceHost: [...REQUESTS, "tls"],
-  headers: REQUESTS,
-  headerFiles: REQUESTS,
-  tokenFile: REQUESTS,
-  trustedHosts: REQUESTS,
-  statuses: HTTP,
-  send: DIALOGUES,
-  sendHex: DIALOGUES,
-  expect: [...HTTP, ...DIALOGUES],
-  expectHex: DIALOGUES,
-  query: ["dns"],
-  json: HTTP,
-  service: ["grpc", "grpcs"],
-  verify: TLS,
-  ca: TLS,
-  requestsPerConnection: REQUESTS,
+  ...Object.fromEntries(KEYS_OF_SOME_KINDS.map((key) => [key, listKindsWith(key)])),
 };
 
 export const probesUpMinField = integer({

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The keys of probes whose verdict comes from outside, and their values. */
 import * as z from "zod";
-import type { FaultKey } from "../../../base/common/faults.ts";
 import {
   isOutside,
   PROGRAM_NAME,
@@ -9,7 +8,7 @@ import {
   type ProbeSettings,
 } from "../../../base/common/probe.ts";
 import { integer, oneOf, pathField } from "../fields.ts";
-import type { Path } from "../place.ts";
+import type { Report } from "../probe-row.ts";
 
 export const verdictShape = {
   file: pathField("`file` only: the file with the verdicts.").optional(),
@@ -56,8 +55,7 @@ type VerdictFields = z.infer<z.ZodObject<typeof verdictShape>> & { readonly kind
 interface Context {
   readonly isWritten: (key: string) => boolean;
   readonly resolvePath: (path: string) => string;
-  /** Adds a finding at a path inside the probe. */
-  readonly report: (key: FaultKey, at: Path, detail: string) => void;
+  readonly report: Report;
 }
 
 export function decodeVerdictKeys(

@@ -3,11 +3,8 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { createAuthorities } from "../../../../src/runtime/net/authorities.ts";
-import {
-  probePluginOf,
-  probePlugins,
-  startProbes,
-} from "../../../../src/steering/plugins/registry.ts";
+import { probePluginOf, probePlugins } from "../../../../src/steering/plugins/gen/probe-plugins.ts";
+import { startProbes } from "../../../../src/steering/plugins/registry.ts";
 import { deadPort, serveHttp, serveSilence, target } from "./servers.ts";
 
 test("each probe plug-in is found by its kinds and has a folder with a README", () => {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { DnsQuery } from "../../../../../src/base/common/probe.ts";
 import { composeMessage } from "../../../../../src/dns/protocol/compose.ts";
 import { type Message, readMessage } from "../../../../../src/dns/protocol/message.ts";
 import { probeDns } from "../../../../../src/steering/plugins/probe-dns/index.ts";
+import type { DnsQuery } from "../../../../../src/steering/plugins/probe-dns/row.ts";
 import { probeTools, serveStream, serveUdp, target } from "../servers.ts";
 
 function reply(request: Uint8Array, fields: Partial<Message> = {}): Uint8Array {
