@@ -18,6 +18,7 @@ const check = process.argv.includes("--check");
 /** Each gives path → content, from the top of the tree. Later ones import what earlier ones wrote. */
 const generators = [
   "probes",
+  "policies",
   "features",
   "config",
   "faults",

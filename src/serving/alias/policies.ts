@@ -12,6 +12,7 @@ import { HIDDEN_ID } from "../../base/common/alias-id.ts";
 import { ANSWERS_MAX, ENDPOINTS_MAX, POLICY_REGIONS_MAX } from "../../base/layout/limits.ts";
 import { resourceOf } from "../../steering/resource/changes.ts";
 import { countPlanRows } from "../../steering/resource/equal-policies.ts";
+import { ALIAS_TTL_OPTIONS } from "../../steering/resource/gen/policy-options.ts";
 import { policyOfBranch, withBranches } from "../../steering/resource/shares.ts";
 import type { DesiredState, GeoMap, Policy, Pool, Pop } from "../../steering/resource/types.ts";
 import { textDigest } from "../sign/offers.ts";
@@ -119,17 +120,11 @@ function hiddenOf(id: string, resolved: Resolved, state: DesiredState): Hidden |
 
 /** It has the pools of the original, and so its health and its share of the load. */
 function copiedPolicy(id: string, original: Policy, { name, ttlSecs: most }: Resolved): Hidden {
-  const { ttlSecs, ttlDegradedSecs, ttlMinSecs, ttlMaxSecs } = original;
-  const policy = {
-    ...original,
-    id,
-    copyOf: original.id,
-    target: name,
-    ttlSecs: Math.min(ttlSecs, most),
-    ttlDegradedSecs: Math.min(ttlDegradedSecs, most),
-    ...(ttlMinSecs !== undefined && { ttlMinSecs: Math.min(ttlMinSecs, most) }),
-    ...(ttlMaxSecs !== undefined && { ttlMaxSecs: Math.min(ttlMaxSecs, most) }),
-  };
+  const policy = { ...original, id, copyOf: original.id, target: name };
+  for (const key of ALIAS_TTL_OPTIONS) {
+    const ttlSecs = original[key];
+    if (ttlSecs !== undefined) policy[key] = Math.min(ttlSecs, most);
+  }
   return { policy, pools: [] };
 }
 

@@ -8,6 +8,7 @@ import { mixHash } from "../../base/common/hash.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import { reachOf } from "../../steering/resource/chain.ts";
+import { SIGNED_TTL_OPTIONS } from "../../steering/resource/gen/policy-options.ts";
 import type { DesiredState, Endpoint, Policy, Pool } from "../../steering/resource/types.ts";
 import {
   bundlesOfPool,
@@ -94,7 +95,7 @@ function offerOf({ index, byPolicy, shared }: Offers, policy: Policy): Offer {
   const candidates = index.candidatesOf(policy);
   const { policies } = reachOf(policy, index.byId);
   const highestTtl = Math.max(
-    ...[...policies].flatMap((one) => [one.ttlSecs, one.ttlMaxSecs ?? 0]),
+    ...[...policies].flatMap((one) => SIGNED_TTL_OPTIONS.map((key) => one[key] ?? 0)),
   );
   const byTtl = shared.get(candidates) ?? new Map<number, Offer>();
   shared.set(candidates, byTtl);

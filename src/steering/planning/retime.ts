@@ -8,6 +8,7 @@
 
 import { sameValue } from "../../base/common/same-value.ts";
 import { policyChanges } from "../resource/changes.ts";
+import { RETIMING_OPTIONS } from "../resource/gen/policy-options.ts";
 import type { DesiredState, Policy } from "../resource/types.ts";
 import type { SteeringCore } from "./state.ts";
 
@@ -31,8 +32,9 @@ export function retimedPolicies(core: SteeringCore, state: DesiredState): readon
   return changed;
 }
 
+const NO_TTLS = Object.fromEntries(RETIMING_OPTIONS.map((key) => [key, undefined]));
+
 function withoutTtls(policy: Policy | undefined): Partial<Policy> | undefined {
   if (policy === undefined) return undefined;
-  const { ttlSecs, ttlDegradedSecs, ttlMinSecs, ttlMaxSecs, ttlHoldSecs, ...others } = policy;
-  return others;
+  return { ...policy, ...NO_TTLS };
 }

@@ -11,10 +11,10 @@ import { findRow, type ListChanges } from "../../base/common/sorted-list.ts";
 import { namedBy } from "./chain.ts";
 import { resourceOf, zoneAt } from "./changes.ts";
 import { checkRows } from "./check/check.ts";
-import { OF_NAMES } from "./check/check-chains.ts";
 import { type Decoded, type DecodeOptions, decodeState } from "./decode/decode.ts";
 import { canonicalName } from "./decode/decode-rows.ts";
 import type { FoundZone } from "./decode/decode-zones.ts";
+import { CROSS_CHECKED_OPTIONS } from "./gen/policy-options.ts";
 import { placeNowhere, valueAt } from "./place.ts";
 import { hasShares } from "./shares.ts";
 import { policiesIn, steeringIn } from "./steered-names.ts";
@@ -36,9 +36,6 @@ export interface ZonesEdit {
   };
 }
 
-/** Keys of a policy on which other rows or their checks depend. */
-const SHARED_KEYS = ["map", "match", "pool", "pools", "learn", ...OF_NAMES];
-
 const NOWHERE = placeNowhere("");
 
 /** Policies with other options. None may come or go. */
@@ -51,7 +48,9 @@ export function editPolicies(
   const ids = Object.keys(after);
   const isAlike = (id: string): boolean =>
     Object.hasOwn(before, id) &&
-    SHARED_KEYS.every((key) => sameValue(valueAt(before, [id, key]), valueAt(after, [id, key])));
+    CROSS_CHECKED_OPTIONS.every((key) =>
+      sameValue(valueAt(before, [id, key]), valueAt(after, [id, key])),
+    );
   if (ids.length !== Object.keys(before).length || !ids.every(isAlike)) return null;
   const changed = ids.filter((id) => !sameValue(before[id], after[id]));
   const raw = { policies: Object.fromEntries(changed.map((id) => [id, after[id]])) };

@@ -16,6 +16,7 @@ import {
   reachOf,
   sharedPools,
 } from "../chain.ts";
+import { NAME_OPTIONS, OUTER_OPTIONS } from "../gen/policy-options.ts";
 import { keysOf } from "../issues.ts";
 import { type Path, valueAt } from "../place.ts";
 import { policyFields } from "../schema/schema.ts";
@@ -154,37 +155,29 @@ function checkCircles(links: readonly Link[], context: CheckContext): void {
   }
 }
 
-/** Options that are about clients and names, and not about pools. */
-export const OF_NAMES = ["allDown", "client", "sticky", "negativeTtlSecs"];
-/** What a policy can have that names nothing but policies. */
-const OF_LISTS = [
-  "map",
-  "match",
-  "pool",
-  "pools",
-  "shares",
-  "overflow",
-  "fence",
-  "skip",
-  "popsOutMax",
-  ...OF_NAMES,
-];
-
 function checkOuter(policy: Policy, context: CheckContext): void {
   const { id } = policy;
   const path = ["policies", id];
   for (const key of keysOf(policyFields)) {
     // It says how a branch is picked.
     if (key === "picker" && hasShares(policy)) continue;
-    if (OF_LISTS.includes(key) || valueAt(context.raw, [...path, key]) === undefined) continue;
+    if (OUTER_OPTIONS.some((option) => option === key)) continue;
+    if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${id}: ${key} has no effect, because this policy lists only other policies; set it in those`;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
 }
 
+/** The API lists warnings in the order of the checks, so these two stay before the other options of names. */
+const INNER_WARNING_ORDER = new Set<(typeof NAME_OPTIONS)[number]>([
+  "allDown",
+  "client",
+  ...NAME_OPTIONS,
+]);
+
 function checkInner({ id }: Policy, context: CheckContext): void {
   const path = ["policies", id];
-  for (const key of OF_NAMES) {
+  for (const key of INNER_WARNING_ORDER) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${id}: ${key} has no effect, because no name uses this policy directly; set it in the policy that refers to this one`;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);

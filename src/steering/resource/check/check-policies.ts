@@ -10,6 +10,7 @@
 
 import { namedPolicy, reachOf } from "../chain.ts";
 import type { WrittenSteer } from "../decode/decode-zones.ts";
+import { INVERSE_OPTIONS, NEAREST_OPTIONS } from "../gen/policy-options.ts";
 import { isAtOrBelow, type Location, locationRefusal, parseLocation } from "../location.ts";
 import { type Path, valueAt } from "../place.ts";
 import { sampleEndpoints } from "../sample-endpoints.ts";
@@ -20,31 +21,17 @@ import type { Endpoint, GeoMap, GeoMatch, Policy, Pool } from "../types.ts";
 import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
 import { checkOptions } from "./check-options.ts";
 
-/** Keys that compare POPs. */
-const NEED_NEAREST = [
-  "spread",
-  "skip",
-  "toleranceRatio",
-  "preset",
-  "scorer",
-  "allocator",
-  "strategy",
-];
-
-/** Keys of the scorer `geo-latency-inverse`. */
-const NEED_INVERSE = ["distanceWeight", "latencyWeight", "raw"];
-
 export function checkPolicy(policy: Policy, context: CheckContext): void {
   const path = ["policies", policy.id];
   const known = policy.map !== "" && refer(context, "maps", policy.map, [...path, "map"]);
   const map = context.maps.get(policy.map);
-  for (const key of policy.order === "weight" ? NEED_NEAREST : []) {
+  for (const key of policy.order === "weight" ? NEAREST_OPTIONS : []) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${policy.id}: ${key} has no effect with order: weight`;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
   const isInverse = policy.scorer === "geo-latency-inverse";
-  for (const key of isInverse ? [] : NEED_INVERSE) {
+  for (const key of isInverse ? [] : INVERSE_OPTIONS) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${policy.id}: ${key} has no effect without scorer: geo-latency-inverse`;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);

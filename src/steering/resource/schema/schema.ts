@@ -10,12 +10,7 @@
 
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
-import {
-  ANSWERS_MAX,
-  ENDPOINT_RECORDS_MAX,
-  SPREAD_MAX,
-  WEIGHT_MAX,
-} from "../../../base/layout/limits.ts";
+import { ENDPOINT_RECORDS_MAX, WEIGHT_MAX } from "../../../base/layout/limits.ts";
 import {
   addressField,
   datesField,
@@ -40,9 +35,9 @@ import {
 } from "../fields.ts";
 import { aliasesField } from "./schema-aliases.ts";
 import { loadFields, resourceName } from "./schema-load.ts";
+import { listPolicyOptions, takeFields } from "./schema-policies.ts";
 import { endpointProbeShape, probeFields, probesUpMinField } from "./schema-probes.ts";
 import { reachabilityFields } from "./schema-reachability.ts";
-import { rowField, sharesField, stepsField } from "./schema-shares.ts";
 import { signingFields } from "./schema-signing.ts";
 import { sourceFields } from "./schema-sources.ts";
 import {
@@ -56,8 +51,6 @@ import {
 } from "./schema-transfer.ts";
 
 const CAPACITY_MAX = 1e12;
-/** A week. RFC 2181 §8 would allow 68 years; a steered answer that old is a mistake. */
-const TTL_SECS_MAX = 604_800;
 const DAY_SECS = 86_400;
 /** Clients of a POP that is dead for longer than this should not still be sent there. */
 const FAILOVER_DELAY_SECS_MAX = 3600;
@@ -295,149 +288,9 @@ export const mapFields = deferStrictObject(() => ({
   }).optional(),
 })).meta({ description: "Where clients are, and how they are grouped into regions." });
 
-const stickyFields = deferStrictObject(() => ({
-  v4: integer({
-    min: 0,
-    max: 32,
-    unit: "bits",
-    doc: "Prefix length of IPv4 networks. All clients of a network get the same answer.",
-  }).default(24),
-  v6: integer({
-    min: 0,
-    max: 64,
-    unit: "bits",
-    doc: "Prefix length of IPv6 networks. All clients of a network get the same answer.",
-  }).default(56),
-})).meta({ description: "Size of the networks whose clients get the same answer." });
-
-const ttl = (doc: string) => integer({ min: 0, max: TTL_SECS_MAX, unit: "seconds", doc });
-const span = (doc: string) => integer({ min: 0, max: DAY_SECS, unit: "seconds", doc });
-
-export const policyFields = deferStrictObject(() => ({
-  map: reference("Map that locates the clients. Not needed if there is only one.").optional(),
-  match: z
-    .record(text({ max: 200, doc: "Location." }), rowField("Pools in failover order."))
-    .optional()
-    .meta({
-      description:
-        "Pools of each region, in failover order. Regions are locations such as `EU/DE`, and `net/<id>`, `asn/<id>` and `default`. `policy:<id>` in a list stands for the answer of that policy, and `{ own: 90, rented: 10 }` for shares.",
-    }),
-  pool: reference("Pool for all clients. Short for `match` with only `default`.").optional(),
-  pools: stepsField("Pools for all clients, in failover order.").optional(),
-  shares: sharesField(
-    "Pools or policies that share all clients, such as `{ own: 90%, rented: 10% }`. 0 is a standby. Short for `pools` with these shares as its only entry.",
-  ).optional(),
-  overflow: referenceList(
-    "With `shares`: pools or policies, in order, that take clients when a branch is full or all branches are down.",
-  ).optional(),
-  order: oneOf(
-    ["nearest", "weight"],
-    "`nearest`: clients get the nearest POP of a pool. `weight`: all endpoints of a pool share the clients by weight.",
-  ).default("nearest"),
-  spread: integer({
-    min: 1,
-    max: SPREAD_MAX,
-    unit: "POPs",
-    doc: "With `nearest`: number of nearest POPs that share the clients of a region.",
-  }).default(1),
-  skip: integer({
-    min: 0,
-    max: 7,
-    unit: "POPs",
-    doc: "With `nearest`: number of best POPs that are left out of answers. Use it for a second name that clients try when the first one fails.",
-  }).optional(),
-  toleranceRatio: decimal({
-    min: 0,
-    max: 10,
-    doc: "With `nearest`: distances within this fraction of the best count as equal.",
-  }).default(0.05),
-  preset: oneOf(
-    ["nearest", "fastest", "spread", "least-loaded", "wrr", "top3-rotate"],
-    "How POPs are compared and clients are shared. Each preset stands for a `scorer` and an `allocator`.",
-  ).optional(),
-  scorer: oneOf(
-    ["distance", "rtt", "health-latency", "geo-latency-inverse", "static"],
-    "How the POPs of a pool are compared for a region; `distance` if neither this nor `preset` is given.",
-  ).optional(),
-  allocator: oneOf(
-    ["water-fill", "top1", "top3-rotate", "wrr", "least-loaded", "wrr-least-loaded"],
-    "How clients are shared among the POPs of a pool. `water-fill` fills the best one up to its limit, and then the next.",
-  ).optional(),
-  strategy: idField
-    .optional()
-    .meta({ description: "Strategy that scores the POPs: a file in `node.strategies`." }),
-  distanceWeight: decimal({
-    min: 0,
-    max: 1,
-    doc: "Weight of the distance in the scorer `geo-latency-inverse`; 0.4 if not given.",
-  }).optional(),
-  latencyWeight: decimal({
-    min: 0,
-    max: 1,
-    doc: "Weight of the latency in the scorer `geo-latency-inverse`; 0.6 if not given.",
-  }).optional(),
-  raw: flag(
-    "The scorer `geo-latency-inverse` adds `distanceWeight` ÷ kilometres and `latencyWeight` ÷ milliseconds as they are, instead of comparing each with the best POP.",
-  ).optional(),
-  picker: oneOf(
-    ["rendezvous", "wrr", "random", "independent", "all", "name"],
-    "How an endpoint is chosen if several are equally good.",
-  ).default("rendezvous"),
-  machines: integer({
-    min: 1,
-    max: ANSWERS_MAX,
-    doc: "With `picker: name`: number of endpoints of a POP that one name uses; 2 if not given.",
-  }).optional(),
-  answers: integer({
-    min: 1,
-    max: ANSWERS_MAX,
-    doc: "Maximum number of records in an answer.",
-  }).default(1),
-  allDown: oneOf(
-    ["all", "none", "servfail"],
-    "Answer when all endpoints of the policy are down. `all`: as if all were up. `none`: no data. `servfail`: SERVFAIL.",
-  ).default("all"),
-  families: oneOf(
-    ["apart", "together"],
-    "`apart`: A and AAAA each return the best working endpoint. `together`: both return endpoints of the same POP, as long as one works in both.",
-  ).default("apart"),
-  fence: z.boolean().default(false).meta({
-    description:
-      "Never send the clients of one `match` rule to the pools of another rule, even if all their own endpoints are down.",
-    "x-type": "true or false",
-  }),
-  learn: oneOf(
-    ["on", "preview", "off"],
-    "`on`: find the fastest POP of each region, and use it. Where agents report latencies, up to 1.6 % of a region's networks try other POPs. `preview`: try and measure, but move no region. `off` if not given.",
-  ).optional(),
-  moveMaxRatio: decimal({
-    min: 0.001,
-    max: 1,
-    doc: "Largest fraction of a region's clients that may move to another working POP in a minute, for any reason; all if not given.",
-  }).optional(),
-  popsOutMax: integer({
-    min: 1,
-    max: 1000,
-    unit: "POPs",
-    doc: "Commands do not take more POPs than this out of service at a time, unless they use --force.",
-  }).optional(),
-  ttlSecs: ttl("TTL in normal operation.").default(300),
-  ttlDegradedSecs: ttl("TTL after an endpoint fails at a POP that the clients use.").default(60),
-  ttlMinSecs: ttl(
-    "Lowest TTL. The TTL is lowered before an endpoint's `active` takes it out of service, and to match the TTL of a `host`; `ttlDegradedSecs` if not given.",
-  ).optional(),
-  ttlMaxSecs: ttl(
-    "Highest TTL while no endpoint fails. The TTL doubles with each hour in which all probes pass, and with each minute in which the server gets more queries than it can answer. `ttlSecs` if not given.",
-  ).optional(),
-  ttlHoldSecs: span("How long `ttlDegradedSecs` applies after a recovery.").default(120),
-  slowStartSecs: span("Time from the recovery of an endpoint to its full weight.").default(60),
-  sticky: stickyFields.prefault({}),
-  client: oneOf(
-    ["ecs", "resolver", "site"],
-    "How the client is located. `ecs`: the client subnet of the query, or the resolver if there is none. `resolver`: always the resolver. `site`: the client subnet, or the location of this server (`node.location`) if there is none.",
-  ).default("ecs"),
-  negativeTtlSecs: ttl("Largest TTL of a negative answer for a steered name.").default(5),
-})).meta({ description: "Which pools serve which clients, and how an endpoint is chosen." });
+export const policyFields = deferStrictObject(() => takeFields(listPolicyOptions())).meta({
+  description: "Which pools serve which clients, and how an endpoint is chosen.",
+});
 
 export const steerFields = deferStrictObject(() => ({
   policy: reference("Policy that answers for the name."),
