@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The schema of every resource. Defaults, bounds, units and meanings of all fields are defined only
- * here.
+ * in this folder, and in the rows of probe plug-ins.
  *
  * It describes the text of the configuration, not the values of `types.ts`: short forms are not
  * expanded and names may be relative. `decode.ts` converts one to the other. Errors of a single
