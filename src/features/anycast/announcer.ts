@@ -15,13 +15,13 @@ import type { NodeConfig } from "../../state/config/node.ts";
 import type { AnycastOrder } from "../../state/documents/documents.ts";
 import { type AgentLog, createTroubles } from "../../steering/agent/log.ts";
 import {
+  type AnnouncementState,
   type Decision,
   decide,
   type Finding,
   isOwnTurn,
   judge,
   newSite,
-  type Site,
   wantsToLeave,
 } from "./decide.ts";
 import { createKeeper, type Keeper } from "./keeper.ts";
@@ -44,7 +44,7 @@ interface State {
   readonly log: AgentLog;
   readonly test: ReturnType<typeof createSelfTest>;
   readonly names: readonly string[];
-  site: Site;
+  site: AnnouncementState;
   /** False until it is plain what to do with a route that may be there or not. */
   isSettled: boolean;
   /** The last reply of the server; null before the first. */

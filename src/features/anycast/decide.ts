@@ -37,7 +37,7 @@ export interface Rules {
 }
 
 /** The state between rounds. Times are of one monotonic clock, in milliseconds. */
-export interface Site {
+export interface AnnouncementState {
   readonly announced: boolean;
   readonly isWell: boolean;
   /** Whether it was well since the start. */
@@ -55,13 +55,18 @@ export interface Decision {
 const CALM_MS = 2500;
 
 /** At the start. A route that is there already is kept as long as the server has no trouble. */
-export function newSite(announced: boolean, now: number): Site {
+export function newSite(announced: boolean, now: number): AnnouncementState {
   const trouble = announced ? null : { from: now, to: now };
   return { announced, isWell: announced, wasWell: announced, trouble };
 }
 
 /** N1, N2. */
-export function judge(site: Site, { kind }: Finding, now: number, rules: Rules): Site {
+export function judge(
+  site: AnnouncementState,
+  { kind }: Finding,
+  now: number,
+  rules: Rules,
+): AnnouncementState {
   const { trouble } = site;
   if (kind === "sound") {
     const isWell = site.isWell || trouble === null || now - trouble.to >= rules.upMs;
@@ -74,7 +79,7 @@ export function judge(site: Site, { kind }: Finding, now: number, rules: Rules):
 }
 
 /** Whether the server should leave, if the other sites allow it. */
-export function wantsToLeave({ isWell }: Site, forced: Forced): boolean {
+export function wantsToLeave({ isWell }: AnnouncementState, forced: Forced): boolean {
   return forced === "draining" || (forced !== "up" && !isWell);
 }
 
@@ -83,7 +88,7 @@ export function wantsToLeave({ isWell }: Site, forced: Forced): boolean {
  * the server wants to leave.
  */
 export function decide(
-  site: Site,
+  site: AnnouncementState,
   finding: Finding,
   { forced, others, isOwnTurn }: { forced: Forced; others: number; isOwnTurn: boolean },
   { keepAnnounced }: Rules,

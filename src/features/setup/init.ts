@@ -10,10 +10,10 @@ import { hasPort, isOwnAddress, quoteAddress, splitAddress, usualAddress } from 
 import { asFounder, invitation, invitationText } from "./invite.ts";
 import {
   findSite,
+  type Installation,
   listHostNames,
   loadText,
   type SetupOptions,
-  type Site,
   warn,
   withPublicNames,
 } from "./site.ts";
@@ -64,14 +64,14 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
 }
 
 /** The exit code for a server that has started. With --xdp, this reports what XDP does. */
-export async function concludeSetup(call: Call<SetupOptions>, site: Site): Promise<number> {
+export async function concludeSetup(call: Call<SetupOptions>, site: Installation): Promise<number> {
   if (!call.options.xdp || site.start === "no") return exitCodes.GOOD;
 
   call.terminal.out("\n");
   return (await reportXdp(call, site)) ? exitCodes.GOOD : exitCodes.NEGATIVE;
 }
 
-export async function summary(call: Call<SetupOptions>, site: Site): Promise<string> {
+export async function summary(call: Call<SetupOptions>, site: Installation): Promise<string> {
   const { name, listen, api } = site.loaded.node;
   const { address } = call.options;
   const advertised = findOwnAddress(site.loaded.node)?.address;
@@ -104,7 +104,7 @@ export async function summary(call: Call<SetupOptions>, site: Site): Promise<str
 
 /** `host`: where other machines reach this one, if that is known. */
 async function listConsoleLinks(
-  site: Site,
+  site: Installation,
   api: ListenAddress,
   host: string | undefined,
 ): Promise<readonly string[]> {

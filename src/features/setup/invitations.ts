@@ -9,13 +9,16 @@ import { jsonText } from "../../runtime/terminal/context.ts";
 import { cell, tableText } from "../../runtime/terminal/table.ts";
 import { isColoured } from "../../runtime/terminal/terminal.ts";
 import { ROLES } from "../../state/store/member-rows.ts";
-import { type SetupOptions, type Site, warn } from "./site.ts";
+import { type Installation, type SetupOptions, warn } from "./site.ts";
 import { socketOf } from "./start.ts";
 
 const HEADINGS = ["ID", "ROLE", "EXPIRES", "FOR", "MADE BY", "USED BY"];
 const NAMED_MAX = 5;
 
-export async function manageInvitations(call: Call<SetupOptions>, site: Site): Promise<void> {
+export async function manageInvitations(
+  call: Call<SetupOptions>,
+  site: Installation,
+): Promise<void> {
   const { list, revoke, address, quiet, once, expires } = call.options;
   if (list && revoke !== undefined) throw new Error("give either --list or --revoke");
 
@@ -34,7 +37,7 @@ export async function manageInvitations(call: Call<SetupOptions>, site: Site): P
 
 export async function askAboutInvitations(
   { terminal }: Pick<Call, "terminal">,
-  site: Site,
+  site: Installation,
   question: InviteQuestion,
 ): Promise<unknown> {
   const reply = await askCluster(socketOf(site), { ...question, author: terminal.user() });
@@ -48,7 +51,7 @@ export async function askAboutInvitations(
 export const formatExpiry = (expiresMs: number): string =>
   `${new Date(expiresMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 
-async function printInvitations(call: Call<SetupOptions>, site: Site): Promise<void> {
+async function printInvitations(call: Call<SetupOptions>, site: Installation): Promise<void> {
   const { terminal, json, color } = call;
   const invitations = site.loaded.node.cluster
     ? ((await askAboutInvitations(call, site, { kind: "invitations" })) as ListedInvitation[])
@@ -70,7 +73,7 @@ async function printInvitations(call: Call<SetupOptions>, site: Site): Promise<v
 /** `named`: an id or a token; null for all tokens. */
 async function revokeInvitations(
   call: Call<SetupOptions>,
-  site: Site,
+  site: Installation,
   named: string | null,
 ): Promise<void> {
   const question: InviteQuestion =

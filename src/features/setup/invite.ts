@@ -28,9 +28,9 @@ import {
 import { askAboutInvitations, formatExpiry, manageInvitations } from "./invitations.ts";
 import {
   findSite,
+  type Installation,
   listHostNames,
   type SetupOptions,
-  type Site,
   saveIdentity,
   warn,
   withCluster,
@@ -95,7 +95,7 @@ function choosePrintedAddress(call: Call<SetupOptions>, advertised: string): str
   return address;
 }
 
-export function requireIssued({ loaded: { node } }: Site): void {
+export function requireIssued({ loaded: { node } }: Installation): void {
   if (node.cluster && "etcd" in node.cluster)
     throw new Error(
       "this cluster uses etcd: to add a server, give it the same node.cluster.etcd and start it",
@@ -107,7 +107,10 @@ export function requireIssued({ loaded: { node } }: Site): void {
 }
 
 /** Makes the secrets of a new cluster. */
-export async function asFounder(site: Site, wanted: string | undefined): Promise<Site> {
+export async function asFounder(
+  site: Installation,
+  wanted: string | undefined,
+): Promise<Installation> {
   const { name, stateFolder } = site.loaded.node;
   requireNoCluster(stateFolder);
   const address = voterAddress(wanted ?? (await usualAddress()));
@@ -135,7 +138,7 @@ export function requireNoCluster(stateFolder: string): void {
 /** A server that joins needs a revision, so a new cluster gets the files of this one. */
 export async function invitation(
   call: Call<SetupOptions>,
-  site: Site,
+  site: Installation,
   role: Role,
   lifetimeMs: number,
 ): Promise<Invited> {
@@ -167,7 +170,7 @@ export async function invitation(
 }
 
 export function invitationText(
-  site: Site,
+  site: Installation,
   role: Role,
   { address, token, expiresMs }: Invited,
 ): string {

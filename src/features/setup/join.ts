@@ -40,9 +40,9 @@ import { concludeSetup, summary } from "./init.ts";
 import { requireIssued, requireNoCluster } from "./invite.ts";
 import {
   findSite,
+  type Installation,
   refuseOptions,
   type SetupOptions,
-  type Site,
   saveIdentity,
   warn,
   withCluster,
@@ -133,7 +133,7 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
 /** The address on the command line serves only to join. Behind NAT a voter may advertise another, private one. */
 async function requireVoter(
   call: Call,
-  site: Site,
+  site: Installation,
   asked: Required<Voter>,
   members: readonly Member[],
 ): Promise<void> {
@@ -150,17 +150,22 @@ async function requireVoter(
   else throw new Error(text);
 }
 
-async function isCatchingUp(site: Site): Promise<boolean> {
+async function isCatchingUp(site: Installation): Promise<boolean> {
   const fleet = await readFleet(site);
   return typeof fleet !== "string" && conditionOf(fleet) !== "unsound";
 }
 
-function addressIn({ loaded: { node } }: Site): string | undefined {
+function addressIn({ loaded: { node } }: Installation): string | undefined {
   const own = findOwnAddress(node);
   return own && listenText(own);
 }
 
-function refuseSite(site: Site, token: JoinToken, name: string, options: SetupOptions): void {
+function refuseSite(
+  site: Installation,
+  token: JoinToken,
+  name: string,
+  options: SetupOptions,
+): void {
   const { file, loaded, isNew } = site;
   const { cluster, stateFolder, signing } = loaded.node;
   const anew = `to start over, stop it, and move ${file} and ${stateFolder} away`;
@@ -242,7 +247,12 @@ async function listenAt(address: string): Promise<() => Promise<unknown>> {
 }
 
 /** "" when it serves what the cluster has. `version`: the least of the store. */
-async function lackOf(call: Call, site: Site, role: Role, version: number): Promise<string> {
+async function lackOf(
+  call: Call,
+  site: Installation,
+  role: Role,
+  version: number,
+): Promise<string> {
   const socketPath = socketOf(site);
   const fleet = await readFleet(site);
   if (typeof fleet === "string") return fleet;

@@ -30,9 +30,9 @@ import {
   actAsOwner,
   auditCommand,
   findSite,
+  type Installation,
   loadText,
   type SetupOptions,
-  type Site,
   saveIdentity,
   warn,
 } from "./site.ts";
@@ -57,7 +57,7 @@ export async function runMove(call: Call<SetupOptions>, file: string): Promise<n
 
 async function moveServer(
   call: Call<SetupOptions>,
-  site: Site,
+  site: Installation,
   wanted: string,
   print: Print,
 ): Promise<void> {
@@ -150,7 +150,7 @@ function warnOfOwnCertificate(
 }
 
 /** Without a roster, followers have the address of this server only from their own files. */
-async function listUntoldFollowers(site: Site): Promise<string[]> {
+async function listUntoldFollowers(site: Installation): Promise<string[]> {
   const { cluster, stateFolder } = site.loaded.node;
   if (!cluster || ("files" in cluster && isIssued(stateFolder, cluster.files))) return [];
 
@@ -158,7 +158,7 @@ async function listUntoldFollowers(site: Site): Promise<string[]> {
   return typeof fleet === "string" ? [] : (fleet.subscribers ?? []).map(({ name }) => name);
 }
 
-async function requireUnused(site: Site, { address }: Renumbering): Promise<void> {
+async function requireUnused(site: Installation, { address }: Renumbering): Promise<void> {
   const { node } = site.loaded;
   const fleet = await readFleet(site);
   const members = typeof fleet === "string" ? [] : fleet.members;
@@ -175,7 +175,11 @@ async function requireUnused(site: Site, { address }: Renumbering): Promise<void
 }
 
 /** No other voter could tell them afterwards. Returns their names. */
-async function tellFollowers({ terminal }: Call, site: Site, address: string): Promise<string[]> {
+async function tellFollowers(
+  { terminal }: Call,
+  site: Installation,
+  address: string,
+): Promise<string[]> {
   const { name, stateFolder, cluster } = site.loaded.node;
   const before = await readFleet(site);
   if (typeof before === "string" || before.members.length > 1 || !before.subscribers?.length)
@@ -204,7 +208,7 @@ async function tellFollowers({ terminal }: Call, site: Site, address: string): P
   return before.subscribers.map((follower) => follower.name);
 }
 
-async function findUnconnected(site: Site, followers: readonly string[]): Promise<string> {
+async function findUnconnected(site: Installation, followers: readonly string[]): Promise<string> {
   const fleet = await readFleet(site);
   const connected = new Set(
     typeof fleet === "string" ? [] : fleet.subscribers?.map(({ name }) => name),
@@ -218,7 +222,7 @@ async function findUnconnected(site: Site, followers: readonly string[]): Promis
 /** Tells this server where another one is, if nobody else can. */
 async function redirectToServer(
   call: Call<SetupOptions>,
-  site: Site,
+  site: Installation,
   name: string,
   print: Print,
 ): Promise<void> {
@@ -267,13 +271,13 @@ async function redirectToServer(
   print(`${ownName} now uses ${address} for ${name}, and is connected to its cluster.`);
 }
 
-async function restart(call: Call, site: Site): Promise<void> {
+async function restart(call: Call, site: Installation): Promise<void> {
   await handOver(call, site).catch((error: Error) => {
     throw new Error(`the address is saved, but not in use (${error.message}): restart the server`);
   });
 }
 
-async function findTrouble(site: Site): Promise<string> {
+async function findTrouble(site: Installation): Promise<string> {
   const fleet = await readFleet(site);
   if (typeof fleet === "string") return fleet;
   return (

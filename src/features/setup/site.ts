@@ -37,7 +37,7 @@ export interface SetupOptions {
   readonly of?: string;
   readonly api?: string;
   readonly state?: string;
-  readonly start?: Site["start"];
+  readonly start?: Installation["start"];
   readonly cluster?: true;
   readonly xdp?: true;
   readonly force?: true;
@@ -49,7 +49,7 @@ export interface SetupOptions {
   readonly quiet?: true;
 }
 
-export interface Site {
+export interface Installation {
   readonly file: string;
   /** What the file has now; null if there is none. */
   readonly before: Uint8Array | null;
@@ -74,7 +74,7 @@ const OF_PACKAGE = {
 const isRoot = (): boolean => process.geteuid?.() === 0;
 
 /** Changes nothing. `file`: the configuration, if it has to exist. */
-export async function findSite(call: Call<SetupOptions>, file?: string): Promise<Site> {
+export async function findSite(call: Call<SetupOptions>, file?: string): Promise<Installation> {
   const { options, terminal } = call;
   const local = pathOf(call, "azimuth.yaml");
   const usual = isRoot() && !terminal.exists(local) ? SYSTEM_CONFIG : local;
@@ -114,7 +114,7 @@ zones: {}
 }
 
 /** An existing file is not rewritten, so options that differ from it would have no effect. */
-export function refuseOptions(call: Call<SetupOptions>, site: Site): void {
+export function refuseOptions(call: Call<SetupOptions>, site: Installation): void {
   if (site.isNew) return;
   const { listen, api, state } = call.options;
   const node = (parseYaml(site.file, Buffer.from(site.text)).value as Written)["node"] as Written;
@@ -139,10 +139,10 @@ export function loadText(file: string, text: string): Loaded {
 
 /** `own` and `members`: as the roster has them. */
 export async function withCluster(
-  site: Site,
+  site: Installation,
   own: Member,
   members: readonly Member[],
-): Promise<Site> {
+): Promise<Installation> {
   const raw = parseYaml(site.file, Buffer.from(site.text)).value as Written;
   const node = (raw["node"] ?? {}) as Written;
   const pathTo = (file: IdentityFile): string =>
@@ -175,7 +175,7 @@ export async function withCluster(
 }
 
 /** Makes the state folder, for the user that the server will run as. */
-export function makeState({ loaded, start, file }: Site): void {
+export function makeState({ loaded, start, file }: Installation): void {
   const folder = resolve(loaded.node.stateFolder);
   makeFolder(dirname(file), 0o755);
   const user = start === "service" ? serviceUser() : null;
@@ -191,9 +191,9 @@ export function makeState({ loaded, start, file }: Site): void {
  */
 export async function withPublicNames(
   { options }: Call<SetupOptions>,
-  site: Site,
+  site: Installation,
   isVoter: boolean,
-): Promise<Site> {
+): Promise<Installation> {
   const names = options.hostNames?.split(",").map((name) => name.trim()) ?? [];
   const { host } = splitAddress(options.address ?? "");
   if (!isVoter && host !== "" && !(isIP(host) && (await isOwnAddress(host)))) names.push(host);
@@ -205,7 +205,7 @@ export async function withPublicNames(
   return { ...site, text, loaded: loadText(site.file, text) };
 }
 
-export function listHostNames({ loaded }: Site): readonly string[] {
+export function listHostNames({ loaded }: Installation): readonly string[] {
   return (loaded.node.apiAccess?.names ?? []).filter((name) => !isIP(name));
 }
 
@@ -213,7 +213,10 @@ export function warn({ terminal }: Pick<Call, "terminal">, text: string): void {
   terminal.err(`azimuth: warning: ${printable(text)}\n`);
 }
 
-export function saveIdentity({ loaded }: Site, texts: Parameters<typeof writeIdentity>[1]): void {
+export function saveIdentity(
+  { loaded }: Installation,
+  texts: Parameters<typeof writeIdentity>[1],
+): void {
   const { stateFolder } = loaded.node;
   actAsOwner(stateFolder, () => writeIdentity(stateFolder, texts));
 }

@@ -23,7 +23,7 @@ import { serverIn } from "../../runtime/threads/claim.ts";
 import { beginFile } from "../../state/files/write-file.ts";
 import { type ClusterDocument } from "../../state/revision/documents.ts";
 import { requirePorts } from "./addresses.ts";
-import { makeState, type Site } from "./site.ts";
+import { type Installation, makeState } from "./site.ts";
 import {
   addDropIn,
   hasUnit,
@@ -43,16 +43,17 @@ const POLL_MS = 100;
 /** The server may still come up, so it keeps its configuration. */
 class StillStarting extends Error {}
 
-export const socketOf = ({ loaded }: Site): string =>
+export const socketOf = ({ loaded }: Installation): string =>
   join(loaded.node.stateFolder, CONTROL_SOCKET_NAME);
 
-export const isRunning = ({ loaded }: Site): boolean => serverIn(loaded.node.stateFolder) !== null;
+export const isRunning = ({ loaded }: Installation): boolean =>
+  serverIn(loaded.node.stateFolder) !== null;
 
-export const logOf = ({ start, loaded }: Site): string =>
+export const logOf = ({ start, loaded }: Installation): string =>
   start === "service" ? "journalctl -u azimuth" : join(loaded.node.stateFolder, LOG_NAME);
 
 /** Finds what would make `bringUp` fail, before anything is asked of a cluster. Makes the folders. */
-export async function prepare({ actions }: Call, site: Site): Promise<void> {
+export async function prepare({ actions }: Call, site: Installation): Promise<void> {
   if (!isRunning(site)) await requirePorts(site.loaded.node);
   if (site.start === "service" && !hasUnit()) planUnits(actions.program);
   makeState(site);
@@ -61,7 +62,7 @@ export async function prepare({ actions }: Call, site: Site): Promise<void> {
     accessSync(dirname(site.before ? realpathSync(site.file) : site.file), constants.W_OK);
 }
 
-export async function bringUp(call: Call, site: Site): Promise<void> {
+export async function bringUp(call: Call, site: Installation): Promise<void> {
   const { file, before, text } = site;
   const isChange = before === null || !Buffer.from(text).equals(before);
   if (isChange) writeConfig(file, Buffer.from(text), before !== null);
@@ -85,7 +86,7 @@ export async function bringUp(call: Call, site: Site): Promise<void> {
 }
 
 /** Puts a changed section `node` into force without losing a query. */
-export function handOver(call: Call, { file }: Site): Promise<void> {
+export function handOver(call: Call, { file }: Installation): Promise<void> {
   return runVerb(call, "upgrade", "--wait", String(SLOW_MS / 1000), "--config", file);
 }
 
@@ -102,7 +103,7 @@ export function writeConfig(file: string, octets: Uint8Array, exists: boolean): 
   }
 }
 
-async function start(call: Call, site: Site): Promise<void> {
+async function start(call: Call, site: Installation): Promise<void> {
   const earlier = serverIn(site.loaded.node.stateFolder);
   const child = site.start === "service" ? null : startInBackground(call, site);
   if (child === null) startService(call.actions.program);
@@ -143,7 +144,7 @@ export function announceDelay({ terminal }: Call, isWorking: boolean): boolean {
   return isWorking;
 }
 
-function startInBackground({ actions: { program } }: Call, site: Site): ChildProcess {
+function startInBackground({ actions: { program } }: Call, site: Installation): ChildProcess {
   const { uid, gid } = statSync(site.loaded.node.stateFolder);
   const names = ["CAP_NET_BIND_SERVICE", ...(site.grantsXdp ? XDP_CAPABILITIES : [])];
   const list = names.map((name) => name.replace("CAP_", "+").toLowerCase()).join(",");
@@ -163,7 +164,7 @@ function startInBackground({ actions: { program } }: Call, site: Site): ChildPro
   return child;
 }
 
-function lastWords(site: Site): string {
+function lastWords(site: Installation): string {
   const line = readFileSync(logOf(site), "utf8").trimEnd().split("\n").at(-1)!;
   return `the server has not started: ${line.replace(/^azimuth: /, "") || `see ${logOf(site)}`}`;
 }
@@ -191,7 +192,7 @@ export async function waitFor(
 }
 
 /** The cluster as this server sees it, or why it does not tell. */
-export async function readFleet(site: Site): Promise<ClusterDocument | string> {
+export async function readFleet(site: Installation): Promise<ClusterDocument | string> {
   const reply = await askCluster(socketOf(site), { kind: "fleet" });
   return reply.kind === "answer" ? (reply.value as ClusterDocument) : reply.detail;
 }

@@ -12,7 +12,7 @@ import type { Region } from "../../steering/geo/types.ts";
 import { loadsOf } from "../../steering/rules/sites.ts";
 import type { ImpactJob } from "./job.ts";
 import type { Scene } from "./scene.ts";
-import { type Amount, add, type Outlet, type Site, type Spread, siteOf } from "./spread.ts";
+import { type Amount, add, type Outlet, type PoolAtPopKey, type Spread, siteOf } from "./spread.ts";
 
 /** The clients of one policy, by region. No weight is 0. */
 export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
@@ -21,7 +21,7 @@ export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
 const ADDRESS_WEIGHT = 1e-13;
 
 /** By site: what a client costs there, compared with elsewhere. */
-export function costsOf({ trims }: ImpactJob): ReadonlyMap<Site, number> {
+export function costsOf({ trims }: ImpactJob): ReadonlyMap<PoolAtPopKey, number> {
   return new Map(trims.map(({ pool, pop, trim }) => [siteOf(pool, pop), Math.exp(trim)]));
 }
 
@@ -83,7 +83,7 @@ function countClients(job: ImpactJob, { policies }: Scene, policy: string): Clie
 }
 
 /** Of the sites that report. */
-function reportedLoads(job: ImpactJob, { planned }: Scene): ReadonlyMap<Site, number> {
+function reportedLoads(job: ImpactJob, { planned }: Scene): ReadonlyMap<PoolAtPopKey, number> {
   if (planned.balance === null) return new Map();
   const { sites } = planned.balance.rows;
   const { groups, endpoints, strengths } = planned;
@@ -110,7 +110,10 @@ function sumBySite(job: ImpactJob, scene: Scene, policies: Iterable<string>) {
     });
   }
 
-  const [explained, openWeights] = [new Map<Site, number>(), new Map<Site, number>()];
+  const [explained, openWeights] = [
+    new Map<PoolAtPopKey, number>(),
+    new Map<PoolAtPopKey, number>(),
+  ];
   for (const [{ sites }, { load, weight }] of byOutlet) {
     for (const [site, part] of sites) {
       add(explained, site, part * load);

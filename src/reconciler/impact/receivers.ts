@@ -5,13 +5,13 @@ import type { Impact } from "../../state/documents/documents.ts";
 import { costsOf } from "./demand.ts";
 import type { ImpactJob } from "./job.ts";
 import type { Scene } from "./scene.ts";
-import { type Amount, addAmount, partsOfSite, type Site, siteOf } from "./spread.ts";
+import { type Amount, addAmount, type PoolAtPopKey, partsOfSite, siteOf } from "./spread.ts";
 
 export interface ReceiversInput {
   readonly job: ImpactJob;
   readonly scenes: readonly [before: Scene, after: Scene];
   readonly hasQueries: boolean;
-  readonly background: ReadonlyMap<Site, number>;
+  readonly background: ReadonlyMap<PoolAtPopKey, number>;
   readonly shown: (rate: number) => number | null;
 }
 
@@ -83,7 +83,7 @@ function addPart<K>(sums: Map<K, Amount>, key: K, amount: Readonly<Amount>, part
 }
 
 function sumReceived({ outlets }: Scene) {
-  const [bySite, byEndpoint] = [new Map<Site, Amount>(), new Map<string, Amount>()];
+  const [bySite, byEndpoint] = [new Map<PoolAtPopKey, Amount>(), new Map<string, Amount>()];
   for (const { sites, endpoints, received: amount } of outlets.values()) {
     for (const [site, part] of sites) addPart(bySite, site, amount, part);
     for (const [id, part] of endpoints) addPart(byEndpoint, id, amount, part);
@@ -98,17 +98,17 @@ function sideOf({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
   const costs = costsOf(job);
   const reports = new Map([...job.lastLoads, ...job.facts.loads]);
   const reporting = new Set(Array.from(reports.keys(), (id) => id.split("/")[0]));
-  const capacities = new Map<Site, number>();
+  const capacities = new Map<PoolAtPopKey, number>();
   balance?.rows.sites.sites.forEach(({ pool, pop }, i) => {
     capacities.set(siteOf(pool, pop.id), balance.capacity[i]!);
   });
-  const ratioOf = (site: Site, load: number, capacity = Number.POSITIVE_INFINITY) => {
+  const ratioOf = (site: PoolAtPopKey, load: number, capacity = Number.POSITIVE_INFINITY) => {
     if (!reporting.has(partsOfSite(site).pool) || capacity === Number.POSITIVE_INFINITY)
       return null;
     const ratio = load === 0 ? 0 : load / capacity;
     return Number.isFinite(ratio) ? Math.round(100 * ratio) / 100 : null;
   };
-  const ratioOfSite = (site: Site): number | null => {
+  const ratioOfSite = (site: PoolAtPopKey): number | null => {
     const capacity = capacities.get(site);
     const own = (bySite.get(site)?.load ?? 0) * (costs.get(site) ?? 1);
     return ratioOf(site, own + (capacity === 0 ? 0 : (background.get(site) ?? 0)), capacity);
@@ -118,7 +118,7 @@ function sideOf({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
   return {
     endpoints,
     pops,
-    partOf: (id: string, site: Site): number =>
+    partOf: (id: string, site: PoolAtPopKey): number =>
       (byEndpoint.get(id)?.weight ?? 0) / (bySite.get(site)?.weight ?? Number.NaN),
     ofPop(pop: string): State {
       const sites = pops.get(pop) ?? [];

@@ -8,11 +8,11 @@ import { partsOfBranches } from "../../steering/rules/forks.ts";
 import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 
 /** The part of a pool at a POP, as `pool pop`. */
-export type Site = string;
+export type PoolAtPopKey = string;
 
-export const siteOf = (pool: string, pop: string): Site => `${pool} ${pop}`;
+export const siteOf = (pool: string, pop: string): PoolAtPopKey => `${pool} ${pop}`;
 
-export function partsOfSite(site: Site): { readonly pop: string; readonly pool: string } {
+export function partsOfSite(site: PoolAtPopKey): { readonly pop: string; readonly pool: string } {
   const [pool, pop] = site.split(" ");
   return { pop: pop!, pool: pool! };
 }
@@ -34,7 +34,7 @@ export interface Amount {
 /** The endpoints that some groups answer with in one family, in parts of 1. Many plans share one. */
 export interface Outlet {
   readonly endpoints: ReadonlyMap<string, number>;
-  readonly sites: ReadonlyMap<Site, number>;
+  readonly sites: ReadonlyMap<PoolAtPopKey, number>;
   /** The sum of the clients that were sent here. */
   readonly received: Amount;
 }
@@ -44,7 +44,7 @@ type Outlets = readonly { readonly outlet: Outlet; readonly part: number }[];
 /** How a plan divides its clients, in parts of 1. */
 export interface Spread {
   readonly outlets: Outlets;
-  readonly sites: ReadonlyMap<Site, number>;
+  readonly sites: ReadonlyMap<PoolAtPopKey, number>;
   /** IPv4 and IPv6 go to different sites. */
   readonly isByFamily: boolean;
 }
@@ -69,7 +69,7 @@ export function createSpreads(planned: PlannedWith) {
 
   const makeOutlet = (weights: ReadonlyMap<string, number>): Outlet => {
     const all = weights.values().reduce((sum, weight) => sum + weight, 0);
-    const [endpoints, sites] = [new Map<string, number>(), new Map<Site, number>()];
+    const [endpoints, sites] = [new Map<string, number>(), new Map<PoolAtPopKey, number>()];
     for (const [id, weight] of weights) {
       const { pool, pop } = index.endpoints[index.at.get(id)!]!;
       endpoints.set(id, weight / all);
@@ -123,10 +123,10 @@ function mixOutlets(lists: readonly Outlets[], weights: readonly number[]): Outl
   return mixed;
 }
 
-function sumSites(outlets: Outlets): ReadonlyMap<Site, number> {
+function sumSites(outlets: Outlets): ReadonlyMap<PoolAtPopKey, number> {
   if (outlets.length === 1) return outlets[0]!.outlet.sites;
 
-  const sites = new Map<Site, number>();
+  const sites = new Map<PoolAtPopKey, number>();
   for (const { outlet, part } of outlets) {
     for (const [site, own] of outlet.sites) add(sites, site, part * own);
   }

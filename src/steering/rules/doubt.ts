@@ -14,7 +14,7 @@
  *   D4  Sites that are overloaded or doubted are no measure for others.
  */
 import { type Demand, TRUSTED, type Trust } from "./demand.ts";
-import type { Site, SiteLoads } from "./sites.ts";
+import type { PoolAtPop, SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 
 const DOUBT_MS = 15_000;
@@ -33,7 +33,7 @@ const SHARE_MIN = 0.25;
 const COST_MAX = 4;
 
 export interface Evidence {
-  readonly sites: readonly Site[];
+  readonly sites: readonly PoolAtPop[];
   readonly loads: SiteLoads;
   /** By region: its recent answers. */
   readonly answers: readonly number[];

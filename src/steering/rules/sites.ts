@@ -24,7 +24,7 @@ import { type Strength, ways } from "./strength.ts";
 /** What an endpoint has reported. */
 export type EndpointLoad = LoadFact;
 
-export interface Site {
+export interface PoolAtPop {
   readonly pool: string;
   readonly pop: Pop;
   /** One of its groups: they differ in the pace of their slow start alone. */
@@ -32,13 +32,13 @@ export interface Site {
 }
 
 export interface Sites {
-  readonly sites: readonly Site[];
+  readonly sites: readonly PoolAtPop[];
   /** By group; -1 for the endpoints of several POPs, and for those on standby. */
   readonly ofGroup: Int32Array;
 }
 
 export function sitesOf(groups: readonly Group[], index: EndpointIndex): Sites {
-  const sites: Site[] = [];
+  const sites: PoolAtPop[] = [];
   const known = new Map<string, number>();
   const ofGroup = Int32Array.from(groups, ({ pool, pop, endpoints }, group) => {
     const isStandby = index.endpoints[endpoints[0]!]!.endpoint.weight === 0;
@@ -121,7 +121,7 @@ export function capacityOf(
 }
 
 function sumSites(
-  sites: readonly Site[],
+  sites: readonly PoolAtPop[],
   strengths: readonly Strength[],
   membersAt: (site: number) => readonly Member[],
   resource: string | null,

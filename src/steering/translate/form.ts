@@ -127,7 +127,7 @@ export interface Member {
   readonly weight?: number;
   /** It serves only if nothing else is left. */
   readonly isDown?: boolean;
-  readonly site?: Site;
+  readonly site?: ImportedPop;
   readonly checks?: readonly Check[];
   /** Number of `checks` that must pass; all if not given. */
   readonly checksUpMin?: number;
@@ -136,7 +136,7 @@ export interface Member {
 }
 
 /** Becomes a POP. */
-export interface Site {
+export interface ImportedPop {
   readonly name: string;
   readonly latitude?: number;
   readonly longitude?: number;

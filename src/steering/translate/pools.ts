@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes a record set as a pool, with its POPs and probes. */
 import { WEIGHT_MAX } from "../../base/layout/limits.ts";
-import type { Check, Member, RecordSet, Site } from "./form.ts";
+import type { Check, Member, RecordSet, ImportedPop } from "./form.ts";
 import { freeId, NOWHERE, type PutRow, popName, without } from "./ids.ts";
 
 /** The id of the pool. */
@@ -55,7 +55,7 @@ export function scaled(weights: readonly number[]): readonly number[] {
   return weights.map((weight) => (weight === 0 ? 0 : Math.max(1, Math.round(weight * ratio))));
 }
 
-function popOf(put: PutRow, { name, ...place }: Site = { name: "anywhere" }): string {
+function popOf(put: PutRow, { name, ...place }: ImportedPop = { name: "anywhere" }): string {
   return put("pops", [popName(name)], { ...NOWHERE, ...without({ bias: 0 }, place) });
 }
 

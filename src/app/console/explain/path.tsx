@@ -17,7 +17,7 @@ import {
 import { isSteered } from "./verdict.ts";
 
 type Steering = SteeringExplanation;
-type Site = Steering["sites"][number];
+type ExplainedPop = Steering["sites"][number];
 
 function Step({ title, children }: { title: string; children: ComponentChildren }) {
   return (
@@ -174,13 +174,14 @@ const SITES_BEHIND = 4;
 
 function Sites({ steering: { sites, shared } }: { steering: Steering }) {
   const last = sites.findLastIndex(({ serves }) => serves);
-  const isPassed = (site: Site): boolean => !site.serves && site.rank < (sites[last]?.rank ?? 0);
-  const resultOf = (site: Site) => {
+  const isPassed = (site: ExplainedPop): boolean =>
+    !site.serves && site.rank < (sites[last]?.rank ?? 0);
+  const resultOf = (site: ExplainedPop) => {
     if (site.serves) return <Badge tone="good">serves</Badge>;
     if (site.living === 0) return <Badge tone="bad">down</Badge>;
     return isPassed(site) ? <Badge tone="warn">passed over</Badge> : <Badge>later</Badge>;
   };
-  const notesOf = (site: Site): string =>
+  const notesOf = (site: ExplainedPop): string =>
     [site.policy && `policy ${site.policy}`, siteNoteText(site)].filter(Boolean).join(", ");
   return (
     <>

@@ -9,7 +9,7 @@ export interface Verdict {
   readonly tone: Tone;
 }
 
-type Site = SteeringExplanation["sites"][number];
+type ExplainedPop = SteeringExplanation["sites"][number];
 type RegionDestination = NonNullable<SteeringExplanation["destination"]>;
 
 /** By number (RFC 1035 §4.1.1, RFC 6672 §2.2). */
@@ -98,7 +98,7 @@ const kmText = (km: number): string => `${numberText(Number(km.toPrecision(2)))}
 function reasonOf(
   steering: SteeringExplanation,
   destination: RegionDestination,
-  site: Site | undefined,
+  site: ExplainedPop | undefined,
 ): string {
   const { why, detail, causes = [] } = destination;
   if (why === "all-down") return detail;

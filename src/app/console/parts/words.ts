@@ -107,19 +107,19 @@ export function healthOf({ total, up, draining, down, unknown }: EndpointCounts)
   return { tone: "bad", mark: "×", text: words };
 }
 
-type Site = NonNullable<ExplainDocument["steering"]>["sites"][number];
+type ExplainedPop = NonNullable<ExplainDocument["steering"]>["sites"][number];
 
 /** Such as `3 of 3 draining`. */
 export function siteHealthText({
   living,
   endpoints,
   status,
-}: Pick<Site, "living" | "endpoints" | "status">): string {
+}: Pick<ExplainedPop, "living" | "endpoints" | "status">): string {
   return `${living} of ${endpoints} ${status === "unknown" ? "not confirmed" : (status ?? "up")}`;
 }
 
 /** Why a POP may not serve although it has endpoints that are up. */
-export function siteNoteText(site: Partial<Site>): string {
+export function siteNoteText(site: Partial<ExplainedPop>): string {
   const notes = [
     site.leftOut ? "left out by skip" : "",
     site.belowMinUpRatio ? "its pool is below minUpRatio" : "",

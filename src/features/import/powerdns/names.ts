@@ -17,7 +17,7 @@ import {
   type Member,
   memberOf,
   type RecordSet,
-  type Site,
+  type ImportedPop,
   type SteeredName,
   setOf,
 } from "../../../steering/translate/form.ts";
@@ -346,7 +346,7 @@ function setsOf(conversion: Conversion, outcome: Outcome, endsEmpty: boolean): R
 }
 
 /** PowerDNS takes an address that its databases lack to be at 0°, 0°. */
-function siteOf(databases: Databases, address: string): Site {
+function siteOf(databases: Databases, address: string): ImportedPop {
   if (parseAddress(address) === null) throw new Unconvertible(`${address} is not an address`);
   const found = databases.lookUp(address).find(({ latitude }) => latitude !== null);
   if (found === undefined && databases.problem !== null) {

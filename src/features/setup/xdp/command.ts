@@ -5,7 +5,7 @@ import { printable } from "../../../runtime/terminal/table.ts";
 import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
 import { serverIn } from "../../../runtime/threads/claim.ts";
 import { NodeEditor } from "../node-editor.ts";
-import { findSite, loadText, type SetupOptions, type Site } from "../site.ts";
+import { findSite, type Installation, loadText, type SetupOptions } from "../site.ts";
 import { bringUp, isRunning, prepare } from "../start.ts";
 import { canUseSystemd, isServiceProcess, removeDropIn } from "../systemd.ts";
 import { listPorts, readLinks } from "./cards.ts";
@@ -23,14 +23,14 @@ export async function runXdp(call: XdpCall, file: string): Promise<number> {
 }
 
 /** A server that runs goes on in the same way. */
-function withPresentStart(site: Site): Site {
+function withPresentStart(site: Installation): Installation {
   const pid = serverIn(site.loaded.node.stateFolder);
   if (pid === null || site.start === "no") return site;
   return { ...site, start: isServiceProcess(pid) ? "service" : "background" };
 }
 
 /** For `init --xdp`, `join --xdp` and `xdp on`. Changes nothing, and throws if something is in the way. */
-export async function withXdp(call: XdpCall, found: Site): Promise<Site> {
+export async function withXdp(call: XdpCall, found: Installation): Promise<Installation> {
   const pid = serverIn(found.loaded.node.stateFolder);
   const site = planXdp(call, found, pid === null ? null : await readStatus(call, found));
   if (pid === null || hasXdpCapabilities(pid) || site.start === "no")
@@ -44,7 +44,7 @@ export async function withXdp(call: XdpCall, found: Site): Promise<Site> {
   return { ...site, grantsXdp: true, mustRestart: true };
 }
 
-async function turnOn(call: XdpCall, found: Site): Promise<boolean> {
+async function turnOn(call: XdpCall, found: Installation): Promise<boolean> {
   const site = await withXdp(call, found);
   const { xdp } = (await readStatus(call, site)) ?? {};
   const isInUse = xdp?.refusal === null && xdp.interfaces.every(({ refusal }) => refusal === null);
@@ -62,7 +62,7 @@ async function turnOn(call: XdpCall, found: Site): Promise<boolean> {
   return true;
 }
 
-async function turnOff(call: XdpCall, found: Site): Promise<boolean> {
+async function turnOff(call: XdpCall, found: Installation): Promise<boolean> {
   const editor = new NodeEditor(found.text);
   editor.set(["xdp"], undefined);
   const text = editor.text();
@@ -81,7 +81,7 @@ async function turnOff(call: XdpCall, found: Site): Promise<boolean> {
   return true;
 }
 
-async function check(call: XdpCall, found: Site): Promise<boolean> {
+async function check(call: XdpCall, found: Installation): Promise<boolean> {
   const status = await readStatus(call, found);
   const isWorking = status?.xdp ? await reportXdp(call, found) : null;
   const { interfaces } = planXdp(call, found, status).loaded.node.xdp;

@@ -5,7 +5,7 @@ import type { Call } from "../../../runtime/terminal/command.ts";
 import { printable } from "../../../runtime/terminal/table.ts";
 import type { StatusDocument } from "../../../state/documents/documents.ts";
 import { NodeEditor } from "../node-editor.ts";
-import { loadText, type Site, warn } from "../site.ts";
+import { type Installation, loadText, warn } from "../site.ts";
 import { findCards, type Link, listPorts, readLinks } from "./cards.ts";
 import { findBypassedRules } from "./firewall.ts";
 import { hasXdpCapabilities, XDP_CAPABILITIES } from "./permissions.ts";
@@ -23,7 +23,11 @@ const NAMED_MAX = 10;
 const MIB = 2 ** 20;
 
 /** Throws if something is in the way. `status` is that of the running server. */
-export function planXdp(call: Call<XdpOptions>, site: Site, status: StatusDocument | null): Site {
+export function planXdp(
+  call: Call<XdpOptions>,
+  site: Installation,
+  status: StatusDocument | null,
+): Installation {
   const { options } = call;
   if (!hasXdpCapabilities(process.pid))
     throw new Error(`XDP needs ${XDP_CAPABILITIES.join(", ")}: run this as root`);
@@ -58,10 +62,10 @@ export function planXdp(call: Call<XdpOptions>, site: Site, status: StatusDocume
 
 /** Interfaces that the configuration names already stay, unless others are given. */
 function configureXdp(
-  site: Site,
+  site: Installation,
   { interfaces, mode, replyTo }: XdpOptions,
   links: readonly Link[],
-): Site {
+): Installation {
   const { xdp, listen } = site.loaded.node;
   const given = interfaces?.split(",").map((name) => name.trim());
   const editor = new NodeEditor(site.text);
@@ -109,7 +113,7 @@ function findFullRoutingTable(): string[] {
 }
 
 /** With XDP the default size of the table is smaller. */
-function findSmallTable({ loaded }: Site, status: StatusDocument | null): string[] {
+function findSmallTable({ loaded }: Installation, status: StatusDocument | null): string[] {
   const { tableMiB } = loaded.node.limits;
   const usedMiB = Math.ceil((status?.tableOctetsUsed ?? 0) / MIB);
   if (usedMiB < tableMiB) return [];

@@ -10,7 +10,7 @@ import type {
   XdpDocument,
   XdpInterfaceDocument,
 } from "../../../state/documents/documents.ts";
-import type { Site } from "../site.ts";
+import type { Installation } from "../site.ts";
 import { logOf, socketOf, waitFor } from "../start.ts";
 import { type Link, listPorts, listRelatives, readLinks } from "./cards.ts";
 import { listSuspects } from "./driver.ts";
@@ -19,13 +19,13 @@ import { listSuspects } from "./driver.ts";
 const WATCH_MS = 3000;
 
 /** Null if no server answers. */
-export async function readStatus(call: Call, site: Site): Promise<StatusDocument | null> {
+export async function readStatus(call: Call, site: Installation): Promise<StatusDocument | null> {
   const reply = await request({ ...call, socketPath: socketOf(site) }, "/api/v1/status");
   return reply.kind === "document" ? (reply.document as StatusDocument) : null;
 }
 
 /** Prints a line for each interface. False unless the program runs on all of them. */
-export async function reportXdp(call: Call, site: Site): Promise<boolean> {
+export async function reportXdp(call: Call, site: Installation): Promise<boolean> {
   const read = async (): Promise<XdpDocument | null> => (await readStatus(call, site))?.xdp ?? null;
   const isSettled = (xdp: XdpDocument | null) => xdp?.refusal || xdp?.interfaces.length;
   const print = (line: string): void => call.terminal.out(`${printable(line)}\n`);
@@ -96,7 +96,11 @@ function describeRefusal(
   ];
 }
 
-function suggestQuery({ loaded }: Site, links: readonly Link[], card: Link | undefined): string {
+function suggestQuery(
+  { loaded }: Installation,
+  links: readonly Link[],
+  card: Link | undefined,
+): string {
   const socket = loaded.node.listen.find((address) => !isLoopback(address));
   const addresses = (card ? listRelatives(links, card) : []).flatMap(({ addr_info }) => addr_info);
   const host = socket?.every

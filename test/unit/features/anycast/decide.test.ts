@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  type AnnouncementState,
   type Decision,
   decide,
   type Finding,
@@ -9,7 +10,6 @@ import {
   isOwnTurn,
   judge,
   newSite,
-  type Site,
   wantsToLeave,
 } from "../../../../src/features/anycast/decide.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
@@ -22,7 +22,7 @@ const ALONE = Number.POSITIVE_INFINITY;
 
 /** One round each second; gives the seconds at which the route changed. */
 function play(
-  site: Site,
+  site: AnnouncementState,
   findings: readonly Finding[],
   { forced = null, others = ALONE }: { forced?: Forced; others?: number } = {},
 ) {
