@@ -7,13 +7,13 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { compile } from "./compile.ts";
-import { edit } from "./edit.ts";
-import { type Bench, environment, logLine, ROOT, storeResults, tableText } from "./kit.ts";
-import { loops } from "./loops.ts";
+import { loops } from "./answers/loops.ts";
+import { served } from "./answers/served.ts";
+import { edit } from "./changes/edit.ts";
 import { micro } from "./micro/run.ts";
-import { million } from "./million.ts";
-import { served } from "./served.ts";
+import { compile } from "./steering/compile.ts";
+import { type Bench, environment, logLine, ROOT, storeResults, tableText } from "./support/kit.ts";
+import { million } from "./zones/million.ts";
 
 const BENCHES: readonly Bench[] = [served, million, edit, compile, micro, loops];
 /** Stands alone, and writes its own file. */

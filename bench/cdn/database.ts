@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Reader } from "maxmind";
 import { countries } from "../../src/base/common/countries.ts";
 import { double, encode, type MmdbValue, uint16 } from "../../test/support/steering/mmdb-writer.ts";
-import { ROOT } from "../kit.ts";
+import { ROOT } from "../support/kit.ts";
 
 const MARKER = [0xab, 0xcd, 0xef, ...Buffer.from("MaxMind.com")];
 const SEPARATOR_SIZE = 16;

@@ -19,8 +19,8 @@ import { LIMIT_MEMORY_WORDS } from "../../src/serving/answer/limit.ts";
 import { PLAN_ROW_WORDS } from "../../src/serving/table/plans.ts";
 import { currentRoot } from "../../src/serving/table/publish.ts";
 import { cdnWorld, kindOfRank, SMALL_CDN_NAMES } from "../../test/support/steering/cdn-world.ts";
-import { inFolder, ROOT, tableText } from "../kit.ts";
 import { type QuestionSpec, queryOf } from "../load/questions.ts";
+import { inFolder, ROOT, tableText } from "../support/kit.ts";
 import { cdnOwner, cdnQuestions } from "./workload.ts";
 
 const FILE = join(import.meta.dirname, "instructions.json");

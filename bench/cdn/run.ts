@@ -16,6 +16,13 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
 import { freePort } from "../../test/support/ports.ts";
 import { compareRounds, intervalText } from "../compare/ratio.ts";
+import { buildLoad, type LoadOptions, type LoadReport, runLoad } from "../load/load.ts";
+import { machine, versionOf } from "../peers/environment.ts";
+import type { PeerServer } from "../peers/kinds.ts";
+import { configure } from "../peers/life.ts";
+import { pinForLoad, savedTable } from "../peers/measure.ts";
+import { endAllAtExit, memoryOf, startServer } from "../peers/process.ts";
+import { chooseServers } from "../peers/servers/all.ts";
 import {
   hasCommand,
   inFolder,
@@ -25,14 +32,7 @@ import {
   round,
   storeResults,
   tableText,
-} from "../kit.ts";
-import { buildLoad, type LoadOptions, type LoadReport, runLoad } from "../load/load.ts";
-import { machine, versionOf } from "../peers/environment.ts";
-import type { PeerServer } from "../peers/kinds.ts";
-import { configure } from "../peers/life.ts";
-import { pinForLoad, savedTable } from "../peers/measure.ts";
-import { endAllAtExit, memoryOf, startServer } from "../peers/process.ts";
-import { chooseServers } from "../peers/servers/all.ts";
+} from "../support/kit.ts";
 import { type Cdn, prepareCdn, servingCdn } from "./servers.ts";
 import { POPS } from "./workload.ts";
 

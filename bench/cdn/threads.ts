@@ -29,8 +29,8 @@ import { currentRoot } from "../../src/serving/table/publish.ts";
 import { createSlab } from "../../test/support/kernel/traffic.ts";
 import { cdnWorld, SMALL_CDN_NAMES } from "../../test/support/steering/cdn-world.ts";
 import { compareRounds, intervalText } from "../compare/ratio.ts";
-import { interleave, median, round, storeResults, tableText } from "../kit.ts";
 import { queryOf } from "../load/questions.ts";
+import { interleave, median, round, storeResults, tableText } from "../support/kit.ts";
 import { cdnQuestions } from "./workload.ts";
 
 const TURN_MS = 25;

@@ -5,7 +5,7 @@
  * The parts are round assumptions, not measurements of one CDN.
  */
 import type { EcsSpec, QuestionSpec } from "../load/questions.ts";
-import { createChance } from "../zones.ts";
+import { createChance } from "../support/zones.ts";
 
 /** Without the final dot. */
 export const CDN_APEX = "cdn.example";

@@ -14,13 +14,13 @@ import { pathToFileURL } from "node:url";
 import { locateSource } from "../../test/support/packages/source-paths.ts";
 import type { KernelAsk, KernelReport, KernelRow } from "./kernel.ts";
 
-/** Kinds of bench/kernel.ts that are measured: the usual, the negative, the longer and steering. */
+/** Kinds of bench/answers/kernel.ts that are measured: the usual, the negative, the longer and steering. */
 const KINDS = ["static hit", "NXDOMAIN", "CNAME chain", "rendezvous, ECS", "wrr, ECS"];
 
 /** Parts of the modules of a tree that are needed here; other days may have had others. */
 interface Modules {
   readonly kernel: typeof import("../../src/serving/answer/kernel.ts");
-  readonly bench: typeof import("../kernel.ts");
+  readonly bench: typeof import("../answers/kernel.ts");
   readonly traffic: typeof import("../../test/support/kernel/traffic.ts");
   readonly limits: typeof import("../../src/base/layout/limits.ts");
   readonly slab: typeof import("../../src/base/layout/gen/slab.ts");
@@ -33,7 +33,7 @@ async function load(tree: string): Promise<Modules> {
     import(pathToFileURL(locateSource(tree, path)).href);
   const paths = {
     kernel: "src/serving/answer/kernel.ts",
-    bench: "bench/kernel.ts",
+    bench: "bench/answers/kernel.ts",
     traffic: "test/support/kernel/traffic.ts",
     limits: "src/base/layout/limits.ts",
     slab: "src/base/layout/gen/slab.ts",

@@ -3,7 +3,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { logLine } from "../kit.ts";
+import { logLine } from "../support/kit.ts";
 import type { Rounds } from "./ratio.ts";
 
 /** One kind of question to one kernel, with digests of what is asked and answered. */

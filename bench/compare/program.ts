@@ -6,7 +6,6 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { logLine } from "../kit.ts";
 import { buildLoad } from "../load/load.ts";
 import type { Cell, PeerServer, WorkloadName } from "../peers/kinds.ts";
 import { begin, configure, makeReady, probedAddress, type Ready } from "../peers/life.ts";
@@ -15,7 +14,8 @@ import { endAll, memoryOf, type Running } from "../peers/process.ts";
 import { bestRun } from "../peers/result.ts";
 import { azimuths } from "../peers/servers/azimuth.ts";
 import { FULL } from "../peers/workloads.ts";
-import { compileProgram } from "../server.ts";
+import { logLine } from "../support/kit.ts";
+import { compileProgram } from "../support/server.ts";
 import type { Rounds } from "./ratio.ts";
 
 const SIDES = ["base", "head"] as const;

@@ -13,8 +13,8 @@
  *   B3  A row fails only if its ratio is below the limit and the interval lies below 1 as a whole:
  *       what noise alone could have made is no reason to refuse a change.
  */
-import { median } from "../kit.ts";
-import { createChance } from "../zones.ts";
+import { median } from "../support/kit.ts";
+import { createChance } from "../support/zones.ts";
 
 /** Figures of one measurement, by round. Both lists are of one length. */
 export interface Rounds {

@@ -10,7 +10,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { logLine, ROOT, round, storeResults, type Table, tableText } from "../kit.ts";
+import { logLine, ROOT, round, storeResults, type Table, tableText } from "../support/kit.ts";
 import { compareKernels } from "./kernel.ts";
 import { comparePrograms } from "./program.ts";
 import { compareRounds, failuresOf, type Ratio, type Rounds } from "./ratio.ts";

@@ -8,10 +8,16 @@
 import { mkdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { hasCommand, logLine } from "../kit.ts";
-import { RESOURCES, runDnsperf, STEERED } from "../served.ts";
-import { type Server, startAzimuth } from "../server.ts";
-import { hostName, staticQueries, steeredQueries, writeQueries, writeZone } from "../zones.ts";
+import { RESOURCES, runDnsperf, STEERED } from "../answers/served.ts";
+import { hasCommand, logLine } from "../support/kit.ts";
+import { type Server, startAzimuth } from "../support/server.ts";
+import {
+  hostName,
+  staticQueries,
+  steeredQueries,
+  writeQueries,
+  writeZone,
+} from "../support/zones.ts";
 import type { Rounds } from "./ratio.ts";
 
 const NAMES = 20_000;

@@ -5,8 +5,8 @@
  */
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { hasCommand } from "../kit.ts";
-import { pinned } from "../server.ts";
+import { hasCommand } from "../support/kit.ts";
+import { pinned } from "../support/server.ts";
 
 export interface Top {
   /** Answers with status 2xx, per second. */

@@ -3,8 +3,8 @@
 import { execFileSync, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { hasCommand, logLine, ROOT } from "../kit.ts";
-import { pinned } from "../server.ts";
+import { hasCommand, logLine, ROOT } from "../support/kit.ts";
+import { pinned } from "../support/server.ts";
 
 const SCRIPT = join(ROOT, "k6/steps.js");
 

@@ -7,8 +7,8 @@
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { inFolder, interleave, logLine, median, storeResults } from "../kit.ts";
-import { STEERED } from "../served.ts";
+import { STEERED } from "../answers/served.ts";
+import { inFolder, interleave, logLine, median, storeResults } from "../support/kit.ts";
 import { hasH2load, runH2load } from "./h2load.ts";
 import { cpuMsOfAll, findK6, runStep } from "./k6.ts";
 import {

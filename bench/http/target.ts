@@ -5,9 +5,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeSelfSigned } from "../../src/runtime/net/self-signed.ts";
 import { freePort } from "../../test/support/ports.ts";
-import { RESOURCES, STEERED } from "../served.ts";
-import { compileProgram, pinned, startAzimuth } from "../server.ts";
-import { steeredQueries, writeZone } from "../zones.ts";
+import { RESOURCES, STEERED } from "../answers/served.ts";
+import { compileProgram, pinned, startAzimuth } from "../support/server.ts";
+import { steeredQueries, writeZone } from "../support/zones.ts";
 import type { Way } from "./result.ts";
 
 /** A protocol that can be asked for: a way, or REST over TLS. */

@@ -22,8 +22,8 @@ import {
   storeResults,
   type Table,
   tableText,
-} from "../kit.ts";
-import { compileProgram } from "../server.ts";
+} from "../support/kit.ts";
+import { compileProgram } from "../support/server.ts";
 import { type Figures, measureRound, type Options } from "./measure.ts";
 import { SIZES } from "./site.ts";
 

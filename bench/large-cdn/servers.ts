@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { makeSubscriber } from "../../test/support/cluster/follow.ts";
 import { changeFiles, createCluster } from "../../test/support/cluster.ts";
 import { freePort } from "../../test/support/ports.ts";
-import { cpuMsOf, rssMiBOf } from "../kit.ts";
-import { openAsker, type Server, startAzimuth, startProcess } from "../server.ts";
-import { APEX } from "../writers.ts";
+import { APEX } from "../changes/writers.ts";
+import { cpuMsOf, rssMiBOf } from "../support/kit.ts";
+import { openAsker, type Server, startAzimuth, startProcess } from "../support/server.ts";
 import { type Site, writeAzimuthSite, writeGdnsdSite } from "./site.ts";
 
 export const NAME = `n0.${APEX}`;

@@ -3,8 +3,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { ROOT } from "../kit.ts";
-import { APEX, zoneText } from "../writers.ts";
+import { APEX, zoneText } from "../changes/writers.ts";
+import { ROOT } from "../support/kit.ts";
 
 export const SIZES = {
   tenth: { pops: 20, policies: 200 },

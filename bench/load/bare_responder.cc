@@ -6,7 +6,7 @@
 // and an A record is put behind the question, before an OPT if there is one. So the sizes are those
 // of real answers, and what a server takes longer than this is its own doing. RFC 1035 §4.1.
 //
-// How it waits is an option, so that the ways can be measured against each other (bench/loops.ts).
+// How it waits is an option, so that the ways can be measured against each other (bench/answers/loops.ts).
 #include <poll.h>
 #include <unistd.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The load of bench/overload.ts: regular resolvers that ask for existing names, beside unknown addresses
+// The load of bench/answers/overload.ts: regular resolvers that ask for existing names, beside unknown addresses
 // that ask for random ones. It sends only to 127.0.0.1, from addresses in 127.0.0.0/8, for a minute at most.
 //
 //   overload-load PORT MILLISECONDS REGULAR_PER_SECOND UNKNOWN_PER_SECOND|closed

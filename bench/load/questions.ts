@@ -14,7 +14,7 @@
 import { closeSync, openSync, writeSync } from "node:fs";
 import { assert } from "../../src/base/common/assert.ts";
 import { composeQuery } from "../../src/dns/protocol/compose.ts";
-import { createChance } from "../zones.ts";
+import { createChance } from "../support/zones.ts";
 
 /** Whatever RCODE comes is right. */
 export const RCODE_ANY = 255;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The table and the chart of the README: what Azimuth is built for, and where other servers are ahead. */
 import type { Rows } from "../peers/figures.ts";
-import { barChart, type ChartRow } from "../svg.ts";
+import { barChart, type ChartRow } from "../support/svg.ts";
 import { type Comparison, comparisonTable } from "./comparison.ts";
 import { cdnRate, readXdpCost } from "./paired-tables.ts";
 import { overloadRows } from "./part-rows.ts";

@@ -6,8 +6,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type HttpFigures, TRANSPORTS, WAYS } from "../http/result.ts";
-import { ROOT, type Table } from "../kit.ts";
 import { bestRun, type PeersResult } from "../peers/result.ts";
+import { ROOT, type Table } from "../support/kit.ts";
 import { type Comparison, comparisonTable, figureText, markdownTable } from "./comparison.ts";
 import { drawHeadlineChart, tabulateHeadlines } from "./headlines.ts";
 import { cdnTable, xdpTable } from "./paired-tables.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The table of bench/restarts.ts, for the terminal and the manual. */
+/** The table of bench/restarts/restarts.ts, for the terminal and the manual. */
 import type { QueryCount } from "../../test/machine/steady-queries.ts";
-import type { Table } from "../kit.ts";
+import type { Table } from "../support/kit.ts";
 import { countText } from "./rows.ts";
 
 export const EVENTS = ["restart", "kill", "upgrade"] as const;

@@ -5,7 +5,7 @@
  */
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { RESULTS } from "../kit.ts";
+import { RESULTS } from "../support/kit.ts";
 import { PART_NAMES, type PartName } from "./parts.ts";
 
 export interface Result {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The rows of the comparisons, from the result files of the benchmarks. */
-import { median } from "../kit.ts";
+
 import type { WorkloadName } from "../peers/kinds.ts";
 import type { Medians, PeersResult } from "../peers/result.ts";
+import { median } from "../support/kit.ts";
 import type { Comparison, ServerName } from "./comparison.ts";
 import type { Results } from "./results.ts";
 

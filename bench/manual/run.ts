@@ -7,7 +7,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../kit.ts";
+import { ROOT } from "../support/kit.ts";
 import { benchmarkFiles } from "./page.ts";
 import { PART_NAMES } from "./parts.ts";
 import { publish, readPublished, readResult } from "./results.ts";

@@ -9,7 +9,7 @@ import { copyFileSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
-import { logLine, ROOT, resultsFolder } from "../kit.ts";
+import { logLine, ROOT, resultsFolder } from "../support/kit.ts";
 import { PARTS, type Part, type PartName } from "./parts.ts";
 
 export interface Suite {

@@ -11,7 +11,7 @@
  *       around a call is then less than anybody can measure.
  */
 import Benchmark from "benchmark";
-import { median, round } from "../kit.ts";
+import { median, round } from "../support/kit.ts";
 
 /** Inputs that one call of `work` goes through, unless a part has its own number. */
 export const INPUTS = 1024;

@@ -8,10 +8,10 @@
  *
  * The parts stand in hot caches and with branches that were guessed a thousand times: their sum is
  * less than an answer takes. They are for comparing a part with itself, before and after a change;
- * what an answer takes is measured by bench/kernel.ts and bench/served.ts.
+ * what an answer takes is measured by bench/answers/kernel.ts and bench/answers/served.ts.
  */
-import { createBenchWorld } from "../kernel.ts";
-import { type Bench, logLine, type Table, tableText } from "../kit.ts";
+import { createBenchWorld } from "../answers/kernel.ts";
+import { type Bench, logLine, type Table, tableText } from "../support/kit.ts";
 import { hashParts, lookupParts, parseParts } from "./names.ts";
 import { measurePart, type Part, type PartRow } from "./part.ts";
 import { mapParts, pickParts } from "./steer.ts";

@@ -30,7 +30,7 @@ import { readGroup } from "../../src/serving/table/groups.ts";
 import { PLAN_ROW_WORDS } from "../../src/serving/table/plans.ts";
 import type { FoldedMap } from "../../src/steering/geo/types.ts";
 import { ask, type World } from "../../test/support/world.ts";
-import { createChance } from "../zones.ts";
+import { createChance } from "../support/zones.ts";
 import { INPUTS, type Part } from "./part.ts";
 
 const GOLDEN = 0x9e3779b9;

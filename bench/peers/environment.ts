@@ -2,7 +2,7 @@
 /** Describes the machine and the versions of the servers. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { environment } from "../kit.ts";
+import { environment } from "../support/kit.ts";
 import type { PeerServer } from "./kinds.ts";
 import { searchPath } from "./process.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The result of a benchmark beside other servers: a row for each figure, with the median of each server. */
-import { median, round, tableText } from "../kit.ts";
+import { median, round, tableText } from "../support/kit.ts";
 
 /** The figures of one server in one round, by the key of their row. */
 export type Figures = Readonly<Record<string, number>>;

@@ -12,8 +12,8 @@ import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { logLine, median } from "../kit.ts";
 import { type LoadOptions, type LoadReport, runLoad } from "../load/load.ts";
+import { logLine, median } from "../support/kit.ts";
 import { verify } from "./ask.ts";
 import type { Cell, LoadFigures, PeerServer, Prepared, RunName, Verified } from "./kinds.ts";
 import {

@@ -7,7 +7,7 @@
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { cpuMsOf, hasCommand } from "../kit.ts";
+import { cpuMsOf, hasCommand } from "../support/kit.ts";
 import type { Prepared } from "./kinds.ts";
 
 export interface Running {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The saved result of a comparison: its shape, medians over rounds, and the tables made of them. */
-import { median, round, type Table } from "../kit.ts";
+import { median, round, type Table } from "../support/kit.ts";
 import {
   type Cell,
   type LoadFigures,

@@ -11,7 +11,7 @@ import { isMessage, readMessage } from "../../src/dns/protocol/message.ts";
 import { recordToText } from "../../src/dns/protocol/text.ts";
 import { signUnsoundly } from "../../test/support/dnssec/unsound-sign.ts";
 import type { QuestionSpec } from "../load/questions.ts";
-import { createChance } from "../zones.ts";
+import { createChance } from "../support/zones.ts";
 import type { ZoneFolder } from "./kinds.ts";
 import { addressOf, FIRST_SERIAL, soaLine } from "./workloads.ts";
 import { keptZones, smallApex, smallApexes, smallZone } from "./zone-folders.ts";

@@ -26,7 +26,7 @@ import {
   W2_NAMES,
   W3_NAMES,
 } from "../load/questions.ts";
-import { createChance } from "../zones.ts";
+import { createChance } from "../support/zones.ts";
 import type { Network, Steering, WorkloadName } from "./kinds.ts";
 
 export interface Workload {

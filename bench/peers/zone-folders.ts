@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { logLine } from "../kit.ts";
+import { logLine } from "../support/kit.ts";
 import type { ZoneFolder } from "./kinds.ts";
 import { addressOf, FIRST_SERIAL, soaLine } from "./workloads.ts";
 

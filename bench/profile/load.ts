@@ -7,8 +7,8 @@
  * can bear; to see where a server spends its time it is enough.
  */
 import { createSocket, type Socket } from "node:dgram";
-import type { Run } from "../served.ts";
-import type { Server } from "../server.ts";
+import type { Run } from "../answers/served.ts";
+import type { Server } from "../support/server.ts";
 
 const SOCKETS = 8;
 const WINDOW = 16;

@@ -2,7 +2,7 @@
 /** The options of `npm run profile`: which there are, what they may be, what they become. */
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { hasCommand } from "../kit.ts";
+import { hasCommand } from "../support/kit.ts";
 
 /** Nothing that is worth a profile takes longer to show, and a profile grows with time. */
 const SECONDS_MAX = 120;

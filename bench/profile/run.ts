@@ -21,10 +21,24 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { environment, inFolder, logLine, ROOT, round, type Table, tableText } from "../kit.ts";
-import { RESOURCES, type Run, runDnsperf, STEERED } from "../served.ts";
-import { type Server, startAzimuth } from "../server.ts";
-import { hostName, staticQueries, steeredQueries, writeQueries, writeZone } from "../zones.ts";
+import { RESOURCES, type Run, runDnsperf, STEERED } from "../answers/served.ts";
+import {
+  environment,
+  inFolder,
+  logLine,
+  ROOT,
+  round,
+  type Table,
+  tableText,
+} from "../support/kit.ts";
+import { type Server, startAzimuth } from "../support/server.ts";
+import {
+  hostName,
+  staticQueries,
+  steeredQueries,
+  writeQueries,
+  writeZone,
+} from "../support/zones.ts";
 import { flameGraph } from "./flame.ts";
 import { functionTimes, type ThreadFrames, threadFrames } from "./frames.ts";
 import { runLoad } from "./load.ts";

@@ -22,7 +22,6 @@ import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { prepareCdn, servingCdn } from "../cdn/servers.ts";
 import { compareRounds, intervalText } from "../compare/ratio.ts";
-import { interleave, logLine, median, round, storeResults, tableText } from "../kit.ts";
 import { buildLoad, type LoadReport, runLoad } from "../load/load.ts";
 import { writeQuestions } from "../load/questions.ts";
 import { machine, versionOf } from "../peers/environment.ts";
@@ -31,7 +30,8 @@ import { quiet, savedTable } from "../peers/measure.ts";
 import { bindTo, endAll, type Running, startServer, treeOf } from "../peers/process.ts";
 import { whyNot } from "../peers/servers/all.ts";
 import { QUICK } from "../peers/workloads.ts";
-import { compileProgram } from "../server.ts";
+import { interleave, logLine, median, round, storeResults, tableText } from "../support/kit.ts";
+import { compileProgram } from "../support/server.ts";
 import { type BenchNet, compileBare, openNet, whyNoNet } from "./net.ts";
 import { allSides, type XdpSide } from "./sides.ts";
 

@@ -18,7 +18,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { compileProgram } from "../../bench/server.ts";
+import { compileProgram } from "../../bench/support/server.ts";
 import type { runProgram as RunProgram } from "../../src/app/cli/program.ts";
 import type { createActions as CreateActions } from "../../src/app/server/actions.ts";
 import type { start as Start } from "../../src/app/server/main.ts";

@@ -3,8 +3,8 @@
 import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync } from "node:fs";
 import { join } from "node:path";
-import { logLine, ROOT } from "../../kit.ts";
-import { compileProgram } from "../../server.ts";
+import { logLine, ROOT } from "../../support/kit.ts";
+import { compileProgram } from "../../support/server.ts";
 import type { PeerServer } from "../kinds.ts";
 import { searchPath } from "../process.ts";
 import { azimuths } from "./azimuth.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { BARE_PROGRAM } from "../../load/load.ts";
 import type { PeerServer } from "../kinds.ts";
 
-const BARE_DGRAM = join(import.meta.dirname, "../../bare-dgram.ts");
+const BARE_DGRAM = join(import.meta.dirname, "../../support/bare-dgram.ts");
 
 export const bare: PeerServer = {
   name: "bare",

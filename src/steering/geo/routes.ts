@@ -4,7 +4,7 @@
  * passes the cities where cables land: Riyadh is nearer to London than to Mumbai, and Bogotá to Miami than to São Paulo.
  *
  * A country that no area names is an area by itself, with the gateways of its continent.
- * bench/location.ts measures these rules.
+ * bench/steering/location.ts measures these rules.
  */
 
 import { continentOf, countries } from "../../base/common/countries.ts";

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { inFolder } from "../../../bench/kit.ts";
 import { type Comparison, comparisonTable, verdictOf } from "../../../bench/manual/comparison.ts";
 import { benchmarkFiles, fill } from "../../../bench/manual/page.ts";
 import { publish, type Results, readPublished } from "../../../bench/manual/results.ts";
+import { inFolder } from "../../../bench/support/kit.ts";
 
 const cost = (values: Comparison["values"]): Comparison => ({ label: "ms", values });
 

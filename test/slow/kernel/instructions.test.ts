@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildOfAddon, countInstructions, keptCounts } from "../../../bench/cdn/instructions.ts";
-import { hasCommand } from "../../../bench/kit.ts";
+import { hasCommand } from "../../../bench/support/kit.ts";
 import { nativeForTests } from "../../support/native.ts";
 
 /** The C library chooses its routines by the processor. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Upgrades one after the other, with clients that ask, hold connections and send UPDATEs all the while.
- * `node bench/upgrade.ts` counts lost queries at a high rate.
+ * `node bench/restarts/upgrade.ts` counts lost queries at a high rate.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { hasCommand } from "../../../bench/kit.ts";
+import { hasCommand } from "../../../bench/support/kit.ts";
 import { createFolder } from "../../support/control.ts";
 import { createNet, netnsReason } from "../../support/netns.ts";
 

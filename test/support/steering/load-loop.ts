@@ -6,7 +6,7 @@
  * Cases with `rented` have the smaller network of examples/multi-cdn.
  *
  * The name server is an argument: the control core in simulated time (load-loop-core.ts), or a real
- * process (bench/load-loop-server.ts).
+ * process (bench/steering/load-loop-server.ts).
  */
 import { stringify } from "yaml";
 import { countryMmdb, zoneText } from "../daemon.ts";

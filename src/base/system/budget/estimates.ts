@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * By how many octets each kind of work makes the process grow, garbage included. The factors follow the peaks that
- * `bench/budget.ts --needs` measures on a server with 1 GiB.
+ * `bench/memory/budget.ts --needs` measures on a server with 1 GiB.
  *
  * An estimate that is too low costs a stop by the guard, and one that is too high refuses work that would fit. So those
  * of jobs, which can be stopped, lean low. Those of changes lean high, since a stored change has to be served.

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compareRounds, failuresOf } from "../../../../bench/compare/ratio.ts";
-import { createChance } from "../../../../bench/zones.ts";
+import { createChance } from "../../../../bench/support/zones.ts";
 
 /** Rounds of a shared machine: each has its weather, and each side a noise of its own. */
 function roundsOf(headFactor: number, seed: number, count = 9) {

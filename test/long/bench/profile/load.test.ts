@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { runLoad } from "../../../../bench/profile/load.ts";
-import { queryOctets } from "../../../../bench/zones.ts";
+import { queryOctets } from "../../../../bench/support/zones.ts";
 
 const QUERIES = [queryOctets("a.example."), queryOctets("b.example.")];
 
