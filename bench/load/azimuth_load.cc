@@ -50,24 +50,25 @@ struct Measured {
 };
 
 void print_report(const Options& options, const Tally& tally, const Measured& measured) {
-  const auto part = [&](uint64_t of, double by) { return by == 0 ? 0 : static_cast<double>(of) / by; };
+  const auto part = [&](uint64_t of, double by) {
+    return by == 0 ? 0 : static_cast<double>(of) / by;
+  };
   const bool open = options.generator.rate > 0;
   const Histogram& latency = tally.latency;
-  std::printf("{\"mode\":\"%s\",\"sent\":%llu,\"received\":%llu,\"lost\":%llu,\"late\":%llu,"
-              "\"wrong\":%llu,\"refused\":%llu,\"seconds\":%.6f,\"rate\":%.1f,\"offered\":%.1f",
-              open ? "open" : "closed", static_cast<unsigned long long>(tally.sent),
-              static_cast<unsigned long long>(tally.received),
-              static_cast<unsigned long long>(tally.lost),
-              static_cast<unsigned long long>(tally.late),
-              static_cast<unsigned long long>(tally.wrong),
-              static_cast<unsigned long long>(tally.refused), measured.seconds,
-              part(tally.received, measured.seconds), part(tally.sent, measured.seconds));
+  std::printf(
+      "{\"mode\":\"%s\",\"sent\":%llu,\"received\":%llu,\"lost\":%llu,\"late\":%llu,"
+      "\"wrong\":%llu,\"refused\":%llu,\"seconds\":%.6f,\"rate\":%.1f,\"offered\":%.1f",
+      open ? "open" : "closed", static_cast<unsigned long long>(tally.sent),
+      static_cast<unsigned long long>(tally.received), static_cast<unsigned long long>(tally.lost),
+      static_cast<unsigned long long>(tally.late), static_cast<unsigned long long>(tally.wrong),
+      static_cast<unsigned long long>(tally.refused), measured.seconds,
+      part(tally.received, measured.seconds), part(tally.sent, measured.seconds));
   std::printf(",\"connections\":%llu", static_cast<unsigned long long>(tally.connections));
-  std::printf(",\"latencyMicros\":{\"p50\":%.1f,\"p90\":%.1f,\"p99\":%.1f,\"p999\":%.1f,"
-              "\"max\":%.1f}",
-              micros(latency.quantile(0.5)), micros(latency.quantile(0.9)),
-              micros(latency.quantile(0.99)), micros(latency.quantile(0.999)),
-              micros(latency.max()));
+  std::printf(
+      ",\"latencyMicros\":{\"p50\":%.1f,\"p90\":%.1f,\"p99\":%.1f,\"p999\":%.1f,"
+      "\"max\":%.1f}",
+      micros(latency.quantile(0.5)), micros(latency.quantile(0.9)), micros(latency.quantile(0.99)),
+      micros(latency.quantile(0.999)), micros(latency.max()));
   if (options.pids.empty() || tally.received == 0) {
     std::printf(",\"cpuMicrosPerQuery\":null");
   } else {

@@ -28,8 +28,8 @@ constexpr uint32_t batch_size = 64;
 constexpr uint32_t slot_size = 4096;
 constexpr uint32_t record_size = 16;
 // Owner: a pointer to the question; A, IN, 300 s, 192.0.2.1.
-constexpr std::array<uint8_t, record_size> record = {0xc0, 12,  0, 1, 0,   1, 0, 0,
-                                                     1,    44,  0, 4, 192, 0, 2, 1};
+constexpr std::array<uint8_t, record_size> record = {0xc0, 12, 0, 1, 0,   1, 0, 0,
+                                                     1,    44, 0, 4, 192, 0, 2, 1};
 
 const char help_text[] =
     "bare-responder: answers every DNS query with the same A record; the limit of sockets.\n\n"
@@ -117,7 +117,8 @@ class Responder {
     if (question == 0 || (octets[2] & 0x80) != 0) return 0;
     const size_t end = header_size + question;
     const size_t room = slot_size - size;
-    size_t records = size + record_size < size_ ? (size_ - size + record_size - 1) / record_size : 1;
+    size_t records =
+        size + record_size < size_ ? (size_ - size + record_size - 1) / record_size : 1;
     records = std::min(records, room / record_size);
     // What follows the question, an OPT, goes behind the records.
     std::memmove(octets + end + records * record_size, octets + end, size - end);
@@ -164,7 +165,8 @@ int run(std::span<const char* const> words) {
       if (!parse_whole(value, 1, 4000, size)) return fail("--size wants 1..4000", true);
     } else if (name == "--loop") {
       const auto found = std::find(loop_names.begin(), loop_names.end(), value);
-      if (found == loop_names.end()) return fail("--loop wants plain, poll, read, wait or spin", true);
+      if (found == loop_names.end())
+        return fail("--loop wants plain, poll, read, wait or spin", true);
       loop = static_cast<Loop>(found - loop_names.begin());
     } else {
       return fail("what is that option?", true);

@@ -19,7 +19,8 @@ bool set_option(int fd, int level, int name, int value) noexcept {
 }
 
 bool is_loopback_v4(const Address& address) noexcept {
-  return address.name.any.sa_family == AF_INET && ntohl(address.name.v4.sin_addr.s_addr) >> 24 == 127;
+  return address.name.any.sa_family == AF_INET &&
+         ntohl(address.name.v4.sin_addr.s_addr) >> 24 == 127;
 }
 
 // 127.1.0.1 to 127.1.249.199. Successive connections come from different networks.

@@ -318,7 +318,10 @@ void Generator::count_wrong(const char* fault, std::span<const uint8_t> answer) 
   has_shown_wrong_ = true;
   std::fprintf(stderr, "azimuth-load: wrong answer: %s\n ", fault);
   for (size_t i = 0; i < std::min<size_t>(answer.size(), 128); i += 1) {
-    std::fprintf(stderr, "%s%02x", i % 16 == 0 && i != 0 ? "\n " : i % 2 == 0 ? " " : "",
+    std::fprintf(stderr, "%s%02x",
+                 i % 16 == 0 && i != 0 ? "\n "
+                 : i % 2 == 0          ? " "
+                                       : "",
                  answer[i]);
   }
   std::fputc('\n', stderr);

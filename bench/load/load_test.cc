@@ -159,7 +159,8 @@ void test_options() {
            {"--server", "127.0.0.1:53", "--questions", "q", "--cpu"},
            {"--server", "127.0.0.1:53", "--questions", "q", "--tcp", "1"},
            {"--server", "127.0.0.1:53", "--questions", "q", "--tcp", "new", "--outstanding", "65"},
-           {"--server", "[::1]:53", "--questions", "q", "--tcp", "new", "--mode", "open", "--rate", "5"},
+           {"--server", "[::1]:53", "--questions", "q", "--tcp", "new", "--mode", "open", "--rate",
+            "5"},
            {"--server", "127.0.0.1:53", "--questions", "q", "--speed", "1"}}) {
     Options other;
     CHECK(!read_options({words.begin(), words.size()}, other).empty());

@@ -116,7 +116,8 @@ class Clients {
 
 int main(int count, char** words) {
   if (count != 5) {
-    std::fputs("usage: overload-load PORT MS REGULAR_PER_SECOND UNKNOWN_PER_SECOND|closed\n", stderr);
+    std::fputs("usage: overload-load PORT MS REGULAR_PER_SECOND UNKNOWN_PER_SECOND|closed\n",
+               stderr);
     return 2;
   }
   const auto port = static_cast<uint16_t>(std::atoi(words[1]));
@@ -155,7 +156,8 @@ int main(int count, char** words) {
     }
     unknown.receive();
     // Several of these programs share a processor then, and should not send in bursts.
-    if (!is_closed && unknown_rate == 0) std::this_thread::sleep_for(std::chrono::microseconds(500));
+    if (!is_closed && unknown_rate == 0)
+      std::this_thread::sleep_for(std::chrono::microseconds(500));
   }
   while (Clock::now() < start + length + patience) {
     regular.receive();

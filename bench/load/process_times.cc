@@ -38,8 +38,8 @@ std::string read_times(std::span<const pid_t> pids, ProcessTimes& out) {
     if (error != 0 || clock_gettime(clock, &time) != 0) {
       return "process " + std::to_string(pid) + ": " + std::strerror(error != 0 ? error : errno);
     }
-    out.ns += static_cast<uint64_t>(time.tv_sec) * 1'000'000'000 +
-              static_cast<uint64_t>(time.tv_nsec);
+    out.ns +=
+        static_cast<uint64_t>(time.tv_sec) * 1'000'000'000 + static_cast<uint64_t>(time.tv_nsec);
     read_threads(pid, out.threads);
   }
   return {};

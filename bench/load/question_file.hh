@@ -45,7 +45,9 @@ class QuestionFile {
     const uint8_t* record = octets_.data() + place;
     const auto size = static_cast<uint32_t>(record[0] | record[1] << 8);
     const uint32_t next = place + record_head_size + size;
-    return {{record + record_head_size, size}, record[2], record[3],
+    return {{record + record_head_size, size},
+            record[2],
+            record[3],
             next < octets_.size() ? next : first};
   }
 

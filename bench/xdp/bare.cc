@@ -26,8 +26,8 @@ constexpr int record_size = 16;
 // Octets of a frame that are moved at most.
 constexpr uint32_t frame_max = 256;
 
-static long (*const adjust_head)(xdp_md* context, int by) =
-    reinterpret_cast<long (*)(xdp_md*, int)>(44);
+static long (*const adjust_head)(xdp_md* context,
+                                 int by) = reinterpret_cast<long (*)(xdp_md*, int)>(44);
 
 template <uint32_t words>
 static inline __attribute__((always_inline)) void exchange(uint16_t* a, uint16_t* b) {
@@ -98,8 +98,8 @@ extern "C" __attribute__((section("xdp/record"))) int record(xdp_md* context) {
 }
 
 // From one pair of interfaces to the other (net.ts).
-static long (*const redirect)(uint32_t interface, uint64_t flags) =
-    reinterpret_cast<long (*)(uint32_t, uint64_t)>(23);
+static long (*const redirect)(uint32_t interface,
+                              uint64_t flags) = reinterpret_cast<long (*)(uint32_t, uint64_t)>(23);
 extern "C" __attribute__((section("xdp/to1001"))) int to_client(xdp_md*) {
   return static_cast<int>(redirect(1001, 0));
 }

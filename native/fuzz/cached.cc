@@ -33,7 +33,8 @@ Subject& forwarding() {
   for (const std::span<uint8_t> octets : subject.segments) {
     const auto& segment = *reinterpret_cast<const Segment*>(octets.data());
     if (segment.kind != static_cast<uint32_t>(SegmentKind::Zone)) continue;
-    reinterpret_cast<Zone*>(&octets[segment_size])->flags |= static_cast<uint16_t>(ZoneFlag::Expired);
+    reinterpret_cast<Zone*>(&octets[segment_size])->flags |=
+        static_cast<uint16_t>(ZoneFlag::Expired);
   }
   return subject;
 }

@@ -23,7 +23,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
 
     if (place.text_size > text.size() || place.octets_size > octets.size()) std::abort();
     if (place.record_count > 0 && place.message_at > size) std::abort();
-    if (std::count(text.begin(), text.begin() + place.text_size, '\n') != place.record_count) std::abort();
+    if (std::count(text.begin(), text.begin() + place.text_size, '\n') != place.record_count)
+      std::abort();
   }
   return 0;
 }

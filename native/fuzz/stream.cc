@@ -135,7 +135,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (role == Role::Https) return 0;
   if (role == Role::Proxy) {
     // In a memory of its own, so that a read beside it is found.
-    const size_t first_size = data[1] == 0 ? stream.size() : std::min<size_t>(data[1], stream.size());
+    const size_t first_size =
+        data[1] == 0 ? stream.size() : std::min<size_t>(data[1], stream.size());
     const Octets first(stream.data(), stream.data() + first_size);
     Address client;
     stream = stream.subspan(read_proxy_header(first, client));

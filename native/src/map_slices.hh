@@ -16,6 +16,8 @@ constexpr uint32_t count_slices(uint32_t networks) {
   return words == 0 ? 0 : words > 0x8000 ? 0x7fff : words - 1;
 }
 
-constexpr uint32_t find_slice(uint32_t high, uint32_t slices) { return (high & 0xffff) * slices >> 16; }
+constexpr uint32_t find_slice(uint32_t high, uint32_t slices) {
+  return (high & 0xffff) * slices >> 16;
+}
 
 }  // namespace azimuth

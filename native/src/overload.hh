@@ -54,7 +54,8 @@ constexpr uint32_t filter_word_at(uint32_t hash) noexcept {
 }
 
 constexpr bool is_in_filter(uint32_t word, uint32_t hash) noexcept {
-  return (word >> (hash >> 16 & 31) & word >> (hash >> 21 & 31) & word >> (hash >> 26 & 31) & 1) != 0;
+  return (word >> (hash >> 16 & 31) & word >> (hash >> 21 & 31) & word >> (hash >> 26 & 31) & 1) !=
+         0;
 }
 
 // From the third and fourth octet of an answer: neither TC nor an RCODE.

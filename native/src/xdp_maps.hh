@@ -52,7 +52,7 @@ struct Constants {
   uint32_t unix_secs;              // The time, for cookies: as the server wrote it last.
   uint32_t worker;                 // Our number, for an identity that tells it.
   uint32_t door_turn;              // Another number after each change of the doors.
-  uint64_t lease_end_ns;           // From then on every query is passed (L1 of addon/xdp_program.hh).
+  uint64_t lease_end_ns;  // From then on every query is passed (L1 of addon/xdp_program.hh).
   // For tests, which let the other clock stand: it is cut by `clock_mask`, and `clock_ns` is added.
   uint64_t clock_mask;
   uint64_t clock_ns;
@@ -62,10 +62,10 @@ struct Constants {
 constexpr uint32_t entries_max = 1u << 17;
 
 // A listen address as frames on one interface have it. In whole words, because a processor waits where it
-// reads a word that was written in pieces.
+// reads a word that was written in pieces. Without a station the door only counts (xdp/unusual.hh).
 struct Door {
   uint64_t address[2];    // As on the wire; the first 4 octets if IPv4.
-  uint64_t station_port;  // As on the wire. Without a station the door only counts (xdp/unusual.hh).
+  uint64_t station_port;  // As on the wire.
   uint64_t link;          // Index of the interface | VLAN << 32 | family << 48.
 };
 static_assert(sizeof(Door) == 32);
@@ -112,7 +112,8 @@ static_assert(type_words_size <= type_places);
 constexpr uint32_t interfaces_max = 16;
 constexpr uint32_t outcomes_max = 16;
 constexpr uint32_t first_outcome = offsetof(Counters, xdp_answers) / sizeof(double);
-constexpr uint32_t outcome_count = offsetof(Counters, xdp_passed_route) / sizeof(double) - first_outcome + 1;
+constexpr uint32_t outcome_count =
+    offsetof(Counters, xdp_passed_route) / sizeof(double) - first_outcome + 1;
 static_assert(outcome_count <= outcomes_max);
 
 // Client cookie and server cookie of version 1.
@@ -134,18 +135,18 @@ struct Expansion {
 
 // SVCB or HTTPS records while their hints are filled in (xdp/hints.hh).
 struct Hints {
-  uint32_t left;    // Records that are not begun.
-  uint32_t from;    // Absolute ref of what is read next,
-  uint32_t end;     // and of the end of its record.
-  uint32_t record;  // Where that record stands in the message.
-  uint32_t looked;  // Hints so far.
-  uint32_t key;     // Of the hint at hand,
-  uint32_t policy;  // and the zone's number of the policy that gives it.
+  uint32_t left;      // Records that are not begun.
+  uint32_t from;      // Absolute ref of what is read next,
+  uint32_t end;       // and of the end of its record.
+  uint32_t record;    // Where that record stands in the message.
+  uint32_t looked;    // Hints so far.
+  uint32_t key;       // Of the hint at hand,
+  uint32_t policy;    // and the zone's number of the policy that gives it.
   uint32_t is_known;  // 1 if the target of the record was looked for:
   uint32_t node;      // what was found, or 0,
   uint32_t shard;
-  uint32_t name;      // and the hash of its name.
-  uint32_t ttl;       // Of all hints together, as the next three.
+  uint32_t name;  // and the hash of its name.
+  uint32_t ttl;   // Of all hints together, as the next three.
   uint32_t scope;
   uint32_t picks;
   uint32_t all_down;
@@ -160,11 +161,11 @@ struct Hints {
 struct Lane {
   uint64_t counters[counter_places];  // In the order of Counters, but for outcomes.
   uint64_t outcomes[interfaces_max * outcomes_max];
-  uint64_t zones[zone_tallies_max];   // Answers by Zone.tally.
-  uint64_t types[type_places];        // Queries by RR type.
-  uint32_t interface;                 // Place in that list, of the packet at hand.
-  uint32_t door_turn;                 // When the door was found that is known.
-  uint64_t door[4];                   // A Door: most packets come by the same.
+  uint64_t zones[zone_tallies_max];  // Answers by Zone.tally.
+  uint64_t types[type_places];       // Queries by RR type.
+  uint32_t interface;                // Place in that list, of the packet at hand.
+  uint32_t door_turn;                // When the door was found that is known.
+  uint64_t door[4];                  // A Door: most packets come by the same.
   // What carries the packet at hand, in words as they lie in the frame.
   uint64_t peer_station;
   uint64_t own_station;
@@ -173,8 +174,8 @@ struct Lane {
   uint32_t tag;  // Of the answer.
   uint32_t tag_size;
   uint32_t ports;
-  uint32_t chance;                    // Drawn anew for each packet,
-  uint32_t random;                    // and mixed.
+  uint32_t chance;  // Drawn anew for each packet,
+  uint32_t random;  // and mixed.
   uint32_t root;
   uint32_t epoch;
 
@@ -208,15 +209,15 @@ struct Lane {
   uint32_t dnssec_ok;
   uint32_t ecs_family;  // 0 without a client subnet, else 1 or 2.
   uint32_t ecs_source;
-  uint32_t family;  // Of the asker: 4 or 6.
+  uint32_t family;    // Of the asker: 4 or 6.
   uint64_t ecs_high;  // Addresses are numbers here: bits 0..63, then 64..127.
   uint64_t ecs_low;
   uint64_t asker_high;
   uint64_t asker_low;
 
   // Its cookie, then that of the answer.
-  uint32_t cookie_size;  // 0 without, 8 or 24.
-  uint32_t is_proved;    // 1 if only its address can have got it.
+  uint32_t cookie_size;     // 0 without, 8 or 24.
+  uint32_t is_proved;       // 1 if only its address can have got it.
   uint32_t cookie_counter;  // Offset of the counter of what it showed.
   uint64_t cookie[3];
   uint64_t hashed[5];
@@ -238,12 +239,12 @@ struct Lane {
   uint32_t rcode;
 
   // Aliases.
-  uint32_t depth;      // Names that were left behind.
-  uint32_t next;       // Where the next name stands in the message; 0 at the end of the chain.
-  uint32_t aliases;    // How many were followed,
-  uint32_t made;       // and how many answers a wildcard made.
-  uint32_t load_from;  // Where a name is read, and
-  uint32_t load_to;    // how far it is written.
+  uint32_t depth;       // Names that were left behind.
+  uint32_t next;        // Where the next name stands in the message; 0 at the end of the chain.
+  uint32_t aliases;     // How many were followed,
+  uint32_t made;        // and how many answers a wildcard made.
+  uint32_t load_from;   // Where a name is read, and
+  uint32_t load_to;     // how far it is written.
   uint32_t targets_at;  // Where the RRset stands whose targets get addresses; 0 for none.
   uint32_t seen_count;
   uint32_t seen[additional_names_max];  // Nodes whose addresses were added.
@@ -276,7 +277,7 @@ struct Lane {
   uint32_t region;
   uint32_t is_tailored;  // 1 if the client's subnet has decided the region.
   uint32_t row;
-  uint32_t branch;  // The number of the policy or branch whose row that is.
+  uint32_t branch;       // The number of the policy or branch whose row that is.
   uint32_t settings;     // Of the row, as it was read once,
   uint32_t ttl;          // and its TTL in wire order.
   uint32_t stepped;      // Steps that a cursor took for this answer,
@@ -312,7 +313,7 @@ struct Lane {
   uint32_t limit_seed;
   uint32_t limit_places[8];
   uint32_t limit_times[8];
-  uint32_t asked;  // Hash of the name that was asked for.
+  uint32_t asked;       // Hash of the name that was asked for.
   uint32_t about_kind;  // What the answer is accounted to,
   uint32_t about_name;  // by the hashes of two names.
   uint32_t about_apex;
@@ -325,7 +326,7 @@ struct Lane {
   uint32_t reserve;  // Octets of OPT.
   uint32_t nsid_size;
   uint32_t nsid_at;
-  uint32_t flags;  // Of the third octet: AA and TC.
+  uint32_t flags;   // Of the third octet: AA and TC.
   uint32_t copied;  // RRs of the RRset that was copied last, with its signatures.
   uint32_t answers;
   uint32_t authorities;

@@ -147,7 +147,8 @@ int main(int count, char** arguments) {
   Served served(arguments[1]);
   std::vector<std::vector<uint8_t>> requests;
   for (const auto& name : names_of(served.image)) {
-    for (const uint32_t type : {1u, 28u, 5u, 2u, 15u, 255u}) requests.push_back(request_of(name, type));
+    for (const uint32_t type : {1u, 28u, 5u, 2u, 15u, 255u})
+      requests.push_back(request_of(name, type));
   }
   requests.push_back({1, 2, 3});
   std::vector<uint64_t> seen(seen_words(served.image.table.size(), served.image.plans.size()));
@@ -167,8 +168,9 @@ int main(int count, char** arguments) {
   for (uint32_t round = 0; round < rounds; round += 1) {
     for (uint32_t i = 0; i < batch_max; i += 1) {
       const auto& request = requests[sent % requests.size()];
-      const ssize_t size = sendto(served.client, request.data(), request.size(), 0,
-                                  reinterpret_cast<sockaddr*>(&served.server), sizeof served.server);
+      const ssize_t size =
+          sendto(served.client, request.data(), request.size(), 0,
+                 reinterpret_cast<sockaddr*>(&served.server), sizeof served.server);
       CHECK(size == static_cast<ssize_t>(request.size()));
       sent += 1;
     }

@@ -38,7 +38,10 @@ struct Image {
   std::vector<int32_t> limits;
   Ref root = 0;
 
-  explicit Image(const std::string& path) : counters(sizeof(Counters) / sizeof(double)), settings(sizeof(Settings) / 4), limits(limit_memory_words) {
+  explicit Image(const std::string& path)
+      : counters(sizeof(Counters) / sizeof(double)),
+        settings(sizeof(Settings) / 4),
+        limits(limit_memory_words) {
     const std::vector<uint8_t> file = read_file(path);
     ImageHeader header;
     CHECK(sound(read_image_header(file, header)));

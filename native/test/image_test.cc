@@ -24,15 +24,24 @@ namespace azimuth {
 namespace {
 
 constexpr const char* fault_names[] = {
-    "",           "TABLE_IMAGE", "TABLE_FINGERPRINT", "TABLE_SEGMENT", "TABLE_DIRECTORY",
-    "TABLE_SLOTS", "TABLE_NODE",  "TABLE_NAME",        "TABLE_REF",     "TABLE_RRSET",
-    "TABLE_ZONE", "TABLE_MAP",   "TABLE_STEERING",  "TABLE_DENIAL",
+    "",
+    "TABLE_IMAGE",
+    "TABLE_FINGERPRINT",
+    "TABLE_SEGMENT",
+    "TABLE_DIRECTORY",
+    "TABLE_SLOTS",
+    "TABLE_NODE",
+    "TABLE_NAME",
+    "TABLE_REF",
+    "TABLE_RRSET",
+    "TABLE_ZONE",
+    "TABLE_MAP",
+    "TABLE_STEERING",
+    "TABLE_DENIAL",
 };
 static_assert(std::size(fault_names) == static_cast<size_t>(TableFault::denial) + 1);
 
-const char* name_of(const Opened& opened) {
-  return fault_names[static_cast<size_t>(opened.fault)];
-}
+const char* name_of(const Opened& opened) { return fault_names[static_cast<size_t>(opened.fault)]; }
 
 Opened open(const Image& image) {
   std::vector<uint64_t> seen(seen_words(image.table.size(), image.plans.size()));
@@ -176,8 +185,7 @@ int tell_speed(const std::string& path, int rounds) {
     const auto start = std::chrono::steady_clock::now();
     const Opened opened = open_image({image.table, image.plans, seen}, image.root,
                                      static_cast<uint32_t>(image.cursors.size()));
-    const std::chrono::duration<double, std::milli> took =
-        std::chrono::steady_clock::now() - start;
+    const std::chrono::duration<double, std::milli> took = std::chrono::steady_clock::now() - start;
     CHECK(sound(opened));
     best = std::min(best, took.count());
   }

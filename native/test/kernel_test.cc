@@ -29,7 +29,7 @@ void put16(Octets& to, uint32_t value) {
 }
 
 // Options that ask for something, the last of them a cookie of a client.
-constexpr uint8_t asking[] = {0, 3, 0, 0, 0, 9,  0, 0, 0, 11, 0, 0, 0, 12, 0, 0,
+constexpr uint8_t asking[] = {0, 3,  0, 0, 0, 9,  0, 0, 0, 11, 0, 0, 0, 12, 0, 0,
                               0, 19, 0, 0, 0, 10, 0, 8, 1, 2,  3, 4, 5, 6,  7, 8};
 
 // A question; `edns` 0 has no OPT, 1 a plain one, 2 and 3 a client subnet of each family, 4 what asks.

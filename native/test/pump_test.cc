@@ -403,9 +403,11 @@ void the_newest_come_first_when_it_is_late() {
   const double dropped = world.counted(offsetof(Counters, dropped_late));
   CHECK(dropped > 0 && static_cast<size_t>(dropped) + order.size() == fair + shed + kept);
   const int last = fair + shed + kept - 1;
-  const int batch_first = fair + (last - fair) / static_cast<int>(batch_max) * static_cast<int>(batch_max);
+  const int batch_first =
+      fair + (last - fair) / static_cast<int>(batch_max) * static_cast<int>(batch_max);
   CHECK(order.at(fair) == numbered("q", batch_first));
-  CHECK(order.back() == numbered("q", fair + static_cast<int>(dropped) + static_cast<int>(batch_max) - 1));
+  CHECK(order.back() ==
+        numbered("q", fair + static_cast<int>(dropped) + static_cast<int>(batch_max) - 1));
   // And what comes afterwards is served as ever.
   client.send("calm");
   world.run_until(order.size() + 1);
@@ -524,8 +526,8 @@ void what_cannot_be_sent_is_counted_and_holds_nothing_up() {
   }
   one.send("one");
   const uint8_t high = static_cast<uint8_t>(port >> 8), low = static_cast<uint8_t>(port);
-  uint8_t packet[32] = {0x45, 0,   0,   32,  0, 0,  0,    0,   64, 17, 0, 0, 127, 255, 255, 255,
-                        127,  0,   0,   1,   0, 53, high, low, 0,  12, 0, 0, 'b', 'a', 'd', '!'};
+  uint8_t packet[32] = {0x45, 0, 0, 32, 0, 0,  0,    0,   64, 17, 0, 0, 127, 255, 255, 255,
+                        127,  0, 0, 1,  0, 53, high, low, 0,  12, 0, 0, 'b', 'a', 'd', '!'};
   sockaddr_in to = {};
   to.sin_family = AF_INET;
   to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);

@@ -51,7 +51,8 @@ struct Thread final : EchoThread {
   void ask(int fd) {
     const uint8_t frame[2 + header_size] = {0, header_size};
     CHECK(send(fd, frame, sizeof frame, 0) == sizeof frame);
-    for (Octets echo; echo.size() < sizeof frame; read_into(echo, fd, MSG_DONTWAIT)) pump->run(0, 0);
+    for (Octets echo; echo.size() < sizeof frame; read_into(echo, fd, MSG_DONTWAIT))
+      pump->run(0, 0);
   }
 };
 

@@ -30,10 +30,10 @@ constexpr uint8_t secret[] = {0xe5, 0xe9, 0x73, 0xe5, 0xa6, 0xb2, 0xa4, 0x3f,
 constexpr const char* cookie_client = "198.51.100.100";
 constexpr uint32_t cookie_time = 1559731985;
 const std::vector<uint8_t> with_cookie = {
-    0,    0,    0,    0,    0,    1,    0,    0,    0, 0, 0, 1,    0,    0,    1,    0,    1,
-    0,    0,    41,   4,    208,  0,    0,    0,    0, 0, 28, 0,   10,   0,    24,   0x24, 0x64,
-    0xc4, 0xab, 0xcf, 0x10, 0xc9, 0x57, 1,    0,    0, 0, 0x5c, 0xf7, 0x9f, 0x11, 0x1f, 0x81, 0x30,
-    0xc3, 0xee, 0xe2, 0x94, 0x80};
+    0, 0,  0,    0,    0,    1,    0,    0,    0,    0,    0,    1,    0,    0,
+    1, 0,  1,    0,    0,    41,   4,    208,  0,    0,    0,    0,    0,    28,
+    0, 10, 0,    24,   0x24, 0x64, 0xc4, 0xab, 0xcf, 0x10, 0xc9, 0x57, 1,    0,
+    0, 0,  0x5c, 0xf7, 0x9f, 0x11, 0x1f, 0x81, 0x30, 0xc3, 0xee, 0xe2, 0x94, 0x80};
 const std::vector<uint8_t> plain = {0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1};
 
 Address address_of(const std::string& host, uint16_t port = 0) {
@@ -289,10 +289,11 @@ void a_sample_stands_for_all_queries_of_its_step() {
     // Four batches, of which the first has a tenth of the queries.
     for (uint32_t count = 1; count <= 4; count += 1) {
       query.slot.client[0] = static_cast<uint8_t>(count);
-      sampler.note(uint64_t{step} << 21, count, step * 4 + count, [&](uint32_t i) -> const PacketSlot& {
-        CHECK(i < count);
-        return query.slot;
-      });
+      sampler.note(uint64_t{step} << 21, count, step * 4 + count,
+                   [&](uint32_t i) -> const PacketSlot& {
+                     CHECK(i < count);
+                     return query.slot;
+                   });
     }
     const auto& sample = *reinterpret_cast<const QuerySample*>(ring + sample_at(step) / 4);
     CHECK(ring[offsetof(SampleRing, count) / 4] == step + 1 && sample.queries == 10);

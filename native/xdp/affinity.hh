@@ -15,7 +15,8 @@ AZIMUTH_INLINE uint32_t& home_at(Lane* lane, uint32_t place) {
 // The weight of a member in the configuration.
 AZIMUTH_INLINE uint32_t full_weight_of(Lane* lane, uint32_t member) {
   const uint32_t index = plan_word(member + offsetof(GroupMember, endpoint) / 4);
-  const uint32_t weight = table_at<Endpoint>(lane->endpoints + index * uint32_t{sizeof(Endpoint)}).weight;
+  const uint32_t weight =
+      table_at<Endpoint>(lane->endpoints + index * uint32_t{sizeof(Endpoint)}).weight;
   return weight == 0 ? 1 : weight;
 }
 
@@ -30,7 +31,8 @@ AZIMUTH_STEP ramp_of(Lane* lane, uint32_t member) {
 }
 
 // Gives a place to a member, if it beats the one that has it and has no earlier place.
-AZIMUTH_STEP compare_home(Lane* lane, uint32_t member, uint32_t key, uint32_t place, uint32_t shift) {
+AZIMUTH_STEP compare_home(Lane* lane, uint32_t member, uint32_t key, uint32_t place,
+                          uint32_t shift) {
   if (lane == nullptr) return 0;
   const uint32_t share = share_of(member);
   if ((share >> ((shift + lane->kind) & 31) & 1) == 0) return 0;
@@ -90,7 +92,8 @@ AZIMUTH_STEP take_place(Lane* lane, uint32_t place, uint32_t machines, uint32_t 
 }
 
 // Takes the client's place and those behind it; nothing if that place has no machine.
-AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32_t key, uint32_t name) {
+AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32_t key,
+                         uint32_t name) {
   if (lane == nullptr || machines == 0) return 0;
   AZIMUTH_ROLLED
   for (uint32_t place = 0; place < answers_max; place += 1) {
@@ -118,7 +121,8 @@ AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32
 AZIMUTH_INLINE Reason choose_by_name(Lane* lane, uint32_t key, uint32_t hash, bool bundled) {
   constexpr auto by_client = static_cast<uint32_t>(Picker::Rendezvous);
   const uint32_t setting = lane->settings >> 8 & 0xff;
-  const uint32_t machines = setting >> machines_shift < answers_max ? setting >> machines_shift : answers_max;
+  const uint32_t machines =
+      setting >> machines_shift < answers_max ? setting >> machines_shift : answers_max;
   const uint32_t most = bundled || machines == 0 ? 1 : machines;
   const uint32_t wanted = setting & ((1u << machines_shift) - 1);
   const uint32_t answers = wanted < most ? wanted : most;
@@ -132,7 +136,8 @@ AZIMUTH_INLINE Reason choose_by_name(Lane* lane, uint32_t key, uint32_t hash, bo
   if (members > compared_max) return passed_steering;
   if (members > machines) take_places(lane, machines, answers, key, mix_hash(hash));
   // The name has all machines that work.
-  if (lane->picked_count == 0 && choose(lane, by_client, answers, key) != go_on) return passed_steering;
+  if (lane->picked_count == 0 && choose(lane, by_client, answers, key) != go_on)
+    return passed_steering;
   if (has_groups) lane->is_keyed = 1;
   return go_on;
 }

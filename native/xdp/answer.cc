@@ -122,7 +122,8 @@ AZIMUTH_INLINE bool grow_both_ends(xdp_md* context, int32_t more, int32_t front)
 // Makes the frame as long as the answer in the lane needs it. On some drivers there is room in front
 // alone, or a little at both ends.
 AZIMUTH_INLINE bool resize(xdp_md* context, Lane* lane) {
-  const uint32_t wanted = lane->at + lane->tag_size + (lane->family == 4 ? head_size_of(4) : head_size_of(6));
+  const uint32_t wanted =
+      lane->at + lane->tag_size + (lane->family == 4 ? head_size_of(4) : head_size_of(6));
   const auto more = static_cast<int32_t>(wanted - frame_size(context));
   if (more <= front_max && adjust_head(context, -more) == 0) return true;
   if (adjust_tail(context, more) == 0) return true;

@@ -181,8 +181,7 @@ constexpr uint32_t flag_truncated = 2;
 // What a step gives: 0 to go on, or the counter of the reason why the query is passed.
 using Reason = uint32_t;
 constexpr Reason go_on = 0;
-#define AZIMUTH_REASON(name) \
-  constexpr Reason name = offsetof(Counters, xdp_##name) / sizeof(double)
+#define AZIMUTH_REASON(name) constexpr Reason name = offsetof(Counters, xdp_##name) / sizeof(double)
 AZIMUTH_REASON(passed_settings);
 AZIMUTH_REASON(passed_message);
 AZIMUTH_REASON(passed_option);

@@ -55,7 +55,8 @@ AZIMUTH_STEP weigh_group(Lane* lane, uint32_t number, uint32_t key) {
       plan_word(sums) >> 24 | plan_word(sums + 1) >> 24 << 8 | plan_word(sums + 2) >> 24 << 16;
   const uint32_t first = plan_word(group + (sizeof(Group) + offsetof(GroupMember, hash_seed)) / 4);
   const uint32_t seed = own != 0 ? own : first;
-  lane->cost[below<choices_max>(number)] = negative_log2(mix_hash(key ^ group_salt ^ seed * golden));
+  lane->cost[below<choices_max>(number)] =
+      negative_log2(mix_hash(key ^ group_salt ^ seed * golden));
   return 0;
 }
 
@@ -177,7 +178,8 @@ AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t number, uint32_t wante
     take(lane, 0);
     return 0;
   }
-  if (picker == Picker::Rendezvous) return wanted == 1 && take_highest(lane, key) ? 0 : rendezvous(lane, wanted, key);
+  if (picker == Picker::Rendezvous)
+    return wanted == 1 && take_highest(lane, key) ? 0 : rendezvous(lane, wanted, key);
   if (picker == Picker::Wrr) return by_share(lane, wanted, first_step(lane) * golden);
   if (picker == Picker::All && count <= answers_max) return take_all(lane);
   if (picker == Picker::Independent) return independent(lane, key);
@@ -206,7 +208,8 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t number, uint32_t answers, uint32_t key)
       } else {
         lane->choices = 2;
         draw_members(lane, picker == Picker::Wrr ? 1 : 0, wanted, key);
-        if (lane->picked_count < wanted && count_members(lane) > compared_max) return passed_steering;
+        if (lane->picked_count < wanted && count_members(lane) > compared_max)
+          return passed_steering;
         // What is missing is compared by whole weights (V3 of src/serving/answer/draw.ts).
         lane->groups[0] |= plan_part_all << part_shift;
       }

@@ -35,7 +35,8 @@ AZIMUTH_INLINE void sip_round(Sip& s) {
 AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
   if (lane == nullptr) return 0;
   const uint64_t at = (secret > 2 ? 2 : secret) * cookie_secret_size;
-  const auto* key = value_of<MapNumber::settings>() + offsetof(Settings, cookie_secrets) + below<64>(at);
+  const auto* key =
+      value_of<MapNumber::settings>() + offsetof(Settings, cookie_secrets) + below<64>(at);
   const uint64_t k0 = *reinterpret_cast<const uint64_t*>(key);
   const uint64_t k1 = *reinterpret_cast<const uint64_t*>(key + 8);
   Sip s = {k0 ^ 0x736f6d6570736575u, k1 ^ 0x646f72616e646f6du, k0 ^ 0x6c7967656e657261u,
@@ -45,7 +46,8 @@ AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
   for (uint32_t i = 0; i < 5; i += 1) {
     if (i > whole) break;
     uint64_t word = lane->hashed[i];
-    if (i == whole) word = whole == 2 ? uint64_t{20} << 56 | (word & 0xffffffff) : uint64_t{32} << 56;
+    if (i == whole)
+      word = whole == 2 ? uint64_t{20} << 56 | (word & 0xffffffff) : uint64_t{32} << 56;
     s.v3 ^= word;
     sip_round(s);
     sip_round(s);

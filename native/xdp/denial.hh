@@ -70,7 +70,8 @@ AZIMUTH_STEP put_key(Lane* lane, uint32_t label, uint32_t stars) {
 }
 
 AZIMUTH_INLINE uint32_t entry_of(uint32_t segment, uint32_t index) {
-  return segment + uint32_t{sizeof(Segment) + sizeof(Denial)} + index * uint32_t{sizeof(DenialEntry)};
+  return segment + uint32_t{sizeof(Segment) + sizeof(Denial)} +
+         index * uint32_t{sizeof(DenialEntry)};
 }
 
 // 1 if the key of an entry is not behind the one that is searched. As a rule their prefixes decide.
@@ -198,7 +199,8 @@ AZIMUTH_STEP write_nsec(Lane* lane, uint32_t at, uint32_t pos) {
   if (found == 0) return is_missing;
   const auto& ref = table_at<RRsetRef>(found);
   // Two versions of one record in an answer do not validate.
-  const uint32_t rrset = lane->nodata != 0 && at == lane->node ? lane->nodata : lane->shard + ref.data;
+  const uint32_t rrset =
+      lane->nodata != 0 && at == lane->node ? lane->nodata : lane->shard + ref.data;
   if (is_proved_by(lane, rrset) != 0) return go_on;
   lane->proofs[below<proofs_max>(lane->proof_count)] = rrset;
   lane->proof_count += 1;

@@ -114,7 +114,8 @@ AZIMUTH_INLINE uint64_t put_message(xdp_md* context, Lane* lane, uint32_t head, 
   }
   const uint32_t rest = (size - header_size) & 7;
   if (rest == 0) return sum;
-  sum += sum_word(load<uint64_t>(message_of(lane) + i) << ((64 - rest * 8) & 63) >> ((64 - rest * 8) & 63));
+  sum += sum_word(load<uint64_t>(message_of(lane) + i) << ((64 - rest * 8) & 63) >>
+                  ((64 - rest * 8) & 63));
   uint8_t* last = frame_begin(context) + below<2048>(head + size - 8);
   if (last + 8 <= end) octets<uint64_t>(last) = load<uint64_t>(message_at(lane, size - 8));
   return sum;

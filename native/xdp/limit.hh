@@ -85,7 +85,8 @@ AZIMUTH_STEP look(Lane* lane, uint32_t level, uint32_t bits, uint32_t interval, 
   }
   const WrappedMicros now = lane->now_micros;
   const uint32_t base = (h & (limit_sets - 1)) * set_words;
-  const uint32_t place = find_bucket(base, mix(h, settings_now().limit_key1) | 1, now.word_after(0));
+  const uint32_t place =
+      find_bucket(base, mix(h, settings_now().limit_key1) | 1, now.word_after(0));
   int32_t ahead = now.until(bucket_word(place));
   if (ahead < 0 || ahead > static_cast<int32_t>(window + interval + skew_micros)) ahead = 0;
   lane->limit_places[below<8>(level)] = place;
@@ -152,11 +153,9 @@ AZIMUTH_STEP limit_request(Lane* lane) {
   const uint32_t window = settings.request_window_micros;
   const bool is_v4 = lane->family == 4;
   seed_buckets(lane, class_address, 0);
-  const uint32_t address =
-      look(lane, 0, is_v4 ? 32 : 64, settings.address_interval_micros, window);
+  const uint32_t address = look(lane, 0, is_v4 ? 32 : 64, settings.address_interval_micros, window);
   seed_buckets(lane, class_network, 0);
-  const uint32_t network =
-      look(lane, 1, is_v4 ? 24 : 48, settings.network_interval_micros, window);
+  const uint32_t network = look(lane, 1, is_v4 ? 24 : 48, settings.network_interval_micros, window);
   if ((address & network) != 0) return fill_buckets(lane, 2);
   return note_over(lane, address != 0 ? class_network : class_address, settings.request_mode);
 }

@@ -21,8 +21,8 @@ AZIMUTH_INLINE uint32_t locate_v4(Lane* lane, uint32_t map, uint32_t address) {
   AZIMUTH_ROLLED
   for (uint32_t step = 0; step < map_search_steps_max; step += 1) {
     if (static_cast<int32_t>(low) >= static_cast<int32_t>(high)) break;
-    const uint64_t middle = static_cast<uint32_t>((static_cast<int32_t>(low) +
-                                                   static_cast<int32_t>(high) + 1) >> 1);
+    const uint64_t middle =
+        static_cast<uint32_t>((static_cast<int32_t>(low) + static_cast<int32_t>(high) + 1) >> 1);
     const uint64_t begin = table_at<uint16_t>(keys + static_cast<uint32_t>(middle) * 2);
     narrow(&low, &high, middle, at_most(begin, key));
   }
@@ -39,7 +39,8 @@ AZIMUTH_STEP locate_v6(uint32_t map, uint32_t client_high, uint32_t client_low) 
   const uint32_t before = table_word(counts, 0);
   const uint32_t slices = count_slices(table_word(counts, 1) - before);
   if (slices != 0 && head.v4_buckets > slice_index_at) {
-    counts = map + slice_index_at + (count_slice_words(before) + find_slice(client_high, slices)) * 4;
+    counts =
+        map + slice_index_at + (count_slice_words(before) + find_slice(client_high, slices)) * 4;
   }
 
   uint64_t low = table_word(counts, 0) - 1u;
@@ -48,14 +49,15 @@ AZIMUTH_STEP locate_v6(uint32_t map, uint32_t client_high, uint32_t client_low) 
   AZIMUTH_ROLLED
   for (uint32_t step = 0; step < map_search_steps_max; step += 1) {
     if (static_cast<int32_t>(low) >= static_cast<int32_t>(high)) break;
-    const uint64_t middle = static_cast<uint32_t>((static_cast<int32_t>(low) +
-                                                   static_cast<int32_t>(high) + 1) >> 1);
+    const uint64_t middle =
+        static_cast<uint32_t>((static_cast<int32_t>(low) + static_cast<int32_t>(high) + 1) >> 1);
     const uint64_t first = table_word(highs, static_cast<uint32_t>(middle));
 
     // The second word decides only if the first is equal. Otherwise one is read that is in the cache.
     const uint64_t same = 0 - at_most(first ^ client_high, 0);
     const uint64_t second = table_word(lows, static_cast<uint32_t>(middle & same));
-    narrow(&low, &high, middle, at_most(first + (at_most(second, client_low) ^ 1) * (same & 1), client_high));
+    narrow(&low, &high, middle,
+           at_most(first + (at_most(second, client_low) ^ 1) * (same & 1), client_high));
   }
   return table_word(map + head.v6_leaves, static_cast<uint32_t>(low));
 }
@@ -69,7 +71,7 @@ AZIMUTH_INLINE void embed(Lane* lane, uint32_t address, uint32_t base) {
 
 // Takes the address high:low of `family` 4 or 6 with `bits` known bits, zero behind them, as client.
 AZIMUTH_INLINE void set_client(Lane* lane, uint64_t high, uint64_t low, uint32_t family,
-                              uint32_t bits) {
+                               uint32_t bits) {
   const auto first = static_cast<uint32_t>(high >> 32);
   const auto second = static_cast<uint32_t>(high);
   lane->client_family = family;

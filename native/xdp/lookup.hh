@@ -26,8 +26,8 @@ AZIMUTH_STEP probe_zone(Lane* lane, uint32_t label) {
   const uint32_t mixed = mix_hash(hash);
   const uint32_t name_at = lane->label_at[below<32>(label)];
   const uint32_t size = lane->name_size - name_at;
-  const uint32_t shard = table_word(lane->root + directory.index_shards,
-                                    shard_number(mixed, directory.index_bits));
+  const uint32_t shard =
+      table_word(lane->root + directory.index_shards, shard_number(mixed, directory.index_bits));
   const auto& index = segment_at<IndexShard>(shard);
   const uint32_t slots = shard + sizeof(Segment) + sizeof(IndexShard);
   const uint32_t mask = index.slot_count - 1;
@@ -92,7 +92,8 @@ AZIMUTH_INLINE void fetch_name_and_client(Lane* lane) {
   const uint32_t mixed = mix_hash(lane->hash[0]);
   const uint32_t shard = table_word(lane->zone + zone.shards, shard_number(mixed, zone.shard_bits));
   const uint32_t slots = shard + sizeof(Segment) + sizeof(ZoneShard);
-  const uint32_t target = table_at<Slot>(slots + (mixed & lane->last_slot_mask) * sizeof(Slot)).target;
+  const uint32_t target =
+      table_at<Slot>(slots + (mixed & lane->last_slot_mask) * sizeof(Slot)).target;
   const uint64_t has_subnet = 0 - uint64_t{lane->ecs_family & 1};
   const uint64_t client = (lane->ecs_high & has_subnet) | (lane->asker_high & ~has_subnet);
   const uint32_t network = table_word(lane->last_buckets, static_cast<uint32_t>(client >> 48));

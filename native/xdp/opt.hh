@@ -105,8 +105,8 @@ AZIMUTH_INLINE void write_opt(Lane* lane) {
   lane->at = at + size;
   at += opt_head_size;
   if (lane->ecs_family != 0) {
-    load<uint64_t>(message_at(lane, at)) = wire_words(
-        option_ecs, 4 + octets, lane->ecs_family, lane->ecs_source << 8 | lane->scope);
+    load<uint64_t>(message_at(lane, at)) =
+        wire_words(option_ecs, 4 + octets, lane->ecs_family, lane->ecs_source << 8 | lane->scope);
     load<uint64_t>(message_at(lane, at + 8)) = swap64(lane->ecs_high);
     if (octets > 8) load<uint64_t>(message_at(lane, at + 16)) = swap64(lane->ecs_low);
     at += 8 + octets;
@@ -132,7 +132,8 @@ AZIMUTH_INLINE uint32_t finish(Lane* lane) {
   // In whole words, as they are read when the frame is written.
   uint64_t& first = load<uint64_t>(message_of(lane));
   const uint64_t kept = first & 0x0000ffff0079ffff;
-  first = kept | (0x80 | lane->flags) << 16 | lane->rcode << 24 | uint64_t{swap16(lane->answers)} << 48;
+  first =
+      kept | (0x80 | lane->flags) << 16 | lane->rcode << 24 | uint64_t{swap16(lane->answers)} << 48;
   load<uint32_t>(message_of(lane) + 8) =
       swap16(lane->authorities) | swap16(lane->additionals + lane->edns) << 16;
   return 0;

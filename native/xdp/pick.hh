@@ -39,8 +39,9 @@ AZIMUTH_INLINE uint32_t negative_log2(uint32_t h) {
 // The sticky key: the client cut to `bits`, spread by the policy's seed.
 AZIMUTH_INLINE uint32_t client_key(Lane* lane, uint32_t bits, uint32_t seed) {
   const uint64_t client = uint64_t{lane->client_high} << 32 | lane->client_low;
-  const uint64_t cut =
-      bits >= 64 ? client : bits == 0 ? 0 : client & ~uint64_t{0} << ((64 - bits) & 63);
+  const uint64_t cut = bits >= 64  ? client
+                       : bits == 0 ? 0
+                                   : client & ~uint64_t{0} << ((64 - bits) & 63);
   const uint32_t first = mix_hash(static_cast<uint32_t>(cut >> 32) ^ seed);
   if (lane->client_family == 4) return first;
   return mix_hash(first ^ static_cast<uint32_t>(cut) ^ 0x76360000);
@@ -60,7 +61,9 @@ AZIMUTH_INLINE uint32_t hash_member(uint32_t member, uint32_t key) {
 }
 
 // What a client's key makes of a member, in 2^24ths.
-AZIMUTH_INLINE uint32_t cost_of(uint32_t member, uint32_t key) { return negative_log2(hash_member(member, key)); }
+AZIMUTH_INLINE uint32_t cost_of(uint32_t member, uint32_t key) {
+  return negative_log2(hash_member(member, key));
+}
 
 // Adds the members of a group that answer, or with `dead` all that have the family. Each is written behind
 // the choices, and counted only if it belongs to them (V4).
@@ -163,7 +166,8 @@ AZIMUTH_INLINE bool take_highest(Lane* lane, uint32_t key) {
   for (uint32_t i = 0; i < choices_max; i += 1) {
     if (i >= count) break;
     const uint32_t hash = hash_member(lane->member[i], key);
-    doubt |= (lane->weight[i] ^ weight) | at_most(hash - static_cast<uint32_t>(best >> 8) + hash_gap, 2 * hash_gap);
+    doubt |= (lane->weight[i] ^ weight) |
+             at_most(hash - static_cast<uint32_t>(best >> 8) + hash_gap, 2 * hash_gap);
     const uint64_t numbered = uint64_t{hash} << 8 | i;
     best ^= (best ^ numbered) & (0 - at_most(best, numbered));
   }

@@ -25,7 +25,8 @@ AZIMUTH_INLINE uint32_t policy_ref(Lane* lane, uint32_t number) {
 // Finds the row of a policy or a branch for `lane->region`.
 AZIMUTH_STEP enter_row(Lane* lane, uint32_t number) {
   if (lane == nullptr) return 0;
-  const uint32_t row = table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, number) + lane->region;
+  const uint32_t row =
+      table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, number) + lane->region;
   lane->branch = number;
   lane->row = row < plan_index_base ? row : plan_word(row - plan_index_base);
   return 0;
@@ -85,7 +86,8 @@ AZIMUTH_INLINE void enter_policy(Lane* lane, uint32_t number) {
 AZIMUTH_STEP take_stage(Lane* lane, uint32_t stage) {
   if (lane == nullptr) return 0;
   const uint32_t keyed = keyed_scope(lane);
-  if (mix_hash(sticky_key(lane) ^ stage_salt) >> 24 < (stage & 0xff)) enter_policy(lane, stage >> 8);
+  if (mix_hash(sticky_key(lane) ^ stage_salt) >> 24 < (stage & 0xff))
+    enter_policy(lane, stage >> 8);
   narrow_scope(lane, keyed);
   return 0;
 }
@@ -96,7 +98,8 @@ AZIMUTH_STEP compare_branch(Lane* lane, uint32_t entry, uint32_t key) {
   if (lane == nullptr) return 0;
   const uint32_t steering = segment_at<Directory>(lane->root).steering;
   if (entry >> branch_policy_shift >= segment_at<Steering>(steering).policy_count) return 0;
-  const bool serves_any = (lane->member[0] >> branch_families_shift & ((1u << plan_families) - 1)) != 0;
+  const bool serves_any =
+      (lane->member[0] >> branch_families_shift & ((1u << plan_families) - 1)) != 0;
   if (!serves_any && entry != 0) lane->member[0] = entry;
   if ((entry >> ((branch_families_shift + lane->kind) & 31) & 1) == 0) return 0;
   const uint32_t seed = table_at<Policy>(policy_ref(lane, entry >> branch_policy_shift)).hash_seed;
@@ -140,7 +143,9 @@ AZIMUTH_STEP take_trial(Lane* lane) {
     if ((entry >> ((plan_row_bits + lane->kind) & 31) & 1) == 0) break;
 
     narrow_scope(lane, keyed_scope(lane));
-    if (1 + (client_key(lane, sticky_bits(lane), trial_salt) >> 8) % trial_buckets != entry >> bucket_shift) continue;
+    if (1 + (client_key(lane, sticky_bits(lane), trial_salt) >> 8) % trial_buckets !=
+        entry >> bucket_shift)
+      continue;
     lane->groups[0] = entry | plan_part_all << bucket_shift;
     lane->group_count = 1;
   }
@@ -184,7 +189,8 @@ AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t number) {
   lane->settings = row_word(lane, offsetof(Plan, settings));
   lane->withheld = stage != 0 ? ~0u : lane->settings >> plan_withheld_shift;
   AZIMUTH_ROLLED
-  for (uint32_t depth = 0; (lane->settings & 0xff) >= static_cast<uint32_t>(Picker::Shares); depth += 1) {
+  for (uint32_t depth = 0; (lane->settings & 0xff) >= static_cast<uint32_t>(Picker::Shares);
+       depth += 1) {
     if (depth == shares_depth_max || take_branch(lane) != go_on) return passed_steering;
   }
   lane->ttl = row_word(lane, offsetof(Plan, ttl));

@@ -39,7 +39,8 @@ AZIMUTH_STEP write_soa(Lane* lane) {
   const uint32_t to = lane->at;
   const uint32_t apex = label_pos(lane, lane->apex_label);
   const uint32_t soa = lane->zone + segment_at<Zone>(lane->zone).negative_soa;
-  const Reason copied = copy_records(lane, soa, static_cast<uint32_t>(RRsetFlag::Signed), apex, apex);
+  const Reason copied =
+      copy_records(lane, soa, static_cast<uint32_t>(RRsetFlag::Signed), apex, apex);
   if (copied != go_on) return copied;
   lane->authorities = lane->copied;
   if (lane->has_cap != 0) cap_ttls(lane, to, table_at<Policy>(lane->policy).negative_ttl_secs);
@@ -71,7 +72,8 @@ AZIMUTH_STEP is_seen(Lane* lane, uint32_t node) {
 
 // SVCB or HTTPS in ServiceMode, whose target `.` is the owner (RFC 9460 §2.5.2).
 AZIMUTH_INLINE bool names_owner(Lane* lane, uint32_t at) {
-  return (message_u16(lane, at + 2) & ~1u) == type_svcb && message_u16(lane, at + rr_head_size) != 0;
+  return (message_u16(lane, at + 2) & ~1u) == type_svcb &&
+         message_u16(lane, at + rr_head_size) != 0;
 }
 
 // Adds the addresses of the name at `pos`, which the RR at `at` has, if it is in the zone. `owner` is
@@ -121,7 +123,8 @@ AZIMUTH_INLINE uint32_t answer_static(Lane* lane, uint32_t found) {
   if (lane == nullptr) return passed_answer;
   const auto& ref = table_at<RRsetRef>(found);
   const uint32_t apex = label_pos(lane, lane->apex_label);
-  const Reason copied = copy_records(lane, lane->home + ref.data, ref.flags, label_pos(lane, 0), apex);
+  const Reason copied =
+      copy_records(lane, lane->home + ref.data, ref.flags, label_pos(lane, 0), apex);
   if (copied == go_on) lane->answers += lane->copied;
   // This may be a loop of aliases, which the other kernels end before the answer is full.
   return copied == is_full && lane->is_alias != 0 && lane->depth != 0 ? passed_name : copied;

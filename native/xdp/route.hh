@@ -16,7 +16,8 @@ AZIMUTH_INLINE bool is_next_hop(const Route& route, uint64_t station) {
 
 // Sets the hardware addresses and the tag of the answer.
 AZIMUTH_INLINE Reason find_route(Lane* lane) {
-  const auto* route = static_cast<const Route*>(map_lookup(map_of<MapNumber::routes>(), &lane->client));
+  const auto* route =
+      static_cast<const Route*>(map_lookup(map_of<MapNumber::routes>(), &lane->client));
   if (route == nullptr || route->kind == RouteKind::pass) return passed_route;
 
   if (route->kind != RouteKind::any_sender && !is_next_hop(*route, lane->peer_station)) {

@@ -65,7 +65,8 @@ AZIMUTH_INLINE bool may_repeat(Lane* lane) {
     if (i >= lane->picked_count) break;
     const uint64_t* words = &table_at<uint64_t>(lane->picked[i] + at);
     const uint64_t folded = (words[0] & masks[0]) ^ (words[1] & masks[1]);
-    const uint64_t bit = uint64_t{1} << (static_cast<uint32_t>(folded ^ folded >> 32) * golden >> 26);
+    const uint64_t bit = uint64_t{1}
+                         << (static_cast<uint32_t>(folded ^ folded >> 32) * golden >> 26);
     twice |= seen & bit;
     seen |= bit;
   }
@@ -133,7 +134,8 @@ AZIMUTH_INLINE uint32_t find_tally(Lane* lane) {
 // Only where variants are signed. A CNAME, and a hint in such a zone, has one endpoint in any case.
 AZIMUTH_INLINE bool is_bundled(Lane* lane) {
   const uint32_t bundled = static_cast<uint32_t>(PolicyFlag::BundledV4) << (lane->kind & 31);
-  if ((table_at<Policy>(lane->policy).flags & bundled) == 0 || lane->kind == kind_cname) return false;
+  if ((table_at<Policy>(lane->policy).flags & bundled) == 0 || lane->kind == kind_cname)
+    return false;
   const uint32_t flags = table_at<RRsetRef>(lane->found).flags;
   return has(flags, RRsetFlag::Steered) && has(flags, RRsetFlag::Variants);
 }
@@ -149,7 +151,8 @@ AZIMUTH_INLINE Reason choose_by_client(Lane* lane, uint32_t picker, uint32_t key
   const uint32_t answers = lane->settings >> 8 & 0xff;
   if (!bundled) return choose(lane, picker, answers, key);
   const bool by_chance = takes_all(static_cast<Picker>(picker));
-  const Reason chosen = choose(lane, by_chance ? static_cast<uint32_t>(Picker::Random) : picker, 1, key);
+  const Reason chosen =
+      choose(lane, by_chance ? static_cast<uint32_t>(Picker::Random) : picker, 1, key);
   if (chosen == go_on) choose_in_bundle(lane, picker, answers, key);
   return chosen;
 }
@@ -166,7 +169,8 @@ AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local, uint32_t hash, b
   if (planned != go_on || lane->group_count == 0) return planned;
   const auto picker = static_cast<Picker>(lane->settings & 0xff);
   // Only the steps of one row can be taken back.
-  if (picker == Picker::Wrr && lane->stepped != 0 && lane->stepped_row != lane->row) return passed_steering;
+  if (picker == Picker::Wrr && lane->stepped != 0 && lane->stepped_row != lane->row)
+    return passed_steering;
   const bool sticks = picker == Picker::Rendezvous || picker == Picker::Name;
   const uint32_t key = sticks ? sticky_key(lane) : lane->random;
   const bool bundled = is_bundled(lane);
@@ -174,7 +178,8 @@ AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local, uint32_t hash, b
                             ? choose_by_name(lane, key, name_of(lane, number, hash), bundled)
                             : choose_by_client(lane, static_cast<uint32_t>(picker), key, bundled);
   const uint32_t used = is_single ? 1 : lane->picked_count;
-  if (sticks && (lane->is_keyed != 0 || lane->choices > used)) narrow_scope(lane, keyed_scope(lane));
+  if (sticks && (lane->is_keyed != 0 || lane->choices > used))
+    narrow_scope(lane, keyed_scope(lane));
   return chosen;
 }
 

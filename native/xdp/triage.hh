@@ -38,7 +38,8 @@ AZIMUTH_STEP shed(Lane* lane) {
   const uint64_t now = fine_clock_ns();
   uint64_t ahead = lane->budget_ns > now ? lane->budget_ns - now : 0;
   if (ahead >= ahead_unknown_max * interval) {
-    const uint32_t hash = network_hash(overload_head().key, network_of(lane->family, lane->asker_high));
+    const uint32_t hash =
+        network_hash(overload_head().key, network_of(lane->family, lane->asker_high));
     if (is_in_filter(overload_at<const volatile uint32_t>(filter_word_at(hash)), hash)) {
       lane->counters[offsetof(Counters, first_regular) / sizeof(double)] += 1;
     } else if (lane->is_proved != 0 && ahead < ahead_cookie_max * interval) {

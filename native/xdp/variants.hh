@@ -16,7 +16,8 @@ AZIMUTH_INLINE uint32_t find_variants(Lane* lane) {
   if (!has(table_at<RRsetRef>(lane->found).flags, RRsetFlag::Variants)) return 0;
   const auto& node = table_at<Node>(lane->node);
   const uint32_t refs = lane->node + sizeof(Node);
-  const uint32_t list = (refs + node.rrset_count * uint32_t{sizeof(RRsetRef)} + node.owner_size + 3) & ~3u;
+  const uint32_t list =
+      (refs + node.rrset_count * uint32_t{sizeof(RRsetRef)} + node.owner_size + 3) & ~3u;
   return lane->node + table_word(list, (lane->found - refs) / sizeof(RRsetRef));
 }
 
@@ -50,7 +51,8 @@ AZIMUTH_STEP find_variant(Lane* lane, uint32_t block, uint32_t from) {
   }
   const VariantHash hash = lane->variant;
   const uint32_t pilots = block + sizeof(Variants) + head.key_count * uint32_t{sizeof(VariantKey)};
-  const uint32_t place = place_of(hash.low, table_word(pilots, hash.high & head.bucket_mask), count);
+  const uint32_t place =
+      place_of(hash.low, table_word(pilots, hash.high & head.bucket_mask), count);
   const uint32_t found = pilots + (head.bucket_mask + 1) * 4 + place * head.stride;
   const auto& entry = table_at<VariantEntry>(found);
   return entry.high == hash.high && entry.low == hash.low ? found : 0;

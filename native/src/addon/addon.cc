@@ -93,9 +93,9 @@ Napi::Value StartProgram(const Napi::CallbackInfo& info) {
   std::vector<std::string> arguments = texts_of(info[0]);
   std::vector<std::string> environment = texts_of(info[1]);
   const auto descriptors = info[2].As<Napi::Int32Array>();
-  const Started started = start_program(pointers_to(arguments).data(),
-                                        pointers_to(environment).data(),
-                                        {descriptors.Data(), descriptors.ElementLength()});
+  const Started started =
+      start_program(pointers_to(arguments).data(), pointers_to(environment).data(),
+                    {descriptors.Data(), descriptors.ElementLength()});
   if (started.error != 0) return Napi::Number::New(info.Env(), started.error);
   Napi::Array both = Napi::Array::New(info.Env(), 2);
   both.Set(0u, Napi::Number::New(info.Env(), started.pid));

@@ -85,7 +85,8 @@ bool sign_batch(const Crypto& crypto, const Batch& batch) noexcept {
     std::array<uint8_t, digest_size_max> hash;
     unsigned hash_size = 0;
     const uint8_t* const message = batch.octets.data() + from;
-    if (crypto.hash(message, to - from, hash.data(), &hash_size, digest.get(), nullptr) != 1) return false;
+    if (crypto.hash(message, to - from, hash.data(), &hash_size, digest.get(), nullptr) != 1)
+      return false;
     size_t room = batch.out.size() / count;
     uint8_t* const signature = batch.out.data() + i * room;
     if (crypto.sign(context.get(), signature, &room, hash.data(), hash_size) != 1) return false;

@@ -30,7 +30,8 @@ int sync_all(std::span<const int> files) noexcept {
 
   // Before Linux 5.8, syncfs reports no failed write. This call does, and has nothing left to wait for.
   for (const int file : files) {
-    if (sync_file_range(file, 0, 0, SYNC_FILE_RANGE_WAIT_AFTER) != 0) return errno == EPERM ? ENOSYS : errno;
+    if (sync_file_range(file, 0, 0, SYNC_FILE_RANGE_WAIT_AFTER) != 0)
+      return errno == EPERM ? ENOSYS : errno;
   }
   // Without a journal, ext4 writes the last metadata after it has flushed the cache of the disk.
   return fsync(files[0]) == 0 ? 0 : errno;
@@ -52,7 +53,8 @@ void run_job(napi_env, void* data) {
 void end_job(napi_env env, napi_status, void* data) {
   const std::unique_ptr<Job> job(static_cast<Job*>(data));
   napi_value error = nullptr;
-  if (napi_create_int32(env, job->error, &error) == napi_ok) napi_resolve_deferred(env, job->deferred, error);
+  if (napi_create_int32(env, job->error, &error) == napi_ok)
+    napi_resolve_deferred(env, job->deferred, error);
   napi_delete_async_work(env, job->work);
 }
 
@@ -67,7 +69,8 @@ Napi::Value sync_files(const Napi::CallbackInfo& info) {
   napi_value promise = nullptr;
   const napi_value name = Napi::String::New(env, "syncFiles");
   const bool is_queued = napi_create_promise(env, &job->deferred, &promise) == napi_ok &&
-                         napi_create_async_work(env, nullptr, name, run_job, end_job, job.get(), &job->work) == napi_ok &&
+                         napi_create_async_work(env, nullptr, name, run_job, end_job, job.get(),
+                                                &job->work) == napi_ok &&
                          napi_queue_async_work(env, job->work) == napi_ok;
   if (!is_queued) return Napi::Number::New(env, ENOSYS);
 

@@ -52,8 +52,7 @@ Napi::Function KernelHandle::define(Napi::Env env) {
                       InstanceMethod<&KernelHandle::AnswerTimed>("answerTimed")});
 }
 
-KernelHandle::KernelHandle(const Napi::CallbackInfo& info)
-    : Napi::ObjectWrap<KernelHandle>(info) {
+KernelHandle::KernelHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<KernelHandle>(info) {
   for (uint32_t i = 0; i < 7; i += 1) memories_[i] = Napi::Persistent(info[i].As<Napi::Object>());
   const KernelMemory memory = {
       .table = span_of<Napi::Uint8Array>(info[0]),
@@ -77,7 +76,8 @@ void KernelHandle::AnswerTimed(const Napi::CallbackInfo& info) {
   Stopwatch watch = {monotonic_ns(), span_of<Napi::Float64Array>(info[3])};
   kernel_->mark = note_time;
   kernel_->mark_context = &watch;
-  answer_batch(*kernel_, number(info[0]), span_of<Napi::Uint8Array>(info[1]), number(info[2]), 0, 1);
+  answer_batch(*kernel_, number(info[0]), span_of<Napi::Uint8Array>(info[1]), number(info[2]), 0,
+               1);
   kernel_->mark = nullptr;
 }
 

@@ -49,7 +49,8 @@ class NetworkWatch {
   // Whether anything has changed since the last call. In doubt it has.
   bool has_changed() noexcept {
     char notice;
-    if (netlink_.get() >= 0 && recv(netlink_.get(), &notice, 1, 0) < 0 && errno == EAGAIN) return false;
+    if (netlink_.get() >= 0 && recv(netlink_.get(), &notice, 1, 0) < 0 && errno == EAGAIN)
+      return false;
     // A new socket drops any number of waiting notices at once.
     subscribe();
     return true;
@@ -62,7 +63,8 @@ class NetworkWatch {
     address.nl_groups = RTMGRP_LINK | RTMGRP_NEIGH | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE |
                         RTMGRP_IPV4_RULE | 1u << (RTNLGRP_IPV6_RULE - 1);
     netlink_ = Descriptor(open_netlink(NETLINK_ROUTE));
-    if (bind(netlink_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) netlink_.reset();
+    if (bind(netlink_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0)
+      netlink_.reset();
   }
 
   Descriptor netlink_;

@@ -81,16 +81,18 @@ Napi::Value outcome_of(Napi::Env env, const OpenFailure& failure, uint16_t bound
 
 Napi::Function PumpHandle::define(Napi::Env env) {
   return DefineClass(env, "Pump",
-                     {InstanceMethod<&PumpHandle::Add>("add"),
-                      InstanceMethod<&PumpHandle::Adopt>("adopt"),
-                      InstanceMethod<&PumpHandle::Descriptor>("descriptor"),
-                      InstanceMethod<&PumpHandle::Run>("run"),
-                      InstanceMethod<&PumpHandle::KeepSlow>("keepSlow"),
-                      InstanceMethod<&PumpHandle::TakeSlow>("takeSlow"),
-                      InstanceMethod<&PumpHandle::Send>("send"),
-                      InstanceMethod<&PumpHandle::Finish>("finish"),
-                      InstanceMethod<&PumpHandle::SentAgo>("sentAgo"),
-                      InstanceMethod<&PumpHandle::Close>("close")});
+                     {
+                         InstanceMethod<&PumpHandle::Add>("add"),
+                         InstanceMethod<&PumpHandle::Adopt>("adopt"),
+                         InstanceMethod<&PumpHandle::Descriptor>("descriptor"),
+                         InstanceMethod<&PumpHandle::Run>("run"),
+                         InstanceMethod<&PumpHandle::KeepSlow>("keepSlow"),
+                         InstanceMethod<&PumpHandle::TakeSlow>("takeSlow"),
+                         InstanceMethod<&PumpHandle::Send>("send"),
+                         InstanceMethod<&PumpHandle::Finish>("finish"),
+                         InstanceMethod<&PumpHandle::SentAgo>("sentAgo"),
+                         InstanceMethod<&PumpHandle::Close>("close"),
+                     });
 }
 
 PumpHandle::PumpHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<PumpHandle>(info) {
@@ -168,7 +170,8 @@ Napi::Value PumpHandle::TakeSlow(const Napi::CallbackInfo& info) {
 }
 
 Napi::Value PumpHandle::SentAgo(const Napi::CallbackInfo& info) {
-  return Napi::Number::New(info.Env(), static_cast<double>(monotonic_ns() - pump_->sent_ns()) / 1e6);
+  return Napi::Number::New(info.Env(),
+                           static_cast<double>(monotonic_ns() - pump_->sent_ns()) / 1e6);
 }
 
 Napi::Value PumpHandle::Send(const Napi::CallbackInfo& info) {

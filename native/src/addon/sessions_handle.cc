@@ -11,21 +11,23 @@ std::string text_of(const Napi::Value& value) { return value.As<Napi::String>().
 
 Napi::Function SessionsHandle::define(Napi::Env env) {
   return DefineClass(env, "Sessions",
-                     {InstanceMethod<&SessionsHandle::Load>("load"),
-                      InstanceMethod<&SessionsHandle::HasHttp2>("hasHttp2"),
-                      InstanceMethod<&SessionsHandle::Open>("open"),
-                      InstanceMethod<&SessionsHandle::Seal>("seal"),
-                      InstanceMethod<&SessionsHandle::ShutDown>("shutDown"),
-                      InstanceMethod<&SessionsHandle::ProtocolOf>("protocol"),
-                      InstanceMethod<&SessionsHandle::HasEnded>("hasEnded"),
-                      InstanceMethod<&SessionsHandle::IsTls13>("isTls13"),
-                      InstanceMethod<&SessionsHandle::ClientCertificate>("clientCertificate"),
-                      InstanceMethod<&SessionsHandle::TakeRequest>("takeRequest"),
-                      InstanceMethod<&SessionsHandle::LastTaken>("lastTaken"),
-                      InstanceMethod<&SessionsHandle::Respond>("respond"),
-                      InstanceMethod<&SessionsHandle::Held>("held"),
-                      InstanceMethod<&SessionsHandle::RefuseMore>("refuseMore"),
-                      InstanceMethod<&SessionsHandle::Release>("release")});
+                     {
+                         InstanceMethod<&SessionsHandle::Load>("load"),
+                         InstanceMethod<&SessionsHandle::HasHttp2>("hasHttp2"),
+                         InstanceMethod<&SessionsHandle::Open>("open"),
+                         InstanceMethod<&SessionsHandle::Seal>("seal"),
+                         InstanceMethod<&SessionsHandle::ShutDown>("shutDown"),
+                         InstanceMethod<&SessionsHandle::ProtocolOf>("protocol"),
+                         InstanceMethod<&SessionsHandle::HasEnded>("hasEnded"),
+                         InstanceMethod<&SessionsHandle::IsTls13>("isTls13"),
+                         InstanceMethod<&SessionsHandle::ClientCertificate>("clientCertificate"),
+                         InstanceMethod<&SessionsHandle::TakeRequest>("takeRequest"),
+                         InstanceMethod<&SessionsHandle::LastTaken>("lastTaken"),
+                         InstanceMethod<&SessionsHandle::Respond>("respond"),
+                         InstanceMethod<&SessionsHandle::Held>("held"),
+                         InstanceMethod<&SessionsHandle::RefuseMore>("refuseMore"),
+                         InstanceMethod<&SessionsHandle::Release>("release"),
+                     });
 }
 
 Session* SessionsHandle::create(bool is_https) {
@@ -131,6 +133,8 @@ void SessionsHandle::RefuseMore(const Napi::CallbackInfo& info) {
   session_of(info).http2()->refuse_more();
 }
 
-void SessionsHandle::Release(const Napi::CallbackInfo& info) { sessions_.erase(uint32_of(info[0])); }
+void SessionsHandle::Release(const Napi::CallbackInfo& info) {
+  sessions_.erase(uint32_of(info[0]));
+}
 
 }  // namespace azimuth

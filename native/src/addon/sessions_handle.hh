@@ -33,7 +33,8 @@ class SessionsHandle : public Napi::ObjectWrap<SessionsHandle> {
  public:
   static Napi::Function define(Napi::Env env);
 
-  explicit SessionsHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<SessionsHandle>(info) {}
+  explicit SessionsHandle(const Napi::CallbackInfo& info)
+      : Napi::ObjectWrap<SessionsHandle>(info) {}
 
   // Null without a certificate.
   Session* create(bool is_https);

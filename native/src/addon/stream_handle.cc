@@ -68,21 +68,23 @@ struct StreamHandle::Watch {
 
 Napi::Function StreamHandle::define(Napi::Env env) {
   return DefineClass(env, "StreamPump",
-                     {StaticMethod<&StreamHandle::MemoryFor>("memoryFor"),
-                      StaticMethod<&StreamHandle::Unacknowledged>("unacknowledged"),
-                      InstanceMethod<&StreamHandle::Start>("start"),
-                      InstanceMethod<&StreamHandle::Listen>("listen"),
-                      InstanceMethod<&StreamHandle::Unlisten>("unlisten"),
-                      InstanceMethod<&StreamHandle::Run>("run"),
-                      InstanceMethod<&StreamHandle::Size>("size"),
-                      InstanceMethod<&StreamHandle::Elsewhere>("elsewhere"),
-                      InstanceMethod<&StreamHandle::Enter>("enter"),
-                      InstanceMethod<&StreamHandle::Leave>("leave"),
-                      InstanceMethod<&StreamHandle::IdleMs>("idleMs"),
-                      InstanceMethod<&StreamHandle::CloseIdlest>("closeIdlest"),
-                      InstanceMethod<&StreamHandle::ExpireIdlest>("expireIdlest"),
-                      InstanceMethod<&StreamHandle::Sweep>("sweep"),
-                      InstanceMethod<&StreamHandle::Close>("close")});
+                     {
+                         StaticMethod<&StreamHandle::MemoryFor>("memoryFor"),
+                         StaticMethod<&StreamHandle::Unacknowledged>("unacknowledged"),
+                         InstanceMethod<&StreamHandle::Start>("start"),
+                         InstanceMethod<&StreamHandle::Listen>("listen"),
+                         InstanceMethod<&StreamHandle::Unlisten>("unlisten"),
+                         InstanceMethod<&StreamHandle::Run>("run"),
+                         InstanceMethod<&StreamHandle::Size>("size"),
+                         InstanceMethod<&StreamHandle::Elsewhere>("elsewhere"),
+                         InstanceMethod<&StreamHandle::Enter>("enter"),
+                         InstanceMethod<&StreamHandle::Leave>("leave"),
+                         InstanceMethod<&StreamHandle::IdleMs>("idleMs"),
+                         InstanceMethod<&StreamHandle::CloseIdlest>("closeIdlest"),
+                         InstanceMethod<&StreamHandle::ExpireIdlest>("expireIdlest"),
+                         InstanceMethod<&StreamHandle::Sweep>("sweep"),
+                         InstanceMethod<&StreamHandle::Close>("close"),
+                     });
 }
 
 StreamHandle::StreamHandle(const Napi::CallbackInfo& info)
@@ -124,7 +126,8 @@ StreamHandle::StreamHandle(const Napi::CallbackInfo& info)
 }
 
 Napi::Value StreamHandle::MemoryFor(const Napi::CallbackInfo& info) {
-  return Napi::Number::New(info.Env(), static_cast<double>(StreamPump::memory_for(uint32_of(info[0]))));
+  return Napi::Number::New(info.Env(),
+                           static_cast<double>(StreamPump::memory_for(uint32_of(info[0]))));
 }
 
 Napi::Value StreamHandle::Unacknowledged(const Napi::CallbackInfo& info) {

@@ -30,20 +30,22 @@ Napi::Value detach_link_call(const Napi::CallbackInfo& info) {
 
 Napi::Function XdpHandle::define(Napi::Env env) {
   return DefineClass(env, "Xdp",
-                     {InstanceMethod<&XdpHandle::Load>("load"),
-                      InstanceMethod<&XdpHandle::Log>("log"),
-                      InstanceMethod<&XdpHandle::ChangeEntry>("changeEntry"),
-                      InstanceMethod<&XdpHandle::AskNetlink>("askNetlink"),
-                      InstanceMethod<&XdpHandle::HasNetworkChanged>("hasNetworkChanged"),
-                      InstanceMethod<&XdpHandle::Attach>("attach"),
-                      InstanceMethod<&XdpHandle::EnterLink>("enterLink"),
-                      InstanceMethod<&XdpHandle::RenewLease>("renewLease"),
-                      InstanceMethod<&XdpHandle::Leave>("leave"),
-                      InstanceMethod<&XdpHandle::AddCounters>("addCounters"),
-                      InstanceMethod<&XdpHandle::SetTime>("setTime"),
-                      InstanceMethod<&XdpHandle::TakeBusiest>("takeBusiest"),
-                      InstanceMethod<&XdpHandle::Run>("run"),
-                      InstanceMethod<&XdpHandle::Cursor>("cursor")});
+                     {
+                         InstanceMethod<&XdpHandle::Load>("load"),
+                         InstanceMethod<&XdpHandle::Log>("log"),
+                         InstanceMethod<&XdpHandle::ChangeEntry>("changeEntry"),
+                         InstanceMethod<&XdpHandle::AskNetlink>("askNetlink"),
+                         InstanceMethod<&XdpHandle::HasNetworkChanged>("hasNetworkChanged"),
+                         InstanceMethod<&XdpHandle::Attach>("attach"),
+                         InstanceMethod<&XdpHandle::EnterLink>("enterLink"),
+                         InstanceMethod<&XdpHandle::RenewLease>("renewLease"),
+                         InstanceMethod<&XdpHandle::Leave>("leave"),
+                         InstanceMethod<&XdpHandle::AddCounters>("addCounters"),
+                         InstanceMethod<&XdpHandle::SetTime>("setTime"),
+                         InstanceMethod<&XdpHandle::TakeBusiest>("takeBusiest"),
+                         InstanceMethod<&XdpHandle::Run>("run"),
+                         InstanceMethod<&XdpHandle::Cursor>("cursor"),
+                     });
 }
 
 Napi::Value XdpHandle::Load(const Napi::CallbackInfo& info) {
@@ -63,14 +65,16 @@ Napi::Value XdpHandle::Log(const Napi::CallbackInfo& info) {
 }
 
 Napi::Value XdpHandle::ChangeEntry(const Napi::CallbackInfo& info) {
-  const auto map = info[0].As<Napi::Boolean>().Value() ? xdp::MapNumber::routes : xdp::MapNumber::doors;
+  const auto map =
+      info[0].As<Napi::Boolean>().Value() ? xdp::MapNumber::routes : xdp::MapNumber::doors;
   const uint8_t* value = info[2].IsNull() ? nullptr : octets(info[2]).data();
   return Napi::Number::New(info.Env(), program_.change_entry(map, octets(info[1]).data(), value));
 }
 
 Napi::Value XdpHandle::AskNetlink(const Napi::CallbackInfo& info) {
   std::vector<uint8_t> reply;
-  const int error = ask_netlink(static_cast<int>(number(info[0])), octets(info[1]), number(info[2]), reply);
+  const int error =
+      ask_netlink(static_cast<int>(number(info[0])), octets(info[1]), number(info[2]), reply);
   if (error != 0) return Napi::Number::New(info.Env(), error);
   return Napi::Buffer<uint8_t>::Copy(info.Env(), reply.data(), reply.size());
 }
@@ -88,7 +92,9 @@ Napi::Value XdpHandle::EnterLink(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), program_.enter_link(descriptor(info[0])));
 }
 
-void XdpHandle::RenewLease(const Napi::CallbackInfo& info) { program_.renew_lease(number(info[0])); }
+void XdpHandle::RenewLease(const Napi::CallbackInfo& info) {
+  program_.renew_lease(number(info[0]));
+}
 
 void XdpHandle::AddCounters(const Napi::CallbackInfo& info) {
   auto counters = info[0].As<Napi::Float64Array>();
@@ -101,9 +107,8 @@ void XdpHandle::SetTime(const Napi::CallbackInfo& info) { program_.set_time(numb
 
 Napi::Value XdpHandle::Run(const Napi::CallbackInfo& info) {
   TestRun result = {};
-  const int error =
-      program_.run(octets(info[0]), octets(info[1]), number(info[2]), number(info[3]),
-                   number(info[4]), result);
+  const int error = program_.run(octets(info[0]), octets(info[1]), number(info[2]), number(info[3]),
+                                 number(info[4]), result);
   if (error != 0) return Napi::Number::New(info.Env(), error);
   Napi::Array said = Napi::Array::New(info.Env(), 3);
   said.Set(0u, Napi::Number::New(info.Env(), result.action));

@@ -109,7 +109,8 @@ std::string XdpProgram::make_maps(uint32_t answer_size_max) {
       {MapNumber::tallies, value("azimuth_tallies", xdp::tallies_octets + xdp::page_size, 1)},
       {MapNumber::lanes, value("azimuth_lanes", sizeof(xdp::Lane), processors)},
       {MapNumber::doors,
-       {"azimuth_doors", MapType::hash, sizeof(xdp::Door), sizeof(xdp::DoorValue), xdp::entries_max, false}},
+       {"azimuth_doors", MapType::hash, sizeof(xdp::Door), sizeof(xdp::DoorValue), xdp::entries_max,
+        false}},
       {MapNumber::routes,
        {"azimuth_routes", MapType::longest_prefix, sizeof(xdp::RouteKey), sizeof(xdp::Route),
         xdp::entries_max, false}},
@@ -183,7 +184,8 @@ int XdpProgram::change_entry(MapNumber number, const void* key, const void* valu
 void XdpProgram::renew_lease(uint32_t ms) noexcept {
   timespec now = {};
   clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
-  const auto now_ns = static_cast<uint64_t>(now.tv_sec * second_ns + now.tv_nsec - clock_offset_ns_);
+  const auto now_ns =
+      static_cast<uint64_t>(now.tv_sec * second_ns + now.tv_nsec - clock_offset_ns_);
   std::atomic_ref(constants_[0].lease_end_ns).store(now_ns + uint64_t{ms} * 1'000'000);
 }
 
@@ -229,7 +231,8 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
   }
   size_t count = 0;
   for (xdp::Lane& lane : lanes_) {
-    count = std::max<size_t>(count, std::atomic_ref(lane.tally_end).load(std::memory_order_relaxed));
+    count =
+        std::max<size_t>(count, std::atomic_ref(lane.tally_end).load(std::memory_order_relaxed));
   }
   count = std::min({count, tallies_.size(), counters.size() - policy_tallies_at});
   for (size_t i = 0; i < count; i += 1) {

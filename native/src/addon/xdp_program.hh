@@ -43,7 +43,8 @@ class XdpProgram {
 
   // Makes the other maps and loads the program: seconds, while the verifier walks it. Empty, or what
   // went wrong. `table_octets` is a power of two.
-  std::string load(const XdpMemory& memory, uint32_t table_octets, uint32_t answer_size_max, uint32_t worker);
+  std::string load(const XdpMemory& memory, uint32_t table_octets, uint32_t answer_size_max,
+                   uint32_t worker);
 
   // What the verifier said at the end: how much it has walked.
   const std::string& log() const noexcept { return log_; }
@@ -95,7 +96,7 @@ class XdpProgram {
   std::array<uint64_t, xdp::counter_words> before_ = {};
   std::array<uint64_t, type_words_size> types_ = {};
   std::array<uint64_t, zone_tallies_max> zones_ = {};
-  std::array<uint64_t, xdp::interfaces_max * xdp::outcomes_max> outcomes_ = {};
+  std::array<uint64_t, xdp::interfaces_max* xdp::outcomes_max> outcomes_ = {};
 };
 
 }  // namespace azimuth

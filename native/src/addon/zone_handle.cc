@@ -44,7 +44,9 @@ bool has_stamp(const struct stat& found) noexcept {
 // The digits of a 64-bit number at most.
 constexpr size_t digits_max = 20;
 
-char* put_number(char* at, auto number) noexcept { return std::to_chars(at, at + digits_max, number).ptr; }
+char* put_number(char* at, auto number) noexcept {
+  return std::to_chars(at, at + digits_max, number).ptr;
+}
 
 // In nanoseconds, which may not fit into 64 bits.
 char* put_time(char* at, const timespec& time) noexcept {
@@ -116,7 +118,8 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
   // Gives the words of `place`; null if the zone is declined.
   uint32_t* compile(const Napi::CallbackInfo& info, Octets text) {
     uint32_t* const place = info[3].As<Napi::Uint32Array>().Data();
-    const Octets zone = small::compile(memory_->draft, ShortText(info[0]).octets(), text, place[0]).octets;
+    const Octets zone =
+        small::compile(memory_->draft, ShortText(info[0]).octets(), text, place[0]).octets;
     if (zone.empty()) return nullptr;
     std::ranges::copy(zone, info[2].As<Napi::Uint8Array>().Data() + place[0]);
     place[0] += static_cast<uint32_t>(zone.size());

@@ -143,8 +143,7 @@ Opened walk_steering(Walk& walk, const Part& directory) noexcept {
 
 Opened walk_denials(Walk& walk, const Part& zone) noexcept {
   const uint32_t count = field(zone, offsetof(Zone, denial_count));
-  const bool hashed =
-      has(half(zone, segment_size + offsetof(Zone, flags)), ZoneFlag::Nsec3);
+  const bool hashed = has(half(zone, segment_size + offsetof(Zone, flags)), ZoneFlag::Nsec3);
   const uint32_t apex_size = octet(zone, segment_size + offsetof(Zone, apex_size));
   Part before;
   for (uint32_t i = 0; i < count; i += 1) {

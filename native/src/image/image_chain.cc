@@ -90,7 +90,8 @@ Opened check_node_chain(const Chains& chains, const Part& part, uint32_t node,
 }  // namespace
 
 Opened check_chains(std::span<const uint8_t> table, const Part& zone, uint32_t apex_hash) noexcept {
-  const Chains chains = {table, zone, half(zone, segment_size + offsetof(Zone, shard_bits)), apex_hash};
+  const Chains chains = {table, zone, half(zone, segment_size + offsetof(Zone, shard_bits)),
+                         apex_hash};
   const Opened bad = found(TableFault::zone, zone, 0);
   if (find_flags(chains, {zone, 0, 0}) == absent) return bad;
   Wildcards wildcards;

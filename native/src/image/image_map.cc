@@ -94,7 +94,8 @@ bool check_slice_index(const Part& part) noexcept {
     uint32_t i = first;
     for (uint32_t slice = 0; slice <= slices; slice += 1) {
       while (i < end && find_slice(word(part, highs + size_t{i} * 4), slices) < slice) i += 1;
-      if (word(part, slice_index_at + (size_t{count_slice_words(first)} + slice) * 4) != i) return false;
+      if (word(part, slice_index_at + (size_t{count_slice_words(first)} + slice) * 4) != i)
+        return false;
     }
   }
   return true;

@@ -12,10 +12,10 @@ namespace {
 
 constexpr Opened nothing = {};
 constexpr uint32_t endpoint_flags_all = 15;
-static_assert(endpoint_flags_all == (static_cast<uint32_t>(EndpointFlag::V4) |
-                                     static_cast<uint32_t>(EndpointFlag::V6) |
-                                     static_cast<uint32_t>(EndpointFlag::Other) |
-                                     static_cast<uint32_t>(EndpointFlag::Records)));
+static_assert(endpoint_flags_all ==
+              (static_cast<uint32_t>(EndpointFlag::V4) | static_cast<uint32_t>(EndpointFlag::V6) |
+               static_cast<uint32_t>(EndpointFlag::Other) |
+               static_cast<uint32_t>(EndpointFlag::Records)));
 
 // Regions of map `index` of a directory whose maps were found sound; false if there is none.
 bool regions_of(std::span<const uint8_t> table, const Part& directory, uint32_t index,
@@ -105,7 +105,8 @@ struct Known {
 
   uint32_t word(uint64_t at) const noexcept { return static_cast<uint32_t>(words[at]); }
   uint32_t regions_of(uint32_t policy) const noexcept {
-    return azimuth::word(steering, policies + policy * sizeof(Policy) + offsetof(Policy, region_count));
+    return azimuth::word(steering,
+                         policies + policy * sizeof(Policy) + offsetof(Policy, region_count));
   }
 };
 
@@ -125,7 +126,8 @@ bool is_group(const Known& known, uint64_t base) noexcept {
     if (endpoint >= known.endpoint_count) return false;
     const size_t at = known.endpoints + endpoint * sizeof(Endpoint) + offsetof(Endpoint, flags);
     const uint32_t share = known.word(member + offsetof(GroupMember, share) / 4);
-    if ((((share >> 21 & 7) | share >> 24) & ~uint32_t{half(known.steering, at)}) != 0) return false;
+    if ((((share >> 21 & 7) | share >> 24) & ~uint32_t{half(known.steering, at)}) != 0)
+      return false;
   }
   for (uint64_t pair = slots; pair < end; pair += 1) {
     if ((known.word(pair) & 0xffff) > members || known.word(pair) >> 16 > members) return false;
@@ -208,8 +210,12 @@ Opened open_plans(const ImageMemory& memory, Ref root) noexcept {
   const Part steering = trusted_part(memory.table, ref);
   const uint32_t policy_count = field(directory, offsetof(Directory, policy_count));
   const uint32_t policies = field(steering, offsetof(Steering, policies));
-  const Known known = {memory.plans, steering, field(steering, offsetof(Steering, endpoints)),
-                       field(steering, offsetof(Steering, endpoint_count)), policy_count, policies,
+  const Known known = {memory.plans,
+                       steering,
+                       field(steering, offsetof(Steering, endpoints)),
+                       field(steering, offsetof(Steering, endpoint_count)),
+                       policy_count,
+                       policies,
                        memory.seen.subspan(seen_segment_words(memory.table.size()))};
   std::ranges::fill(known.groups, 0);
   const uint32_t plan_rows = field(directory, offsetof(Directory, plan_rows));
@@ -218,7 +224,8 @@ Opened open_plans(const ImageMemory& memory, Ref root) noexcept {
     const uint64_t count = known.regions_of(policy);
     for (uint64_t at = first; at < first + count; at += 1) {
       const bool is_index = at - plan_index_base < memory.plans.size();
-      const uint64_t row = is_index ? static_cast<uint32_t>(memory.plans[at - plan_index_base]) : at;
+      const uint64_t row =
+          is_index ? static_cast<uint32_t>(memory.plans[at - plan_index_base]) : at;
       if (is_row(known, row * Plans::row_words, count)) continue;
       return {TableFault::steering, 0, static_cast<uint32_t>(row)};
     }

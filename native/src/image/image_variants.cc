@@ -31,7 +31,8 @@ bool all_are_found(const Part& part, const Block& block) noexcept {
   for (uint32_t place = 0; place < block.head.count; place += 1, entry += block.head.stride) {
     const size_t bucket = word(part, entry + offsetof(VariantEntry, high)) & block.head.bucket_mask;
     const uint32_t low = word(part, entry + offsetof(VariantEntry, low));
-    if (place_of(low, word(part, block.pilots + bucket * 4), block.head.count) != place) return false;
+    if (place_of(low, word(part, block.pilots + bucket * 4), block.head.count) != place)
+      return false;
   }
   return true;
 }
@@ -65,7 +66,8 @@ Opened check_variants(const Part& part, uint32_t node, uint32_t number) noexcept
   Block block;
   block.at = size_t{node} + word(part, list + number * 4);
   if (!holds(part, block.at, 1, sizeof(Variants))) return bad;
-  std::memcpy(&block.head, part.octets.subspan(block.at, sizeof(Variants)).data(), sizeof(Variants));
+  std::memcpy(&block.head, part.octets.subspan(block.at, sizeof(Variants)).data(),
+              sizeof(Variants));
   const Variants& head = block.head;
   if (head.length % 4 != 0 || !holds(part, block.at, head.length, 1)) return bad;
   if (head.key_count == 0 || head.key_count > variant_keys_max) return bad;

@@ -189,7 +189,8 @@ Opened check_ref(const Part& part, size_t ref, uint32_t type, const ZoneContext&
   }
   if (flags != steered || data >= zone.policy_count) return found(TableFault::ref, part, ref);
   // Kernels copy these without looking at the flags.
-  const bool is_structure = type == type_ns || type == type_ds || type == type_dname || type == type_nsec;
+  const bool is_structure =
+      type == type_ns || type == type_ds || type == type_dname || type == type_nsec;
   return is_structure ? found(TableFault::node, part, ref) : nothing;
 }
 
@@ -231,7 +232,8 @@ Opened check_node(const Part& part, uint32_t at, uint32_t hash, const ZoneContex
   if ((flags & ~node_flags_all) != 0) return bad;
   if (has(flags, NodeFlag::Apex) != (owner_size == 0)) return bad;
   // A run of whole labels.
-  if (owner_size != 0 && walk_labels(part, owner, owner + owner_size, false) != owner + owner_size) {
+  if (owner_size != 0 &&
+      walk_labels(part, owner, owner + owner_size, false) != owner + owner_size) {
     return found(TableFault::name, part, owner);
   }
   if (hash_owner(part, owner, owner_size, zone.apex_hash) != hash) return bad;
@@ -390,7 +392,8 @@ static bool access_is_whole(const Part& part, uint32_t apex_end) noexcept {
   if (!holds(part, access, 1, sizeof(Access))) return false;
 
   const uint32_t count = word(part, access + offsetof(Access, count));
-  return count <= access_rows_max && holds(part, access, 1, sizeof(Access) + count * sizeof(AccessRow));
+  return count <= access_rows_max &&
+         holds(part, access, 1, sizeof(Access) + count * sizeof(AccessRow));
 }
 
 Opened check_zone(const Part& part) noexcept {
@@ -419,7 +422,8 @@ Opened check_zone(const Part& part) noexcept {
     const bool plain = other_flags == static_cast<uint32_t>(ZoneFlag::Expired);
     return soa == 0 && owner_count == 0 && policy_count == 0 && plain ? nothing : bad;
   }
-  if (const Opened o = check_rrset(part, soa, type_soa, false, apex_size, apex_size); !sound(o)) return o;
+  if (const Opened o = check_rrset(part, soa, type_soa, false, apex_size, apex_size); !sound(o))
+    return o;
   if (half(part, soa + offsetof(RRset, count)) != 1) return bad;
   return has(flags, ZoneFlag::Signed) ? check_signatures(part, soa, apex_size) : nothing;
 }

@@ -81,8 +81,8 @@ uint32_t find_member(const Kernel& k, Ref endpoints, uint32_t key, uint32_t take
 }
 
 // Takes the client's place and those behind it; nothing if that place has no machine.
-void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints,
-                 uint32_t key, uint32_t name) noexcept {
+void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints, uint32_t key,
+                 uint32_t name) noexcept {
   // The homes, and behind them their substitutes; 0 is none.
   auto& members = k.members;
   Picked& picked = k.picked;

@@ -18,8 +18,8 @@ namespace {
 
 // Counters by RCODE.
 constexpr std::array<size_t, 7> rcode_counters = {
-    offsetof(Counters, noerror), offsetof(Counters, formerr), offsetof(Counters, servfail),
-    offsetof(Counters, name_error), offsetof(Counters, notimp), offsetof(Counters, refused),
+    offsetof(Counters, noerror),    offsetof(Counters, formerr), offsetof(Counters, servfail),
+    offsetof(Counters, name_error), offsetof(Counters, notimp),  offsetof(Counters, refused),
     offsetof(Counters, yxdomain),
 };
 static_assert(rcode_counters[rcode_yxdomain] == offsetof(Counters, yxdomain));
@@ -100,7 +100,8 @@ bool prove_or_truncate(Kernel& k) noexcept {
 
 // As prove_or_truncate, if there are any expansions.
 inline bool prove_expansions(Kernel& k) noexcept {
-  if (k.proof.wildcards == 0) [[likely]] return true;
+  if (k.proof.wildcards == 0) [[likely]]
+    return true;
   return prove_or_truncate(k);
 }
 
@@ -281,7 +282,8 @@ void conclude_hit(Kernel& k, uint32_t depth) noexcept {
   const bool is_left = depth > 0 && k.question->ecs_family != 0;
   if (!is_left && !answer_reflected(k)) truncate(k);
   // The next query may come in the other family, so a denial lasts no longer than an answer.
-  if (!is_left && k.out.truncated == 0 && k.out.at == from) negative_capped(k, read_reflect_ttl_secs(k));
+  if (!is_left && k.out.truncated == 0 && k.out.at == from)
+    negative_capped(k, read_reflect_ttl_secs(k));
   else count_hit(k);
 }
 
@@ -371,8 +373,8 @@ void resolve_foreign(Kernel& k) noexcept {
     if (answer_chaos(k)) return;
     k.opt.error = ExtendedError::prohibited;
   } else {
-    k.opt.error = q.type == type_axfr ? ExtendedError::not_supported
-                                      : ExtendedError::not_authoritative;
+    k.opt.error =
+        q.type == type_axfr ? ExtendedError::not_supported : ExtendedError::not_authoritative;
   }
   k.out.rcode = rcode_refused;
 }
@@ -480,8 +482,8 @@ void accept(Kernel& k, Lane& lane) noexcept {
   lane.verdict = parse({lane.message, size}, lane.name, lane.question);
   const uint32_t type = lane.question.type;
   k.counters[type_words[type < type_words_size ? type : 0]] += 1;
-  lane.verdict = judge(k, lane.question, lane.verdict,
-                       static_cast<Transport>(lane.slot->transport));
+  lane.verdict =
+      judge(k, lane.question, lane.verdict, static_cast<Transport>(lane.slot->transport));
   lane.slot->verdict = static_cast<uint8_t>(lane.verdict);
   lane.slot->flags = 0;
   if (lane.verdict == Verdict::Slow) k.count(offsetof(Counters, slow));

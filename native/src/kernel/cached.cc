@@ -32,7 +32,8 @@ T load(T& word, std::memory_order order = std::memory_order_relaxed) noexcept {
 Entry find_entry(std::span<uint8_t> cache, const EntryKey& key) noexcept {
   const uint32_t hash = hash_of(cache, key);
   auto* ways = reinterpret_cast<ForwardWay*>(&cache[sizeof(ForwardRing)]);
-  for (ForwardWay& way : std::span(ways + (hash & (forward_sets - 1)) * forward_ways, forward_ways)) {
+  for (ForwardWay& way :
+       std::span(ways + (hash & (forward_sets - 1)) * forward_ways, forward_ways)) {
     if (load(way.tag) != hash >> 16) continue;
     const uint32_t place = load(way.place, std::memory_order_acquire);
     if (place == 0) continue;

@@ -9,8 +9,8 @@ namespace azimuth {
 
 constexpr size_t forward_entries_at =
     sizeof(ForwardRing) + size_t{forward_sets} * forward_ways * sizeof(ForwardWay);
-constexpr size_t forward_memory_size =
-    forward_entries_at + forward_octets + (sizeof(ForwardEntry) + name_size_max + 0xffff + 3) / 4 * 4;
+constexpr size_t forward_memory_size = forward_entries_at + forward_octets +
+                                       (sizeof(ForwardEntry) + name_size_max + 0xffff + 3) / 4 * 4;
 
 // As in a ForwardEntry.
 struct EntryKey {

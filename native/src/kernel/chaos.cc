@@ -12,7 +12,6 @@ namespace {
 
 using namespace std::string_view_literals;
 
-
 // Names in wire form; the last octet of each is the root label.
 constexpr auto id_server = "\2id\6server\0"sv;
 constexpr auto hostname_bind = "\10hostname\4bind\0"sv;

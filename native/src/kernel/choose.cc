@@ -15,8 +15,7 @@ void take_all(Kernel& k, uint32_t count, Ref endpoints) noexcept {
   for (uint32_t i = 0; i < count; i += 1) take(k, endpoints, k.members[i]);
 }
 
-void rendezvous(Kernel& k, uint32_t answers, uint32_t count, Ref endpoints,
-                uint32_t key) noexcept {
+void rendezvous(Kernel& k, uint32_t answers, uint32_t count, Ref endpoints, uint32_t key) noexcept {
   uint32_t best = 0;
   for (uint32_t i = 0; i < count; i += 1) {
     k.cost[i] = cost_at(k, k.members[i], key);
@@ -49,8 +48,7 @@ void independent(Kernel& k, uint32_t count, Ref endpoints, uint32_t key) noexcep
 }
 
 // In proportion to the weights, without replacement; `point` says where on a line of 2^32.
-void by_share(Kernel& k, uint32_t answers, uint32_t count, Ref endpoints,
-              uint32_t point) noexcept {
+void by_share(Kernel& k, uint32_t answers, uint32_t count, Ref endpoints, uint32_t point) noexcept {
   uint32_t next = point;
   for (uint32_t n = 0; n < answers && n < count; n += 1) {
     uint64_t sum = 0;

@@ -7,7 +7,6 @@ namespace azimuth {
 
 namespace {
 
-
 // A zone in many messages, which takes a stream; IXFR may fit a datagram (RFC 1995 §4).
 bool is_transfer(uint32_t type, bool udp) noexcept {
   return type == type_ixfr || (type == type_axfr && !udp);

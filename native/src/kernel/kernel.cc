@@ -8,7 +8,6 @@
 // together: every request is parsed, then the next line of every request is asked for, and so on.
 #include "src/kernel/kernel.hh"
 
-
 namespace azimuth {
 
 namespace {
@@ -50,7 +49,8 @@ void fetch_answers(const Kernel& k, std::span<const Lane> lanes) noexcept {
   // Most policies share one map, and the way from a name to its map would be more reads that miss.
   const auto& directory = k.table.segment<Directory>(k.root);
   if (k.last_map >= directory.map_count) return;
-  fetch_clients(k.table, k.table.word(k.root + directory.maps, k.last_map), {tailored.data(), count});
+  fetch_clients(k.table, k.table.word(k.root + directory.maps, k.last_map),
+                {tailored.data(), count});
 }
 
 void answer_group(Kernel& k, uint32_t count) noexcept {
@@ -66,8 +66,7 @@ void answer_group(Kernel& k, uint32_t count) noexcept {
 
 }  // namespace
 
-Kernel::Kernel(const KernelMemory& memory, uint32_t udp_answer_max,
-               uint32_t worker_number) noexcept
+Kernel::Kernel(const KernelMemory& memory, uint32_t udp_answer_max, uint32_t worker_number) noexcept
     : table{memory.table.data()},
       plans(memory.plans),
       counters(memory.counters),

@@ -68,8 +68,7 @@ class Plans {
     return static_cast<uint32_t>(std::atomic_ref(words_[at]).load(std::memory_order_relaxed));
   }
   size_t size() const noexcept { return words_.size(); }
-  static constexpr uint32_t row_words =
-      (sizeof(Plan) + plan_entries_max * sizeof(PlanEntry)) / 4;
+  static constexpr uint32_t row_words = (sizeof(Plan) + plan_entries_max * sizeof(PlanEntry)) / 4;
 
  private:
   std::span<int32_t> words_;
@@ -197,15 +196,15 @@ struct Picked {
   uint32_t region;
   uint32_t leaf;
   uint32_t row;
-  uint32_t branch;  // The number of the policy or branch whose row that is.
-  size_t plan_at;  // Of the plan row, in words.
+  uint32_t branch;   // The number of the policy or branch whose row that is.
+  size_t plan_at;    // Of the plan row, in words.
   uint32_t kind;     // What is asked for: 0 IPv4, 1 IPv6, 2 CNAME.
   uint32_t groups;   // Groups that serve, in Kernel::groups.
   uint32_t choices;  // Endpoints to choose from, or choices_many.
   uint32_t endpoint_count;
   uint32_t scope;
   bool is_withheld;  // A denial would depend on the client.
-  uint32_t ttl;  // In wire order.
+  uint32_t ttl;      // In wire order.
   uint32_t count;
   // In the order of the answer; one more than it has, for comparing the next one.
   std::array<Ref, answers_max + 1> endpoints;
@@ -280,10 +279,10 @@ constexpr uint32_t lanes_max = 8;
 struct KernelMemory {
   std::span<const uint8_t> table;
   std::span<int32_t> plans;
-  std::span<double> counters;    // The words of a Counters.
-  std::span<uint32_t> cursors;   // Steps of picker `wrr`, one per plan row.
-  std::span<int32_t> settings;   // The words of a Settings, which the control thread writes.
-  std::span<int32_t> limits;     // Buckets of the rate limiter, shared by all readers.
+  std::span<double> counters;         // The words of a Counters.
+  std::span<uint32_t> cursors;        // Steps of picker `wrr`, one per plan row.
+  std::span<int32_t> settings;        // The words of a Settings, which the control thread writes.
+  std::span<int32_t> limits;          // Buckets of the rate limiter, shared by all readers.
   std::span<uint8_t> forwarded = {};  // The cache of forwarded zones (cached.hh); may be empty.
 };
 
@@ -338,9 +337,9 @@ struct Kernel {
   std::array<Ref, additional_names_max> additional = {};
   std::array<uint32_t, plan_entries_max> groups = {};  // Entries that serve the family asked for.
   // Working room of the pickers: members of small groups by their word in plan memory.
-  std::array<uint32_t, plan_entries_max * group_scan_max> members = {};
-  std::array<uint64_t, plan_entries_max * group_scan_max> cost = {};
-  std::array<uint32_t, plan_entries_max * group_scan_max> weight = {};
+  std::array<uint32_t, plan_entries_max* group_scan_max> members = {};
+  std::array<uint64_t, plan_entries_max* group_scan_max> cost = {};
+  std::array<uint32_t, plan_entries_max* group_scan_max> weight = {};
   std::array<Lane, lanes_max> lanes = {};
   Proof proof = {};
 
@@ -353,7 +352,8 @@ struct Kernel {
 };
 
 inline void mark_stage(Kernel& k, Stage stage) noexcept {
-  if (k.mark != nullptr) [[unlikely]] k.mark(k.mark_context, stage);
+  if (k.mark != nullptr) [[unlikely]]
+    k.mark(k.mark_context, stage);
 }
 
 // kernel.cc: answers `count` slots, the first at `first` of the slab. Slots with size_out 0 send
@@ -370,7 +370,9 @@ void refuse_slow(Kernel& k, PacketSlot& slot) noexcept;
 
 // settings.cc: renews the copy if it is old. Between batches only.
 void observe_settings(std::span<int32_t> shared, Settings& copy) noexcept;
-inline void observe_settings(Kernel& k) noexcept { observe_settings(k.shared_settings, k.settings); }
+inline void observe_settings(Kernel& k) noexcept {
+  observe_settings(k.shared_settings, k.settings);
+}
 
 // limit.cc
 enum class Limit : uint32_t { pass, over };

@@ -203,7 +203,8 @@ bool is_ahead(Kernel& k, WrappedMs now_ms, uint32_t micros) noexcept {
   for (uint32_t i = 0; i < levels.size(); i += 1) {
     const uint32_t ahead = content_of(k, i, place_of(k, seed, levels[i].bits), now, most);
     const uint64_t cost = uint64_t{micros} * 1'000'000 / (rate * levels[i].times);
-    k.limit_times[i] = now.word_after(static_cast<uint32_t>(std::min<uint64_t>(ahead + cost, most)));
+    k.limit_times[i] =
+        now.word_after(static_cast<uint32_t>(std::min<uint64_t>(ahead + cost, most)));
     is_over = is_over || ahead > k.settings.stream_window_micros;
   }
   return is_over;

@@ -34,7 +34,8 @@ Range read_v6_range(const Table& table, Ref map, uint32_t high) noexcept {
   const Range bucket = read_range(table, map + head.v6_buckets, high >> 16);
   const uint32_t slices = count_slices(bucket.count - 1);
   if (slices == 0 || head.v4_buckets <= slice_index_at) return bucket;
-  return read_range(table, map + slice_index_at, count_slice_words(bucket.first + 1) + find_slice(high, slices));
+  return read_range(table, map + slice_index_at,
+                    count_slice_words(bucket.first + 1) + find_slice(high, slices));
 }
 
 // The last network for which `starts_at_or_before` holds; it holds for the first. It takes no branch that
@@ -66,7 +67,8 @@ uint32_t locate_v6(const Table& table, Ref map, const Client& client) noexcept {
   const Ref lows = map + head.v6_low;
   const uint32_t network = search(read_v6_range(table, map, client.high), [&](uint32_t i) noexcept {
     const uint32_t high = table.word(highs, i);
-    if (high == client.high) [[unlikely]] return table.word(lows, i) <= client.low;
+    if (high == client.high) [[unlikely]]
+      return table.word(lows, i) <= client.low;
     return high < client.high;
   });
   return table.word(map + head.v6_leaves, network);

@@ -186,8 +186,8 @@ Ref find_zone(const Table& table, Ref root, const NameScratch& name, uint32_t ty
     if ((table.word(depths, depth >> 5) >> (depth & 31) & 1) == 0) continue;
     const uint32_t hash = name.hash[label];
     const uint32_t mixed = mix_hash(hash);
-    const Ref shard = table.word(root + directory.index_shards,
-                                 shard_number(mixed, directory.index_bits));
+    const Ref shard =
+        table.word(root + directory.index_shards, shard_number(mixed, directory.index_bits));
     const Ref zone = probe_zone(table, shard, hash, mixed, name, name.label_at[label]);
     if (zone == 0) continue;
     child = zone;

@@ -81,7 +81,8 @@ bool enter_row(Kernel& k, uint32_t number) noexcept {
   const Ref rows = k.root + k.table.segment<Directory>(k.root).plan_rows;
   picked.branch = number;
   picked.row = k.table.word(rows, number) + picked.region;
-  if (picked.row - plan_index_base < k.plans.size()) picked.row = k.plans.word(picked.row - plan_index_base);
+  if (picked.row - plan_index_base < k.plans.size())
+    picked.row = k.plans.word(picked.row - plan_index_base);
   picked.plan_at = size_t{picked.row} * Plans::row_words;
   return picked.row < k.plans.rows() && picked.row < k.cursors.size();
 }
@@ -140,7 +141,8 @@ bool take_branch(Kernel& k, Ref steering, uint32_t settings, bool tailored) noex
     const Policy& branch = policy_at(k.table, steering, entry >> branch_policy_shift);
     const uint64_t cost = cost_of(branch.hash_seed, key ^ branch_salt);
     choices += 1;
-    const bool is_worse = cost * (best & branch_weight_max) >= best_cost * (entry & branch_weight_max);
+    const bool is_worse =
+        cost * (best & branch_weight_max) >= best_cost * (entry & branch_weight_max);
     if (choices > 1 && is_worse) continue;
     best = entry;
     best_cost = cost;
@@ -189,7 +191,8 @@ void take_trial(Kernel& k, uint32_t first, uint32_t bits, bool tailored) noexcep
     if ((entry >> (plan_row_bits + picked.kind) & 1) == 0) return;
 
     if (tailored) picked.scope = std::max(picked.scope, bits + k.client.scope_base);
-    if (1 + (client_key(k.client, bits, trial_salt) >> 8) % trial_buckets != entry >> bucket_shift) continue;
+    if (1 + (client_key(k.client, bits, trial_salt) >> 8) % trial_buckets != entry >> bucket_shift)
+      continue;
     k.groups[0] = entry | plan_part_all << bucket_shift;
     picked.groups = 1;
   }
@@ -202,9 +205,8 @@ bool keep_answering(Kernel& k, Ref steering, uint32_t type) noexcept {
   for (uint32_t i = 0; i < picked.count; i += 1) {
     const Ref at = picked.endpoints[i];
     const auto& endpoint = k.table.at<Endpoint>(at);
-    const bool has_type = type == type_cname
-                              ? endpoint.target_size != 0
-                              : find_records(k.table, steering, endpoint, type) != 0;
+    const bool has_type = type == type_cname ? endpoint.target_size != 0
+                                             : find_records(k.table, steering, endpoint, type) != 0;
     if (!has_type) continue;
     picked.endpoints[count] = at;
     count += 1;
@@ -287,7 +289,8 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type, bool is_single) noexcept {
   const uint32_t sticky = sticky_bits(policy, k.client.family);
   // Most plans have no trial, and one word tells that.
   const uint32_t first_trial = std::max(settings >> 24, plan_families);
-  if (first_trial < plan_entries_max && k.plans.word(picked.plan_at + sizeof(Plan) / 4 + first_trial) != 0) {
+  if (first_trial < plan_entries_max &&
+      k.plans.word(picked.plan_at + sizeof(Plan) / 4 + first_trial) != 0) {
     take_trial(k, first_trial, sticky, way.tailored);
   }
   const uint32_t key = sticks ? client_key(k.client, sticky, policy.hash_seed) : k.slot->random;

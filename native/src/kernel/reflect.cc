@@ -91,7 +91,8 @@ bool write_record(Kernel& k, Octets octets) noexcept {
 // An address of the other family is left out.
 bool write_address(Kernel& k, Octets address) noexcept {
   const uint32_t type = k.question->type;
-  if (type != type_txt) return address.size() != (type == type_a ? 4u : 16u) || write_record(k, address);
+  if (type != type_txt)
+    return address.size() != (type == type_a ? 4u : 16u) || write_record(k, address);
 
   AddressText text;
   if (address.size() == 4) format_v4(text, address);

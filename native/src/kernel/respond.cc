@@ -236,7 +236,8 @@ bool authority_soa(Kernel& k) noexcept {
 uint32_t negative_ttl_of(const Kernel& k) noexcept {
   const Ref steering = k.table.segment<Directory>(k.root).steering;
   const Ref policies = steering + k.table.segment<Steering>(steering).policies;
-  return k.table.at<Policy>(policies + k.picked.policy * uint32_t{sizeof(Policy)}).negative_ttl_secs;
+  return k.table.at<Policy>(policies + k.picked.policy * uint32_t{sizeof(Policy)})
+      .negative_ttl_secs;
 }
 
 // NS of a cut with its glue; false if the NS or glue that the asker cannot do without is lost.

@@ -7,7 +7,6 @@ namespace azimuth {
 
 namespace {
 
-
 bool is_off(uint8_t mode) noexcept { return mode == static_cast<uint8_t>(LimitMode::Off); }
 
 // The client has shown a cookie that only its address can have got.
@@ -37,7 +36,7 @@ uint32_t subject_of(const Kernel& k, uint32_t kind) noexcept {
 void note_subject(Kernel& k, Lookup result) noexcept {
   const NameScratch& name = *k.name;
   const bool is_made = k.found.synthesized != 0 || result == Lookup::subtree_alias;
-  k.about.kind = is_made                        ? class_wildcard
+  k.about.kind = is_made                      ? class_wildcard
                  : result == Lookup::referral ? class_referral
                                               : class_positive;
   // The name itself, its closest encloser, the owner of the DNAME, or the cut.

@@ -18,7 +18,8 @@ constexpr uint32_t original_ttl_at = 4;
 Ref variants_at(const Table& table, Ref node, Ref ref) noexcept {
   const auto& head = table.at<Node>(node);
   const Ref refs = node + uint32_t{sizeof(Node)};
-  const Ref list = (refs + head.rrset_count * uint32_t{sizeof(RRsetRef)} + head.owner_size + 3) & ~3u;
+  const Ref list =
+      (refs + head.rrset_count * uint32_t{sizeof(RRsetRef)} + head.owner_size + 3) & ~3u;
   return node + table.word(list, (ref - refs) / uint32_t{sizeof(RRsetRef)});
 }
 
@@ -95,7 +96,8 @@ Variant sign_variant(Kernel& k, uint32_t from) noexcept {
   }
   const Ref entry = find_entry(k.table, block, sum);
   if (entry == 0) return Variant::missing;
-  lower_ttls(out, from, read_u32(k.table.at<VariantKey>(key_at(block, 0)).fields + original_ttl_at));
+  lower_ttls(out, from,
+             read_u32(k.table.at<VariantKey>(key_at(block, 0)).fields + original_ttl_at));
   const uint32_t ttl = ttl_at(out, from);
   if (k.question->type == type_rrsig) {
     out.at = from;

@@ -48,15 +48,15 @@ using OnClose = int(Peer*, int32_t, uint32_t, void*);
 
 struct Nghttp2 : HostLibrary {
   int (*callbacks_new)(Callbacks**) = find("nghttp2_session_callbacks_new");
-  void (*on_begin)(Callbacks*, OnFrame*) =
-      find("nghttp2_session_callbacks_set_on_begin_headers_callback");
+  void (*on_begin)(Callbacks*,
+                   OnFrame*) = find("nghttp2_session_callbacks_set_on_begin_headers_callback");
   void (*on_field)(Callbacks*, OnField*) = find("nghttp2_session_callbacks_set_on_header_callback");
-  void (*on_data)(Callbacks*, OnData*) =
-      find("nghttp2_session_callbacks_set_on_data_chunk_recv_callback");
-  void (*on_frame)(Callbacks*, OnFrame*) =
-      find("nghttp2_session_callbacks_set_on_frame_recv_callback");
-  void (*on_close)(Callbacks*, OnClose*) =
-      find("nghttp2_session_callbacks_set_on_stream_close_callback");
+  void (*on_data)(Callbacks*,
+                  OnData*) = find("nghttp2_session_callbacks_set_on_data_chunk_recv_callback");
+  void (*on_frame)(Callbacks*,
+                   OnFrame*) = find("nghttp2_session_callbacks_set_on_frame_recv_callback");
+  void (*on_close)(Callbacks*,
+                   OnClose*) = find("nghttp2_session_callbacks_set_on_stream_close_callback");
   void (*on_invalid_field)(Callbacks*, OnField*) =
       find("nghttp2_session_callbacks_set_on_invalid_header_callback");
   void (*callbacks_free)(Callbacks*) = find("nghttp2_session_callbacks_del");
@@ -66,12 +66,12 @@ struct Nghttp2 : HostLibrary {
   int (*wants_read)(Peer*) = find("nghttp2_session_want_read");
   int (*wants_write)(Peer*) = find("nghttp2_session_want_write");
   int (*settings)(Peer*, uint8_t, const Setting*, size_t) = find("nghttp2_submit_settings");
-  int (*respond)(Peer*, int32_t, const NameValue*, size_t, const Provider*) =
-      find("nghttp2_submit_response");
+  int (*respond)(Peer*, int32_t, const NameValue*, size_t,
+                 const Provider*) = find("nghttp2_submit_response");
   int (*reset)(Peer*, uint8_t, int32_t, uint32_t) = find("nghttp2_submit_rst_stream");
   int (*terminate)(Peer*, uint32_t) = find("nghttp2_session_terminate_session");
-  int (*go_away)(Peer*, uint8_t, int32_t, uint32_t, const uint8_t*, size_t) =
-      find("nghttp2_submit_goaway");
+  int (*go_away)(Peer*, uint8_t, int32_t, uint32_t, const uint8_t*,
+                 size_t) = find("nghttp2_submit_goaway");
   int32_t (*last_received)(Peer*) = find("nghttp2_session_get_last_proc_stream_id");
   void (*session_free)(Peer*) = find("nghttp2_session_del");
 };
@@ -289,11 +289,13 @@ void Http2::go_away() noexcept {
 }
 
 void Http2::refuse_more() noexcept {
-  if (!has_failed_) nghttp2().go_away(session_, 0, nghttp2().last_received(session_), 0, nullptr, 0);
+  if (!has_failed_)
+    nghttp2().go_away(session_, 0, nghttp2().last_received(session_), 0, nullptr, 0);
 }
 
 bool Http2::has_ended() const noexcept {
-  return has_failed_ || (nghttp2().wants_read(session_) == 0 && nghttp2().wants_write(session_) == 0);
+  return has_failed_ ||
+         (nghttp2().wants_read(session_) == 0 && nghttp2().wants_write(session_) == 0);
 }
 
 Http2::Stream* Http2::find(int32_t id) noexcept {
@@ -345,7 +347,8 @@ void Http2::take() noexcept {
 }
 
 bool Http2::is_usual_post(const HttpRequest& request) const noexcept {
-  return request.method == "POST" && request.target == path_ && request.content_type == message_type;
+  return request.method == "POST" && request.target == path_ &&
+         request.content_type == message_type;
 }
 
 Bytes Http2::take_query() noexcept {
@@ -366,7 +369,8 @@ Bytes Http2::take_query() noexcept {
 
 void Http2::respond_with(Bytes answer) noexcept {
   const std::string age = "max-age=" + std::to_string(freshness(answer));
-  const HttpField ok[] = {{":status", "200"}, {"content-type", message_type}, {"cache-control", age}};
+  const HttpField ok[] = {
+      {":status", "200"}, {"content-type", message_type}, {"cache-control", age}};
   const HttpField bad[] = {{":status", "400"}};
   respond(last_taken_, answer.empty() ? std::span<const HttpField>(bad) : ok, answer);
 }
@@ -383,12 +387,14 @@ void Http2::respond(int32_t id, std::span<const HttpField> fields, Bytes body) n
   const auto add = [&all, &count](std::string_view name, std::string_view value) {
     all[count++] = {name.data(), value.data(), name.size(), value.size(), 0};
   };
-  for (const auto& [name, value] : fields.first(std::min(fields.size(), fields_max))) add(name, value);
+  for (const auto& [name, value] : fields.first(std::min(fields.size(), fields_max)))
+    add(name, value);
   const std::string length = std::to_string(body.size());
   add("content-length", length);
   add("date", date_now());
   const Provider provider = {nullptr, Http2Callbacks::provide};
-  has_failed_ = nghttp2().respond(session_, id, all, count, body.empty() ? nullptr : &provider) != 0;
+  has_failed_ =
+      nghttp2().respond(session_, id, all, count, body.empty() ? nullptr : &provider) != 0;
 }
 
 }  // namespace azimuth

@@ -176,7 +176,8 @@ bool StreamPump::accept(const Listener& listener) noexcept {
   const int fd = accept4(listener.fd, &peer.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
   if (fd < 0) {
     // The listener stays readable, and the thread would spin. The next sweep tries again.
-    if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) poll_listeners(0);
+    if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM)
+      poll_listeners(0);
     return false;
   }
   const Address client = address_of(peer);

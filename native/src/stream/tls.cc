@@ -224,15 +224,15 @@ std::shared_ptr<TlsServer> load_tls(const TlsOptions& options) {
   if (!o.is_whole || o.version_major() != 3) return nullptr;
   auto server = std::make_shared<TlsServer>();
   Context* context = server->context;
-  const bool is_usable = context != nullptr && server->method != nullptr &&
-                         o.control(context, control_min_version, tls12, nullptr) == 1 &&
-                         o.set_suites(context, options.suites.c_str()) == 1 &&
-                         o.set_ciphers(context, options.ciphers.c_str()) == 1 &&
-                         o.control(context, control_ticket_keys,
-                                   static_cast<long>(options.ticket_keys.size()),
-                                   const_cast<uint8_t*>(options.ticket_keys.data())) == 1 &&
-                         use_chain(context, options.chain) && use_key(context, options.key) &&
-                         (options.client_ca.empty() || trust_clients(context, options.client_ca));
+  const bool is_usable =
+      context != nullptr && server->method != nullptr &&
+      o.control(context, control_min_version, tls12, nullptr) == 1 &&
+      o.set_suites(context, options.suites.c_str()) == 1 &&
+      o.set_ciphers(context, options.ciphers.c_str()) == 1 &&
+      o.control(context, control_ticket_keys, static_cast<long>(options.ticket_keys.size()),
+                const_cast<uint8_t*>(options.ticket_keys.data())) == 1 &&
+      use_chain(context, options.chain) && use_key(context, options.key) &&
+      (options.client_ca.empty() || trust_clients(context, options.client_ca));
   // The end of the chain is an error too, and Node.js would take it for one of its own.
   o.clear_errors();
   if (!is_usable) return nullptr;

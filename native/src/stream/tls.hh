@@ -14,8 +14,8 @@
 namespace azimuth {
 
 struct TlsOptions {
-  Bytes chain;  // PEM: the certificate, then those between it and the root.
-  Bytes key;    // PEM.
+  Bytes chain;          // PEM: the certificate, then those between it and the root.
+  Bytes key;            // PEM.
   std::string suites;   // Of TLS 1.3.
   std::string ciphers;  // Of TLS 1.2.
   std::string https_path;

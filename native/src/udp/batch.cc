@@ -158,8 +158,7 @@ uint64_t Batch::send(CounterWords counters) noexcept {
     first = i + 1;
   }
   const uint64_t now = monotonic_ns();
-  if (sent != 0)
-    add_durations(counters, offsetof(Counters, answer_time), now - received_ns_, sent);
+  if (sent != 0) add_durations(counters, offsetof(Counters, answer_time), now - received_ns_, sent);
   return now;
 }
 

@@ -106,8 +106,8 @@ OpenFailure Socket::prepare(bool wildcard) noexcept {
   if (!set(fd_, SOL_SOCKET, SO_REUSEPORT, 1)) return failed("SO_REUSEPORT");
   if (!v4 && !set(fd_, IPPROTO_IPV6, IPV6_V6ONLY, 1)) return failed("IPV6_V6ONLY");
   // Only where it is not known beforehand which address was asked (RFC 2181 §4).
-  if (wildcard && !(v4 ? set(fd_, IPPROTO_IP, IP_PKTINFO, 1)
-                       : set(fd_, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1))) {
+  if (wildcard &&
+      !(v4 ? set(fd_, IPPROTO_IP, IP_PKTINFO, 1) : set(fd_, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1))) {
     return failed(v4 ? "IP_PKTINFO" : "IPV6_RECVPKTINFO");
   }
   // RFC 9715 §3.1: a forged "fragmentation needed" must not make us fragment, so nobody is listened

@@ -15,11 +15,11 @@ struct Address {
 };
 
 struct SocketOptions {
-  int buffer_octets = 0;  // For each direction; 0 leaves the system's.
-  int incoming_cpu = -1;  // Prefers packets that this CPU received; -1 has no preference.
+  int buffer_octets = 0;        // For each direction; 0 leaves the system's.
+  int incoming_cpu = -1;        // Prefers packets that this CPU received; -1 has no preference.
   uint32_t spread_workers = 0;  // Sockets of the group that share by processor; 0 share by hash.
-  int busy_poll_us = 0;   // Microseconds to poll the device before sleeping; 0 off.
-  int wait_ms = 0;        // A blocking read gives up after this long; 0 never.
+  int busy_poll_us = 0;         // Microseconds to poll the device before sleeping; 0 off.
+  int wait_ms = 0;              // A blocking read gives up after this long; 0 never.
 };
 
 // What could not be done. `error` is an errno, 0 if nothing failed; `what` names the call or

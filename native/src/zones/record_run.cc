@@ -48,7 +48,8 @@ constexpr std::array<TypeRow, 8> type_rows = {{
 constexpr std::array<bool, 256> is_plain = [] {
   std::array<bool, 256> plain = {};
   for (size_t octet = 0x21; octet < 0x7f; octet += 1) plain[octet] = true;
-  for (const char special : std::string_view(".\\\"();@$")) plain[static_cast<uint8_t>(special)] = false;
+  for (const char special : std::string_view(".\\\"();@$"))
+    plain[static_cast<uint8_t>(special)] = false;
   return plain;
 }();
 
@@ -195,7 +196,8 @@ bool put_strings(Output& text, Octets strings) noexcept {
 }
 
 // The RDATA is `message` from `at` to its end. False if it does not have the shape of its type.
-bool put_rdata(const TypeRow& row, Octets message, size_t at, Output& text, Output& octets) noexcept {
+bool put_rdata(const TypeRow& row, Octets message, size_t at, Output& text,
+               Output& octets) noexcept {
   if (at + 2 * row.numbers > message.size()) return false;
   octets.put_all(message.subspan(at, 2 * row.numbers));
   for (size_t i = 0; i < row.numbers; i += 1, at += 2) {
@@ -245,7 +247,8 @@ bool read_record(Octets message, const Zone& zone, Place& place) noexcept {
   const uint32_t ttl = read_u32(&message[at + 4]);
   const size_t end = at + record_head_size + read_u16(&message[at + 8]);
   lower_name(owner);
-  if (ttl > highest_ttl || end > message.size() || !is_in_zone(owner.octets(), zone.apex)) return false;
+  if (ttl > highest_ttl || end > message.size() || !is_in_zone(owner.octets(), zone.apex))
+    return false;
 
   Output text = {zone.text, place.text_size};
   put_name(text, owner.octets());

@@ -37,7 +37,21 @@ constexpr size_t zone_room = 4096;
 constexpr size_t records_max = zone_size_max / record_room;
 
 // As in src/dns/protocol/fields.ts.
-enum class Field : uint8_t { none, ipv4, ipv6, name, u8, u16, u32, period, strings, tag, rest, hex, params };
+enum class Field : uint8_t {
+  none,
+  ipv4,
+  ipv6,
+  name,
+  u8,
+  u16,
+  u32,
+  period,
+  strings,
+  tag,
+  rest,
+  hex,
+  params
+};
 
 // As RDATA_ROWS of src/dns/protocol/rdata.ts.
 struct TypeRow {

@@ -77,7 +77,8 @@ uint32_t earlier_place(const Template& its, Octets name, size_t tail) noexcept {
   return no_place;
 }
 
-void put_name(Out& out, Template& its, const Draft& draft, const Record& record, Octets name) noexcept {
+void put_name(Out& out, Template& its, const Draft& draft, const Record& record,
+              Octets name) noexcept {
   uint32_t place = no_place;
   Octets own = name;
   for (; own[0] != 0; own = parent_of(own)) {
@@ -104,7 +105,8 @@ void put_name(Out& out, Template& its, const Draft& draft, const Record& record,
   write_u16(&out.octets[out.skip(2)], 0xc000 | place);
 }
 
-void put_record(Out& out, Template& its, const Draft& draft, const Record& record, uint32_t ttl) noexcept {
+void put_record(Out& out, Template& its, const Draft& draft, const Record& record,
+                uint32_t ttl) noexcept {
   uint8_t* head = &out.octets[out.skip(rr_head_size)];
   const uint32_t start = out.at;
   Octets rest = record.rdata;
@@ -118,13 +120,15 @@ void put_record(Out& out, Template& its, const Draft& draft, const Record& recor
     }
   }
   out.append(rest);
-  for (const uint32_t half : {0xc00cu, record.type, class_in, ttl >> 16, ttl & 0xffff, out.at - start}) {
+  for (const uint32_t half :
+       {0xc00cu, record.type, class_in, ttl >> 16, ttl & 0xffff, out.at - start}) {
     write_u16(head, half);
     head += 2;
   }
 }
 
-uint32_t put_rrset(Out& out, const Draft& draft, std::span<const Record> rrset, uint32_t ttl) noexcept {
+uint32_t put_rrset(Out& out, const Draft& draft, std::span<const Record> rrset,
+                   uint32_t ttl) noexcept {
   const uint32_t here = out.skip(sizeof(RRset));
   Template its;
   its.first = out.at;
@@ -135,23 +139,27 @@ uint32_t put_rrset(Out& out, const Draft& draft, std::span<const Record> rrset, 
   out.set(here, RRset{narrow(rrset.size()), narrow(out.at - its.first), narrow(its.fixup_count),
                       narrow(row.is_followed ? row.name_at : 0)});
   out.align(2);
-  for (const uint16_t fixup : std::span(its.fixups).first(its.fixup_count)) out.set(out.skip(2), fixup);
+  for (const uint16_t fixup : std::span(its.fixups).first(its.fixup_count))
+    out.set(out.skip(2), fixup);
   out.align(4);
   return here;
 }
 
 void put_node(Out& out, const Draft& draft, const DraftNode& node, uint32_t shard) noexcept {
   uint8_t count = 0;
-  for (auto rest = node.records; !rest.empty(); rest = rest.subspan(first_rrset(rest).size())) count += 1;
+  for (auto rest = node.records; !rest.empty(); rest = rest.subspan(first_rrset(rest).size()))
+    count += 1;
   const Octets labels = node.owner.first(node.owner.size() - draft.apex.size());
-  out.set(out.skip(sizeof(Node)), Node{narrow(node.flags), count, static_cast<uint8_t>(labels.size())});
+  out.set(out.skip(sizeof(Node)),
+          Node{narrow(node.flags), count, static_cast<uint8_t>(labels.size())});
   size_t ref = out.skip(count * sizeof(RRsetRef));
   out.append(labels);
   out.align(4);
   for (auto rest = node.records; !rest.empty(); ref += sizeof(RRsetRef)) {
     const std::span<const Record> rrset = first_rrset(rest);
     const Record& first = rrset.front();
-    const uint32_t flags = first.row->is_followed ? static_cast<uint32_t>(RRsetFlag::Additional) : 0;
+    const uint32_t flags =
+        first.row->is_followed ? static_cast<uint32_t>(RRsetFlag::Additional) : 0;
     const uint32_t data = put_rrset(out, draft, rrset, first.ttl) - shard;
     out.set(ref, RRsetRef{narrow(first.type), narrow(flags), data});
     rest = rest.subspan(rrset.size());
@@ -161,7 +169,8 @@ void put_node(Out& out, const Draft& draft, const DraftNode& node, uint32_t shar
 // Robin-hood order; gives the slots that the longest of the changed searches looks at.
 uint32_t put_slot(Out& out, size_t slots, uint32_t mask, Slot entry) noexcept {
   uint32_t longest = 0;
-  for (uint32_t slot = mix_hash(entry.hash) & mask, distance = 0;; slot = (slot + 1) & mask, distance += 1) {
+  for (uint32_t slot = mix_hash(entry.hash) & mask, distance = 0;;
+       slot = (slot + 1) & mask, distance += 1) {
     const Slot there = out.get<Slot>(slots + slot * sizeof(Slot));
     const uint32_t its_distance = (slot - mix_hash(there.hash)) & mask;
     if (there.target != 0 && its_distance >= distance) continue;
@@ -185,7 +194,8 @@ void seal(Out& out, uint32_t start, uint32_t from) noexcept {
 
 // False if the names need more slots than usual.
 bool put_shard(Out& out, const Draft& draft, std::span<const DraftNode> nodes) noexcept {
-  ZoneShard head = {.slot_count = 1, .probe_max = 0, .node_count = static_cast<uint32_t>(nodes.size())};
+  ZoneShard head = {
+      .slot_count = 1, .probe_max = 0, .node_count = static_cast<uint32_t>(nodes.size())};
   while (head.slot_count * 4 < head.node_count * 5) head.slot_count *= 2;
   const uint32_t start = out.skip(segment_size + sizeof head);
   const uint32_t slots = out.skip(head.slot_count * sizeof(Slot));

@@ -48,7 +48,8 @@ bool put_decoded(Draft& draft, Octets& text, size_t size_max, uint32_t stop = no
     if (plain == most || text[0] == stop) return true;
     const size_t size = text.size() > 1 && is_digit(text[1]) ? 4 : 2;
     if (size > text.size()) return false;
-    if (!put_number(draft, size == 4 ? number_of(text.subspan(1, 3), 0xff) : text[1], 1)) return false;
+    if (!put_number(draft, size == 4 ? number_of(text.subspan(1, 3), 0xff) : text[1], 1))
+      return false;
     text = text.subspan(size);
   }
 }

@@ -30,7 +30,8 @@ bool is_before(const Record& a, const Record& b) noexcept {
 bool make_node(const Draft& draft, std::span<const Record> records, DraftNode& node) noexcept {
   const Record& first = records.front();
   const bool is_apex = first.owner.size() == draft.apex.size();
-  node = {first.hash, first.mixed, is_apex ? flag(NodeFlag::Apex) : 0, false, false, first.owner, records};
+  node = {first.hash,  first.mixed, is_apex ? flag(NodeFlag::Apex) : 0, false, false,
+          first.owner, records};
   const Record* before = nullptr;
   for (const Record& record : records) {
     if (!std::ranges::equal(record.owner, node.owner)) return false;
@@ -56,7 +57,8 @@ void mark_places(Draft& draft) noexcept {
     Octets above = parent_of(node.owner);
     if (is_wildcard(node.owner)) find_node(draft, above)->flags |= flag(NodeFlag::WildcardChild);
     for (; has_cut && above.size() > draft.apex.size(); above = parent_of(above)) {
-      if (has(find_node(draft, above)->flags, NodeFlag::Cut)) node.flags |= flag(NodeFlag::Occluded);
+      if (has(find_node(draft, above)->flags, NodeFlag::Cut))
+        node.flags |= flag(NodeFlag::Occluded);
     }
   }
 }

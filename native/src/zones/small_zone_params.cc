@@ -9,8 +9,9 @@ namespace azimuth::small {
 namespace {
 
 // By ParamKey.
-constexpr std::array<std::string_view, 9> key_names = {
-    "mandatory", "alpn", "no-default-alpn", "port", "ipv4hint", "ech", "ipv6hint", "dohpath", "ohttp"};
+constexpr std::array<std::string_view, 9> key_names = {"mandatory", "alpn",     "no-default-alpn",
+                                                       "port",      "ipv4hint", "ech",
+                                                       "ipv6hint",  "dohpath",  "ohttp"};
 
 // Key and length.
 constexpr size_t param_head_size = 4;
@@ -56,7 +57,8 @@ bool read_protocol(Draft& draft, Octets name) noexcept {
 
 // RFC 4648 §4, with padding.
 bool read_base64(Draft& draft, Octets text) noexcept {
-  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+  constexpr std::string_view digits =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   if (text.empty() || text.size() % 4 != 0) return false;
   for (int pads = 0; pads < 2 && text.back() == '='; pads += 1) text = text.first(text.size() - 1);
   uint32_t bits = 0;
@@ -98,7 +100,8 @@ bool read_value(Draft& draft, uint32_t key, Octets text) noexcept {
 void sort_in(Draft& draft, size_t first, size_t last) noexcept {
   uint8_t* const pool = draft.pool.data();
   size_t at = first;
-  while (read_u16(pool + at) < read_u16(pool + last)) at += param_head_size + read_u16(pool + at + 2);
+  while (read_u16(pool + at) < read_u16(pool + last))
+    at += param_head_size + read_u16(pool + at + 2);
   std::rotate(pool + at, pool + last, pool + draft.pool_size);
 }
 
@@ -155,7 +158,8 @@ bool read_params(Draft& draft, Tokens& tokens) noexcept {
     const size_t head = draft.pool_size;
     put_number(draft, *key << 16, param_head_size);
     if (!read_value(draft, *key, text)) return false;
-    write_u16(&draft.pool[head + 2], static_cast<uint32_t>(draft.pool_size - head - param_head_size));
+    write_u16(&draft.pool[head + 2],
+              static_cast<uint32_t>(draft.pool_size - head - param_head_size));
     sort_in(draft, first, head);
   }
   return true;

@@ -130,7 +130,8 @@ bool read_owner(Scanner& s, Octets token) noexcept {
   s.owner = owner;
   s.owner_hash = hash_of(owner);
   if (owner.size() == draft.apex.size()) return true;
-  for (Octets above = parent_of(owner); above.size() > draft.apex.size(); above = parent_of(above)) {
+  for (Octets above = parent_of(owner); above.size() > draft.apex.size();
+       above = parent_of(above)) {
     if (!add_record(draft, {hash_of(above), 0, 0, 0, nullptr, above, {}})) return false;
   }
   return true;

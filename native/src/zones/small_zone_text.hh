@@ -78,7 +78,14 @@ inline void put_all(Draft& draft, Octets octets) noexcept {
 
 // The usual keys of SVCB and HTTPS (RFC 9460 §14.3.2, RFC 9461 §5, RFC 9540 §4).
 enum ParamKey : uint32_t {
-  key_mandatory, key_alpn, key_no_default_alpn, key_port, key_ipv4hint, key_ech, key_ipv6hint, key_dohpath,
+  key_mandatory,
+  key_alpn,
+  key_no_default_alpn,
+  key_port,
+  key_ipv4hint,
+  key_ech,
+  key_ipv6hint,
+  key_dohpath,
   key_ohttp
 };
 
