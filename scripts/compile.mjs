@@ -16,6 +16,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { buildConsole } from "./build-console.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -134,6 +135,7 @@ function keepTogether(entry) {
 
 /** Writes the compiled program into `folder`; what was there before goes away. */
 export async function compile(folder = join(root, "dist")) {
+  await buildConsole();
   // What is left of deleted sources would go along.
   rmSync(folder, { recursive: true, force: true });
   const { engines } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));

@@ -3,8 +3,10 @@
  * Writes every generated file from its rows; with --check fails if one would change.
  *
  * A generated file is checked in, so that a reader of the tree and the C++ compiler need no run of
- * this script, and verified by `npm run gen:check`, so that nobody edits it.
+ * this script, and verified by `npm run gen:check`, so that nobody edits it. The bundle of the
+ * console is the exception: it is not checked in, so it is built in both cases.
  */
+import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { benchmarkFiles } from "../bench/manual/page.ts";
@@ -28,7 +30,6 @@ const generators = [
   "agent",
   "metrics",
   "notices",
-  "page",
   "proto",
   "routes",
 ];
@@ -40,6 +41,7 @@ for (const name of generators) {
   write(await module.files());
 }
 write(benchmarkFiles());
+execFileSync(process.execPath, ["scripts/build-console.mjs"], { cwd: root, stdio: "inherit" });
 if (check && stale > 0) process.exit(1);
 
 function write(files: Files): void {

@@ -3,8 +3,8 @@
  * Runs at the end of `npm ci` in a checkout, and before the checkout becomes a package: by
  * `npm pack`, and when somebody installs it from its repository.
  *
- *   always         builds the addon if that can be done, and says one line, or nothing where the
- *                  addon is up to date; it never makes an install fail
+ *   always         builds the console and the addon if that can be done, and says one line of each
+ *                  at most; it never makes an install fail
  *   for a package  compiles the program to dist/ as well, and fails if that fails: a package without
  *                  a program would be installed without a word
  *
@@ -30,6 +30,22 @@ function isPacked() {
   return packs || !npm_config_user_agent.startsWith("npm/");
 }
 
+/** One line on why the console is not built, or null. */
+async function tryBuildConsole() {
+  try {
+    await (await import("./build-console.mjs")).buildConsole();
+    return null;
+  } catch (error) {
+    const reason =
+      error.code === "ERR_MODULE_NOT_FOUND"
+        ? "the development dependencies are missing"
+        : error.message.replaceAll("\n", " ");
+    return existsSync(join(root, "src/app/api/gen/page.ts"))
+      ? `the console is not built again, and may be outdated: ${reason}`
+      : `the console is not built, DNS and the API work without it: ${reason}`;
+  }
+}
+
 /** One line on the addon, or null. */
 async function buildAddon() {
   const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
@@ -47,10 +63,13 @@ async function buildAddon() {
 if (existsSync(join(root, "scripts/native/build.ts")) && existsSync(join(root, "CMakeLists.txt"))) {
   const packed = isPacked();
   if (packed) await (await import("./compile.mjs")).compile();
-  const line = await buildAddon();
+  // The compiler builds the console itself.
+  const lines = [packed ? null : await tryBuildConsole(), await buildAddon()];
   // One that was built elsewhere goes into the package.
   const chosen = process.env.AZIMUTH_NATIVE ?? "";
   const addon = join(root, "native/build/azimuth.node");
   if (packed && chosen !== "" && chosen !== "off" && chosen !== addon) cpSync(chosen, addon);
-  if (line !== null) console.error(`azimuth: ${line}`);
+  for (const line of lines) {
+    if (line !== null) console.error(`azimuth: ${line}`);
+  }
 }

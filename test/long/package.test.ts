@@ -48,7 +48,7 @@ function checkout(t: TestContext): string {
   return folder;
 }
 
-/** What npm runs at the end of `npm ci`, by the line of package.json. */
+/** What npm runs at the end of `npm ci`, by the line of package.json. Gives its lines on the addon. */
 function prepare(folder: string, env: Readonly<Record<string, string>>): string {
   const run = spawnSync(process.execPath, ["scripts/prepare.mjs"], {
     cwd: folder,
@@ -56,7 +56,7 @@ function prepare(folder: string, env: Readonly<Record<string, string>>): string 
     env,
   });
   assert.equal(run.status, 0, run.stderr);
-  return `${run.stdout}${run.stderr}`;
+  return `${run.stdout}${run.stderr}`.replace(/^azimuth: the console .*\n/m, "");
 }
 
 test("an install in a checkout builds the addon, or gives the reason in one line", (t) => {
@@ -115,7 +115,7 @@ project(azimuth NONE)
 add_custom_target(azimuth COMMAND "\${CMAKE_COMMAND}" -E copy "${addon}" .)\n`;
   writeFileSync(join(before, "CMakeLists.txt"), cmake);
   const env = { PATH };
-  const load = `import { loadCurrentNative } from "./src/dataplane/native-sources.ts";
+  const load = `import { loadCurrentNative } from "./src/runtime/dataplane/native-sources.ts";
     console.log(loadCurrentNative().reason ?? "it serves");`;
   const loaded = (cwd: string) => {
     const args = ["--input-type=module", "--eval", load];

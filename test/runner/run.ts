@@ -7,6 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { parseArgs } from "node:util";
+import { buildConsole } from "../../scripts/build-console.mjs";
 import { openBuildFolder } from "../support/build-once.ts";
 import { ENGINE_FLAGS } from "../support/engine.ts";
 import { planProcesses } from "./processes.ts";
@@ -57,6 +58,8 @@ process.on("exit", () => rmSync(folder, { recursive: true }));
 const timesFile = join(folder, "times.jsonl");
 writeFileSync(timesFile, "");
 
+// Tests that run the sources must not find an outdated console.
+await buildConsole();
 // Builds the addon and the program now. Otherwise each of the first processes would do so.
 (await import("../support/native.ts")).nativeForTests();
 await import("../support/program.ts");

@@ -48,7 +48,7 @@ export const questions = new WeakMap<Page, string[]>();
 
 /**
  * Opens an address of the console. With CONSOLE_SOURCES=1 its scripts and styles are made from the
- * sources at each load, so that a change needs no `npm run gen`.
+ * sources at each load, so that a change needs no new server.
  */
 export async function openConsole(
   site: Pick<Site, "atEnd">,
@@ -70,7 +70,7 @@ export async function openConsole(
       found.push(`asks for ${sent.url()}`);
   });
   if (process.env["CONSOLE_SOURCES"] === "1") {
-    const { bundle } = await import("../../scripts/gen/page.ts");
+    const { bundle } = await import("../../scripts/build-console.mjs");
     const entries = {
       "page.js": "main.tsx",
       "page.css": "page.css",
@@ -78,8 +78,8 @@ export async function openConsole(
     };
     for (const [file, entry] of Object.entries(entries)) {
       const contentType = file.endsWith(".js") ? "text/javascript" : "text/css";
-      await page.route(`**/${file}`, (route) =>
-        route.fulfill({ contentType, body: bundle(entry) }),
+      await page.route(`**/${file}`, async (route) =>
+        route.fulfill({ contentType, body: await bundle(entry) }),
       );
     }
   }

@@ -32,11 +32,16 @@ const KEPT_MS = 3_600_000;
 function digestOfSources(): string {
   const hash = createHash("sha256");
   const files = globSync(
-    ["{src,workers}/**/*.ts", "bin/*", "package*.json", "scripts/compile.mjs"],
+    [
+      "{src,workers}/**/*.{ts,tsx,css,html}",
+      "bin/*",
+      "package*.json",
+      "scripts/{compile.mjs,build-console.mjs,gen/world.ts}",
+    ],
     {
       cwd: ROOT,
-      // The program has the console as a generated file.
-      exclude: ["src/app/console/**"],
+      // The compiler writes this file from the sources of the console.
+      exclude: ["src/app/api/gen/page.ts"],
     },
   );
   for (const file of files.sort()) {

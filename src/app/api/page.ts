@@ -8,6 +8,8 @@
  *       Content-Security-Policy allows no other server and no inline scripts.
  *   W2  Nothing is loaded from other servers, so that the page works without the Internet.
  *   W3  A file is loaded and compressed when somebody first asks for it.
+ *   W4  The server runs without the files. A checkout has them only after a build, which needs the
+ *       development dependencies.
  *
  * W3C Content Security Policy Level 3.
  */
@@ -51,10 +53,23 @@ interface File {
 
 const files = new Map<PageRow, File>();
 
-async function fileOf(row: PageRow): Promise<File> {
+/** Null in a checkout whose console is not built (W4). */
+async function loadText(row: PageRow): Promise<string | null> {
+  try {
+    return (await import("./gen/page.ts"))[row.text];
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND") return null;
+    throw error;
+  }
+}
+
+async function fileOf(row: PageRow): Promise<File | null> {
   const known = files.get(row);
   if (known !== undefined) return known;
-  const plain = Buffer.from((await import("./gen/page.ts"))[row.text]);
+  const text = await loadText(row);
+  if (text === null) return null;
+
+  const plain = Buffer.from(text);
   const { gzip } = await import("node:zlib");
   const packed = await new Promise<Buffer>((resolve, reject) =>
     gzip(plain, (error, result) => (error === null ? resolve(result) : reject(error))),
@@ -71,9 +86,19 @@ export interface PageReply {
   readonly body: Buffer | undefined;
 }
 
+const NOT_BUILT = `The console is not built in this checkout. DNS and the API work without it.
+To build it, run "npm ci" without --omit=dev and --ignore-scripts, and restart the server.
+`;
+
 /** A browser keeps the file, and asks each time whether an upgrade has changed it. */
 export async function pageReply(row: PageRow, asked: IncomingHttpHeaders): Promise<PageReply> {
-  const { plain, packed, tag } = await fileOf(row);
+  const file = await fileOf(row);
+  if (file === null) {
+    const headers = { "content-type": "text/plain; charset=utf-8", "cache-control": "no-store" };
+    return { status: 503, headers, body: Buffer.from(NOT_BUILT) };
+  }
+
+  const { plain, packed, tag } = file;
   const headers = {
     "content-type": `${row.media}; charset=utf-8`,
     "content-security-policy": PAGE_POLICY,

@@ -4,10 +4,16 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { buildConsole } from "../../../../scripts/build-console.mjs";
 import { createApp, OPENAPI_PATH } from "../../../../src/app/api/app.ts";
-import { apiHtml, apiScript, css, html, script } from "../../../../src/app/api/gen/page.ts";
 import { pageRows } from "../../../../src/app/api/page.ts";
 import { logOf, view } from "./sample.ts";
+
+// This file may run without the test runner, which builds the console.
+await buildConsole();
+const { apiHtml, apiScript, css, html, script } = await import(
+  "../../../../src/app/api/gen/page.ts"
+);
 
 test("every file that the page names is served, with its type and policy", async (t) => {
   const app = createApp({ view: view(), log: logOf(), address: null });
