@@ -17,7 +17,7 @@ import { million } from "./zones/million.ts";
 
 const BENCHES: readonly Bench[] = [served, million, edit, compile, micro, loops];
 /** Stands alone, and writes its own file. */
-const KERNEL = join(import.meta.dirname, "kernel.ts");
+const KERNEL = join(import.meta.dirname, "answers/kernel.ts");
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

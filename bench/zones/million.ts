@@ -28,7 +28,7 @@ import { peers, treeMiBOf } from "./million-peers.ts";
 const RECORDS = 1_000_000;
 const RESOURCES = `zones:\n  ${APEX.slice(0, -1)}: { file: bench.zone }\n`;
 
-/** What million/steps.ts prints. Milliseconds, octets. */
+/** What million-steps.ts prints. Milliseconds, octets. */
 export interface Steps {
   readonly scanMs: number;
   readonly indexMs: number;
@@ -75,7 +75,7 @@ async function measure(folder: string, options: BenchOptions): Promise<Report> {
   const steps: Steps[] = [];
   const cold: Start[] = [];
   const saved: Start[] = [];
-  const script = join(import.meta.dirname, "million/steps.ts");
+  const script = join(import.meta.dirname, "million-steps.ts");
   for (let i = 0; i < Math.min(options.rounds, 5); i += 1) {
     logLine(`million: round ${i + 1}`);
     const { stdout } = await execute(process.execPath, [script, file]);
