@@ -23,6 +23,8 @@ clients=(
   mmdebstrap systemd-container vde-switch vde-wirefilter
   # The version that has compiled the checked-in program at XDP, and its libFuzzer.
   clang-14 libclang-rt-14-dev
+  # The version that has formatted the C++.
+  clang-format-14
 )
 
 fail() {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { delimiter, dirname, join } from "node:path";
 import { test } from "node:test";
-import { ROOT, read } from "./tree.ts";
+import { filesIn, isGenerated, ROOT, read } from "./tree.ts";
 
 /** Runs a program of the tree with the Node that runs this test; gives its last lines on failure. */
 function assertPasses(program: string, ...args: readonly string[]): void {
@@ -43,4 +43,16 @@ test("types are sound", () => {
 
 test("lint and format have no complaint", () => {
   assertPasses(bin("biome"), "check", "--max-diagnostics=60", ".");
+});
+
+/** Other versions break some lines differently. */
+const CLANG_FORMAT = "clang-format-14";
+
+test("the C++ is formatted", {
+  skip: spawnSync(CLANG_FORMAT, ["--version"]).status !== 0 && `${CLANG_FORMAT} is not installed`,
+}, () => {
+  const files = ["native", "bench"]
+    .flatMap((folder) => filesIn(folder, ".cc", ".hh"))
+    .filter((path) => !isGenerated(path));
+  assertPasses(CLANG_FORMAT, "--dry-run", "--Werror", ...files);
 });
