@@ -10,13 +10,14 @@ export function checkVersion(root: string, version: string): string[] {
   const read = (path: string): string => readFileSync(join(root, path), "utf8");
   const chart = parse(read("deploy/helm/Chart.yaml"));
   const [, section = ""] = read("CHANGELOG.md").split(/^## /m);
-  const [heading, ...lines] = section.split("\n");
+  const [heading = "", ...lines] = section.split("\n");
+  const versionWithoutDate = heading.replace(/ \(.*\)$/, "");
 
   const versions = {
     "the version in package-lock.json": JSON.parse(read("package-lock.json")).version,
     "version in deploy/helm/Chart.yaml": chart.version,
     "appVersion in deploy/helm/Chart.yaml": chart.appVersion,
-    "the first section of CHANGELOG.md": heading,
+    "the first section of CHANGELOG.md": versionWithoutDate,
   };
   const problems = Object.entries(versions)
     .filter(([, found]) => found !== version)

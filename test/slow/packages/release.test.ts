@@ -27,7 +27,7 @@ test("lock file, chart and changelog must have the version", (t) => {
   const files = {
     "package-lock.json": '{ "version": "1.2.3" }',
     "deploy/helm/Chart.yaml": "version: 1.2.3\nappVersion: 1.2.3\n",
-    "CHANGELOG.md": "# Changelog\n\n## 1.2.3\n\n- New.\n",
+    "CHANGELOG.md": "# Changelog\n\n## 1.2.3 (4 January 2027)\n\n- New.\n",
   };
   assert.deepEqual(checkVersion(writeFolder(t, files), "1.2.3"), []);
   assert.equal(checkVersion(writeFolder(t, files), "1.2.4").length, 4);
