@@ -19,7 +19,7 @@ const HELD_MAX = (2 * BUFFER_KIB * 1024) / 100;
 
 const skip = process.platform === "linux" ? false : "states of threads are read from /proc";
 
-test("H07: a paused server answers its buffered queries, oldest first, and continues", {
+test("a paused server answers its buffered queries, oldest first, and continues", {
   skip,
 }, async (t) => {
   const site = createSite(t, {

@@ -144,29 +144,26 @@ for (const { plane, skip } of PLANES) {
     // One reader, so that what is sent last is looked at last.
     const { server, limit } = await serve(t, { ...plane, workers: 1 });
 
-    await t.test(
-      "H05: random names that do not exist cost one bucket; others are served",
-      async () => {
-        const client = clients(1);
-        await limit(ON);
-        const names = await flood(server, randomNames, client(1));
-        assert.ok(names.whole >= 1 && names.whole < 100, `${names.whole} whole answers`);
-        assert.ok(names.truncated > FLOOD / 2, `${names.truncated} truncated`);
-        // Another network, a neighbour in the same /24 and another kind of answer are let alone.
-        for (const friend of ["127.77.0.9", client(2)]) {
-          assert.deepEqual(await flood(server, randomNames.slice(0, 10), friend), allOf(10, 3));
-        }
-        assert.deepEqual(await flood(server, oneName.slice(0, 10), client(1)), allOf(10));
-        const wildNames = many((i) => `z${i}.w.example.org.`);
-        const wild = await flood(server, wildNames, client(1));
-        assert.ok(wild.truncated > FLOOD / 2, "names made by a wildcard cost one bucket, too");
-        const denied = await metric(server, 'azimuth_rate_limited_total{class="denial"}');
-        assert.ok(denied >= names.truncated);
-      },
-    );
+    await t.test("random names that do not exist cost one bucket; others are served", async () => {
+      const client = clients(1);
+      await limit(ON);
+      const names = await flood(server, randomNames, client(1));
+      assert.ok(names.whole >= 1 && names.whole < 100, `${names.whole} whole answers`);
+      assert.ok(names.truncated > FLOOD / 2, `${names.truncated} truncated`);
+      // Another network, a neighbour in the same /24 and another kind of answer are let alone.
+      for (const friend of ["127.77.0.9", client(2)]) {
+        assert.deepEqual(await flood(server, randomNames.slice(0, 10), friend), allOf(10, 3));
+      }
+      assert.deepEqual(await flood(server, oneName.slice(0, 10), client(1)), allOf(10));
+      const wildNames = many((i) => `z${i}.w.example.org.`);
+      const wild = await flood(server, wildNames, client(1));
+      assert.ok(wild.truncated > FLOOD / 2, "names made by a wildcard cost one bucket, too");
+      const denied = await metric(server, 'azimuth_rate_limited_total{class="denial"}');
+      assert.ok(denied >= names.truncated);
+    });
 
     await t.test(
-      "H02: a /24 that floods with all its addresses has 32 times as much, then no more",
+      "a /24 that floods with all its addresses has 32 times as much, then no more",
       async () => {
         const client = clients(2);
         await limit(ON);
@@ -186,7 +183,7 @@ for (const { plane, skip } of PLANES) {
       },
     );
 
-    await t.test("H01, H03: reloads turn it on, to another rate, to silence, and off", async () => {
+    await t.test("reloads turn it on, to another rate, to silence, and off", async () => {
       const client = clients(3);
       await limit({ mode: "off" });
       const part = randomNames.slice(0, 200);
@@ -215,7 +212,7 @@ for (const { plane, skip } of PLANES) {
     });
 
     await t.test(
-      "H09, H08: requests over a limit get the configured response, or are only counted",
+      "requests over a limit get the configured response, or are only counted",
       async () => {
         const client = clients(4);
         const requests = { requestMode: "on", requestsPerAddress: 1, requestsPerNetwork: 1000 };
@@ -253,7 +250,7 @@ for (const { plane, skip } of PLANES) {
       },
     );
 
-    await t.test("H09: the network is limited, though each address asks once", async () => {
+    await t.test("the network is limited, though each address asks once", async () => {
       const client = clients(5);
       const requests = { requestMode: "on", requestsPerAddress: 1000, requestsPerNetwork: 1 };
       await limit({ ...requests, requestAction: "refuse" });
@@ -270,7 +267,7 @@ for (const { plane, skip } of PLANES) {
 test("rate limits, and the clients that are exempt", async (t) => {
   const { server, limit } = await serve(t, AUTO);
 
-  await t.test("H08: a dry run answers and counts, an allowed network is answered", async () => {
+  await t.test("a dry run answers and counts, an allowed network is answered", async () => {
     const client = clients(6);
     await limit({ ...ON, mode: "dry-run" });
     assert.deepEqual(await flood(server, randomNames, client(1)), allOf(FLOOD, 3));
@@ -291,7 +288,7 @@ test("rate limits, and the clients that are exempt", async (t) => {
   });
 
   await t.test(
-    "H03: a client with a valid cookie is exempt, and one without is sent a cookie",
+    "a client with a valid cookie is exempt, and one without is sent a cookie",
     async () => {
       // Cookies are made for an address.
       const address = "127.0.0.1";

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** H04: the time that a client takes of the stream threads of a running server. Real clients. */
+/** The time that a client takes of the stream threads of a running server. Real clients. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { connect } from "node:tls";
@@ -57,7 +57,7 @@ async function metric(server: TestDaemon, name: string): Promise<number> {
 }
 
 for (const kernel of ["ts", "auto"]) {
-  test(`H04 (${kernel}): who asks without end is closed; its neighbours and others are served`, async (t) => {
+  test(`${kernel}: a flooding client is disconnected; its neighbours and others are served`, async (t) => {
     const { server } = await serve(t, ON, { kernel });
     const turn = Buffer.concat(
       Array.from({ length: 500 }, (_, id) => frame({ name: "big.example.org.", type: "TXT", id })),
@@ -85,7 +85,7 @@ for (const kernel of ["ts", "auto"]) {
   });
 }
 
-test("H04: handshakes cost what they cost, though nothing is asked", { skip }, async (t) => {
+test("handshakes cost what they cost, though nothing is asked", { skip }, async (t) => {
   const { server, ca } = await serve(t, ON, {
     tls: { certificate: "cert.pem", key: "key.pem", listen: ["127.0.0.1:0"] },
   });
@@ -109,7 +109,7 @@ test("H04: handshakes cost what they cost, though nothing is asked", { skip }, a
   assert.ok((await metric(server, LIMITED)) >= 1);
 });
 
-test("H04, H08: a reload turns it on, to a dry run, to another rate, for whom, and off", async (t) => {
+test("a reload turns it on, to a dry run, to another rate, for whom, and off", async (t) => {
   const { site, server } = await serve(t, { streamMode: "off" });
   const reload = (rateLimit: object): void => {
     site.configure(sections(rateLimit));

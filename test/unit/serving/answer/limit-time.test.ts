@@ -35,7 +35,7 @@ function world(limits: Partial<LimitValues> = {}) {
   };
 }
 
-test("H04: what is allowed at once, then the rate; a turn too many is paid off (T1)", () => {
+test("what is allowed at once, then the rate; a turn too many is paid off (T1)", () => {
   const w = world();
   for (let i = 0; i < 50; i += 1) {
     assert.ok(w.may(0, "192.0.2.1"), `${i} ms`);
@@ -67,7 +67,7 @@ test("a check fills no bucket, and no client pays for others", () => {
   }
 });
 
-test("H04: a network has multiples of what an address has, IPv4 and IPv6", () => {
+test("a network has multiples of what an address has, IPv4 and IPv6", () => {
   // How many addresses of a network can take 50 ms each before one more is refused.
   const room = (client: (i: number) => string, most: number): number => {
     const w = world();
@@ -110,7 +110,7 @@ test("T2: a very long turn does not lock a client out for minutes", () => {
   assert.ok(wide.may(30_001, "192.0.2.1"));
 });
 
-test("H08: off, dry run and allow list", () => {
+test("off, dry run and allow list", () => {
   const off = world({ streamMode: 0 });
   assert.equal(isTimeLimited(off.settings), false);
   assert.equal(off.work(0, "192.0.2.1", 1e9), false);

@@ -77,7 +77,7 @@ test("answers about other things, and other clients, have buckets of their own",
   assert.equal(w.answer(0, "192.0.2.1"), OVER);
 });
 
-test("H02: a whole network has its own limit, though each address asks little", () => {
+test("a whole network has its own limit, though each address asks little", () => {
   const w = world();
   let sum = 0;
   for (let i = 0; i < 256; i += 1) {
@@ -96,7 +96,7 @@ test("IPv6 is counted by /64 and wider networks", () => {
   assert.equal(sum, 251, "twice the rate of an address");
 });
 
-test("H08: dry run answers and counts; the allow list lets alone", () => {
+test("dry run answers and counts; the allow list lets alone", () => {
   const dry = world({ answerMode: 1 });
   assert.equal(
     passed(1000, () => dry.answer(0, "192.0.2.1")),
@@ -136,7 +136,7 @@ test("off costs nothing and counts nothing", () => {
   assert.ok(w.counters.every((one) => one === 0));
 });
 
-test("H09: token buckets of requests, per address and per network", () => {
+test("token buckets of requests, per address and per network", () => {
   const w = world({ requestMode: 2, requestsPerAddress: 5, requestsPerNetwork: 50 });
   assert.equal(
     passed(100, () => w.request(0, "192.0.2.1")),

@@ -43,7 +43,7 @@ function passed(world: World, nameOf: (i: number) => string, from: Sender = {}):
 // What is allowed at once, and the one with which it is full.
 const AT_ONCE = 126;
 
-test("H05: random names cost one bucket, whatever makes their answers", () => {
+test("random names cost one bucket, whatever makes their answers", () => {
   for (const parent of [
     "nothing.example.org.",
     "wild.example.org.",
@@ -82,7 +82,7 @@ test("names that exist have a bucket each, a client and a stream theirs", () => 
   );
 });
 
-test("H03: slip 1 truncates all, 0 drops all; H08: dry run only counts", () => {
+test("slip 1 truncates all, 0 drops all; dry run only counts", () => {
   const query = composeQuery({ name: "a.example.org.", type: "A" });
   const slipping = limited({ slip: 1 });
   passed(slipping, () => "a.example.org.");
@@ -98,7 +98,7 @@ test("H03: slip 1 truncates all, 0 drops all; H08: dry run only counts", () => {
   );
 });
 
-test("H09: a request over the limit of its address gets TC, REFUSED or SERVFAIL", () => {
+test("a request over the limit of its address gets TC, REFUSED or SERVFAIL", () => {
   const nameOf = (i: number) => `${"ab"[i % 2]}.example.org.`;
   for (const [action, rcode, tc] of [
     [0, 0, true],

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** H04: who has had its time is told so, at each place where work would begin. Real sockets. */
+/** A client that has used up its time is refused at each place where work would begin. Real sockets. */
 import assert from "node:assert/strict";
 import { createPrivateKey, sign } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -104,7 +104,7 @@ test("a connection that stands is closed with its next query; settings change it
   assert.equal(thread.counted(COUNTER_QUERIES_TCP), 2);
 });
 
-test("H08: a dry run serves and counts, and so is served who is on the list", async (t) => {
+test("a dry run serves and counts, and so is served who is on the list", async (t) => {
   const thread = await start(t, { ...ON, streamMode: 1 });
   await thread.exhaust(SELF);
   const dry = await openStream(thread.tcp[0]!);
