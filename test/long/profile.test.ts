@@ -30,7 +30,7 @@ test("a profile of all threads in three forms, and the functions of those that w
   const { status, stdout, stderr, out } = runProfile(t, ...options, ...choices);
   assert.equal(status, 0, stderr);
   assert.match(stdout, /^### udp-0: /m);
-  assert.match(stdout, /src\/answer\/|workers\/pump-dgram\.ts/);
+  assert.match(stdout, /src\/serving\/answer\/|workers\/pump-dgram\.ts/);
   const [run] = readdirSync(out);
   const file = (name: string): Buffer => readFileSync(join(out, run!, name));
   const merged = JSON.parse(file("merged.cpuprofile").toString()) as CpuProfile;

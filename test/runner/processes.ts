@@ -11,13 +11,14 @@ import { TESTS } from "./suites.ts";
 const SHARED_PROCESSES = {
   // They mostly wait, so they run beside the others.
   cluster: /^unit\/(features\/)?cluster\//,
-  features: /^unit\/features\//,
+  features:
+    /^unit\/(features|reconciler\/(what-if|impact|resources)|runtime\/(sources|powerdns))\//,
   // The tables of their servers reserve so much memory that Linux starts no program from this process.
-  loop: /^unit\/job-loop\//,
-  workers: /^unit\/(offline|reload|runtime-config|service-host|workers)\//,
+  loop: /^unit\/reconciler\/jobs\//,
+  workers: /^unit\/(reconciler\/(offline|reload|desired|service-host)|workers)\//,
   // Two halves, since the whole run would wait for a single process.
-  "units a-g": /^unit\/[a-g]/,
-  "units h-z": /^unit\//,
+  "units a-r": /^unit\/([a-r]|serving\/answer\/|state\/config\/)/,
+  "other units": /^unit\//,
   // The tests of NOTIFY count messages, and a server repeats them if this process is busy for 3 s.
   rfc: /^rfc\/(?!rfc1996\.)/,
 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes a record set as a pool, with its POPs and probes. */
 import { WEIGHT_MAX } from "../../base/layout/limits.ts";
-import type { Check, Member, RecordSet, ImportedPop } from "./form.ts";
+import type { Check, ImportedPop, Member, RecordSet } from "./form.ts";
 import { freeId, NOWHERE, type PutRow, popName, without } from "./ids.ts";
 
 /** The id of the pool. */

@@ -14,10 +14,10 @@ import { rdataToText } from "../../../dns/protocol/rdata.ts";
 import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
 import { parseAddress } from "../../../steering/geo/prefix.ts";
 import {
+  type ImportedPop,
   type Member,
   memberOf,
   type RecordSet,
-  type ImportedPop,
   type SteeredName,
   setOf,
 } from "../../../steering/translate/form.ts";

@@ -6,7 +6,13 @@
  * their own, the first sets of all sites are one tier, the second sets the next one, and so on.
  */
 import type { Routing } from "../../../dns/formats/route53.ts";
-import type { Branch, Member, RecordSet, ImportedPop, Tier } from "../../../steering/translate/form.ts";
+import type {
+  Branch,
+  ImportedPop,
+  Member,
+  RecordSet,
+  Tier,
+} from "../../../steering/translate/form.ts";
 
 /** The cities after which AWS names its regions, or their largest ones: country, latitude, longitude. */
 const REGIONS: Readonly<Record<string, readonly [string, number, number]>> = {
