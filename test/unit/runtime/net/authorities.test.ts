@@ -43,8 +43,8 @@ test("the system has authorities; a file that has none is refused with a reason"
 /** Says who is trusted without a file: by a client of TLS, and by one for zones. */
 const CLIENT = `
   import { connect } from "node:tls";
-  import { createAuthorities } from "./src/net/authorities.ts";
-  import { askSoa } from "./src/net/zone-client.ts";
+  import { createAuthorities } from "./src/runtime/net/authorities.ts";
+  import { askSoa } from "./src/runtime/net/zone-client.ts";
   const port = Number(process.argv[1]);
   const tls = { hostname: "dns.test", ca: null };
   const remote = { id: "p", addresses: [{ host: "127.0.0.1", port }], key: null, source: null, tls };
