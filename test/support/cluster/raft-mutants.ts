@@ -140,12 +140,12 @@ export const mutants: readonly Mutant[] = [
 export async function loadMutant({ what, file, right, wrong }: Mutant): Promise<RaftCore> {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-raft-"));
   try {
-    for (const room of ["raft", "base"]) {
-      cpSync(join(import.meta.dirname, "../../../src", room), join(folder, room), {
+    for (const source of ["state/raft", "base/common"]) {
+      cpSync(join(import.meta.dirname, "../../../src", source), join(folder, source), {
         recursive: true,
       });
     }
-    const path = join(folder, "raft", file);
+    const path = join(folder, "state/raft", file);
     const text = readFileSync(path, "utf8");
     assert.equal(text.split(right).length, 2, `${file} has changed: correct the mutant "${what}"`);
     writeFileSync(
@@ -153,7 +153,7 @@ export async function loadMutant({ what, file, right, wrong }: Mutant): Promise<
       text.replace(right, () => wrong),
     );
     const parts = ["raft.ts", "members.ts"].map((name) => {
-      return import(pathToFileURL(join(folder, "raft", name)).href);
+      return import(pathToFileURL(join(folder, "state/raft", name)).href);
     });
     return Object.assign({}, ...(await Promise.all(parts)));
   } finally {
