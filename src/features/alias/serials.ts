@@ -42,6 +42,8 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
   const written = new Map<string, string>();
   const queue = new Map<string, string>();
   let [walked, walkAt, running] = [-1, 0, 0];
+  /** The configuration of the last walk. A drain in it changes transfers without a publication. */
+  let walkedState: DesiredState | null = null;
 
   const work = async (): Promise<void> => {
     running += 1;
@@ -97,13 +99,16 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
       if (!isIdle) followOrders();
       if (isIdle || !isWriter()) {
         walked = -1;
+        walkedState = null;
         written.clear();
         return queue.clear();
       }
       const now = host.now();
-      if (running > 0 || now < walkAt || walked === last.publications || core.policies.size === 0)
-        return;
-      [walked, walkAt] = [last.publications, now + WALK_MS];
+      const { desired } = served(core);
+      const isUnchanged = walked === last.publications && walkedState === desired;
+      if (running > 0 || now < walkAt || isUnchanged || core.policies.size === 0) return;
+
+      [walked, walkedState, walkAt] = [last.publications, desired, now + WALK_MS];
       walk();
       while (running < RUNNING_MAX && queue.size > 0) void work();
     },

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { makeSubscriber } from "../../support/cluster/follow.ts";
 import { createRecordCluster } from "../../support/cluster/record-cluster.ts";
@@ -173,6 +174,27 @@ test("a secondary that is refused or misses an edit is a trouble until that is m
   await seesTroubles("secondary-behind");
   assert.doesNotMatch(await editEndpoint({ v4: "192.0.2.22", drain: true }), /secondaries/);
   await seesTroubles("");
+});
+
+test("a drain in the file raises the serial, although the table stays the same", {
+  skip,
+}, async (t) => {
+  const steer = { www: "www" };
+  const zone = { file: "zone", steer, transferSteered: "flatten", allowTransfer: ["127.0.0.1"] };
+  const sections = { node: { watch: false }, zones: { "a.test": zone } };
+  const site = createSite(t, { ...sections, ...createSteering() });
+  site.write("zone", zoneText(5));
+  const { v4 } = await startTestDaemon(site);
+
+  // The check of serials that follows the start would find the drain by chance.
+  await sleep(3000);
+  site.configure({ ...sections, ...createSteering({ drain: true }) });
+  await runVerb(site, "reload");
+
+  await until("the serial has risen", async () =>
+    /SOA\s+\S+ \S+ 6 /.test(await transfer(v4.port, "a.test")),
+  );
+  assert.doesNotMatch(await transfer(v4.port, "a.test"), /192\.0\.2\.2\b/);
 });
 
 test("voters and followers send a drain under one new serial, and later edits still raise it", {
