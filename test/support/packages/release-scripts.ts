@@ -187,7 +187,7 @@ const SINGLE = splitLines(String.raw`
   zone add sub.signed.test --file child.zone --dnssec quick
   await 1 count sub.signed.test DS
   zone remove sub.signed.test
-  count sub.signed.test DS
+  await 0 count sub.signed.test DS
 `);
 
 const CLUSTER = splitLines(`
