@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Groups that some regions do not get, because they are down there while they serve others.
+ * Plans for regions in which a group is down although it serves other regions. Such a group is
+ * "absent" for the region. A "place" is a name that matches regions, such as a country or a
+ * continent. Address families are bit masks of endpointFlags.
  *
- * The plan of such a region is made as if these groups were down. So their successors, the TTL and the
- * last resort follow from the usual rules.
+ * The plan of such a region is made as if these groups were down everywhere. So the groups that
+ * replace them, the TTL and the last resort follow from the usual rules.
  *
  * Invariants
- *   A1  A region goes by the most specific place that contains it. All groups name the same places.
- *       What its browsers cannot reach is added, and counts only for that region and its providers.
- *   A2  A region keeps every address family that it would have without this: where nothing else
- *       serves, what is down for it is better than nothing.
- *   A3  Of a pool that is shared by weight alone, the endpoints at the other POPs serve.
- *   A4  What is down for a region follows from the strengths and not from its plan: scores and load may
- *       send clients to POPs that the plan has not looked at.
+ *   A1  A region uses the most specific place that contains it. All groups name the same places.
+ *       Groups that its browsers cannot reach are added, only for that region and its providers.
+ *   A2  A region keeps every address family that it would otherwise have: if no other group serves
+ *       a family, an absent group is better than no answer.
+ *   A3  If a pool is shared by weight alone and one of its POPs is absent, the endpoints at its
+ *       other POPs serve.
+ *   A4  The absent groups of a region follow from the strengths and not from its plan: scores and
+ *       load may send clients to POPs that the plan has not considered.
  */
 
 import { PLAN_FAMILIES } from "../../base/layout/limits.ts";
@@ -35,14 +38,18 @@ const views = new WeakMap<
   { readonly of: readonly Strength[]; readonly view: readonly Strength[] }
 >();
 
-/** The strengths as a region sees them. */
+/**
+ * Returns the strengths as a region sees them: its absent groups are down. The result is cached.
+ */
 export function seenStrengths(
   strengths: readonly Strength[],
   absent: Absent | undefined,
 ): readonly Strength[] {
   if (absent === undefined || absent.size === 0) return strengths;
+
   const known = views.get(absent);
   if (known?.of === strengths) return known.view;
+
   const view = [...strengths];
   for (const [group, families] of absent) view[group] = withoutFamilies(view[group]!, families);
   views.set(absent, { of: strengths, view });
@@ -56,22 +63,26 @@ function withoutFamilies(strength: Strength, families: number): Strength {
   return { ...strength, serves, steady: strength.steady & ~families, troubled: true };
 }
 
-/** What regions see differently, made once for all policies: there may be a million rows. */
+/**
+ * Caches what differs between regions. It is made once for all policies, because there may be a
+ * million rows.
+ */
 interface Division {
   /** Groups that some regions do not get. */
   readonly groups: readonly number[];
   readonly places: ReadonlySet<string>;
-  /** The places that a region goes by. */
+  /** The places that apply to each region (A1). */
   readonly placesOf: Map<Region, readonly string[]>;
-  /** By place, and by the families that are had all the same. */
+  /** Cached results of `absentAt`, by the families of `despite` and the places. */
   readonly absent: Map<string, Absent>;
 }
 
 const divisions = new WeakMap<readonly Strength[], Division>();
 
-function divisionOf(strengths: readonly Strength[]): Division {
-  const before = divisions.get(strengths);
-  if (before !== undefined) return before;
+function findDivision(strengths: readonly Strength[]): Division {
+  const cached = divisions.get(strengths);
+  if (cached !== undefined) return cached;
+
   const groups = [...strengths.keys()].filter((group) => strengths[group]!.absent !== undefined);
   const places = new Set(groups.flatMap((group) => Object.keys(strengths[group]!.absent!)));
   const division = { groups, places, placesOf: new Map(), absent: new Map() };
@@ -79,92 +90,114 @@ function divisionOf(strengths: readonly Strength[]): Division {
   return division;
 }
 
-/** Some regions do not get all groups. */
+/** Whether any group is absent for some region. */
 export function isDivided(strengths: readonly Strength[]): boolean {
-  return divisionOf(strengths).groups.length > 0;
+  return findDivision(strengths).groups.length > 0;
 }
 
 /**
- * What a region does not get; undefined: it gets everything. `despite`: endpointFlags that it has from
- * whatever is down for it (RegionPlan.despite).
+ * Returns the groups that are down for a region, or undefined if there are none. `despite` holds
+ * the families that the region gets from such groups anyway (A2, `RegionPlan.despite`); they are
+ * not reported.
  */
 export function absentAt(
   region: Region,
   strengths: readonly Strength[],
   despite = 0,
 ): Absent | undefined {
-  const { groups, places, placesOf, absent } = divisionOf(strengths);
+  const { groups, places, placesOf, absent } = findDivision(strengths);
   if (groups.length === 0) return undefined;
-  let own = placesOf.get(region);
-  if (own === undefined) {
+
+  let regionPlaces = placesOf.get(region);
+  if (regionPlaces === undefined) {
     const lists = [matchNames(region), [browsersPlace(region.parent ?? region.name)]];
-    own = lists.flatMap((names) => names.find((name) => places.has(name)) ?? []);
-    placesOf.set(region, own);
+    regionPlaces = lists.flatMap((names) => names.find((name) => places.has(name)) ?? []);
+    placesOf.set(region, regionPlaces);
   }
-  if (own.length === 0) return undefined;
-  const key = `${despite} ${own}`;
-  const before = absent.get(key);
-  if (before !== undefined) return before;
-  const found = groups.flatMap((group): [number, number][] => {
+  if (regionPlaces.length === 0) return undefined;
+
+  const key = `${despite} ${regionPlaces}`;
+  const cached = absent.get(key);
+  if (cached !== undefined) return cached;
+
+  const absentGroups = groups.flatMap((group): [number, number][] => {
     const byPlace = strengths[group]!.absent!;
-    const families = own.reduce((all, place) => all | (byPlace[place] ?? 0), 0) & ~despite;
+    const families = regionPlaces.reduce((all, place) => all | (byPlace[place] ?? 0), 0) & ~despite;
     return families === 0 ? [] : [[group, families]];
   });
-  absent.set(key, new Map(found));
+  absent.set(key, new Map(absentGroups));
   return absent.get(key);
 }
 
-/** Makes a plan by what a region sees. */
-type Plan = (seen: readonly Strength[], left: LeftOut) => RegionPlan;
+/** Makes a plan from the strengths that a region sees. */
+type MakePlan = (seen: readonly Strength[], left: LeftOut) => RegionPlan;
 
-/** The plan of a region that may not get all groups; `common` is the one that it has without that. */
+/**
+ * Plans a region without its absent groups. `common` is its plan if no group were absent. If the
+ * new plan loses an address family, planning is repeated with the absent groups allowed for that
+ * family (A2).
+ */
 export function planWithout(
   structure: PolicyStructure,
   region: number,
   strengths: readonly Strength[],
   common: RegionPlan,
-  plan: Plan,
+  makePlan: MakePlan,
 ): RegionPlan {
   if (common.state === planStates.ALL_DOWN) return common;
   if (!common.considered.some((group) => strengths[group]!.absent !== undefined)) return common;
+
   const absentDespite = (despite: number): Absent =>
     absentAt(structure.regions[region]!, strengths, despite) ?? NOTHING;
   const absent = absentDespite(0);
-  const wholes = dividedWholes(structure, region, absent);
-  const isConcerned = (group: number): boolean => absent.has(group) || wholes.includes(group);
+  const wholePoolGroups = listPartlyAbsentPools(structure, region, absent);
+  const isConcerned = (group: number): boolean =>
+    absent.has(group) || wholePoolGroups.includes(group);
   if (!common.considered.some(isConcerned)) return common;
-  const isShared = common.entries.some(({ group }) => wholes.includes(group));
-  const all = familiesOf(common);
+
+  const isShared = common.entries.some(({ group }) => wholePoolGroups.includes(group));
+  const commonFamilies = findLiveFamilies(common);
   const tried = [common];
   let despite = 0;
-  // Each turn gives up on a family at least.
+  // Each turn adds at least one family to `despite`.
   for (let turn = 0; turn < PLAN_FAMILIES; turn += 1) {
     const seen = absentDespite(despite);
     if (seen.size === 0) break;
-    const left = { ...leaveNone(), groups: new Set(wholes) };
-    const next = plan(seenStrengths(strengths, seen), left);
+    const left = { ...leaveNone(), groups: new Set(wholePoolGroups) };
+    const next = makePlan(seenStrengths(strengths, seen), left);
     tried.push(next);
-    const lost = next.state === planStates.ALL_DOWN ? all : all & ~familiesOf(next);
-    if (lost === 0) {
-      const found = { ...next, ...consideredBy(tried), ...(despite !== 0 && { despite }) };
-      return despite !== 0 || isShared ? inTrouble(structure.policy, found) : found;
+
+    const lostFamilies =
+      next.state === planStates.ALL_DOWN
+        ? commonFamilies
+        : commonFamilies & ~findLiveFamilies(next);
+    if (lostFamilies === 0) {
+      const regionPlan = {
+        ...next,
+        ...uniteDependencies(tried),
+        ...(despite !== 0 && { despite }),
+      };
+      return despite !== 0 || isShared ? inTrouble(structure.policy, regionPlan) : regionPlan;
     }
-    despite |= lost;
+    despite |= lostFamilies;
   }
-  const found = { ...common, ...consideredBy(tried), despite: 2 ** PLAN_FAMILIES - 1 };
-  return inTrouble(structure.policy, found);
+
+  const fallback = { ...common, ...uniteDependencies(tried), despite: 2 ** PLAN_FAMILIES - 1 };
+  return inTrouble(structure.policy, fallback);
 }
 
 const NOTHING: Absent = new Map();
 
-/** With the degraded TTL, even if the serving groups are healthy. */
+/**
+ * Marks a plan as degraded and gives it the degraded TTL, even if its serving groups are healthy.
+ */
 export function inTrouble<T extends Lease & Pick<RegionPlan, "asked">>(policy: Policy, plan: T): T {
   const ttlSecs = Math.min(plan.ttlSecs, ...(plan.asked ?? [policy]).map(degradedTtl));
   return { ...plan, ttlSecs, state: planStates.DEGRADED };
 }
 
-/** Groups of all POPs of a pool, of which a POP is absent (A3). */
-function dividedWholes(
+/** Lists the groups that span all POPs of a pool, for the pools in which one POP is absent (A3). */
+function listPartlyAbsentPools(
   { lines, lineOf, groups }: PolicyStructure,
   region: number,
   absent: Absent,
@@ -177,13 +210,13 @@ function dividedWholes(
   );
 }
 
-/** Those that live endpoints serve. */
-function familiesOf({ entries, failed = 0 }: RegionPlan): number {
+/** The families that the plan serves from live endpoints. */
+function findLiveFamilies({ entries, failed = 0 }: RegionPlan): number {
   return entries.reduce((all, { families }) => all | families, 0) & ~failed;
 }
 
-/** The choice among several plans follows from what each of them depends on. */
-function consideredBy(plans: readonly RegionPlan[]): Pick<RegionPlan, "considered" | "gates"> {
+/** A choice among several plans depends on every group that one of them depends on. */
+function uniteDependencies(plans: readonly RegionPlan[]): Pick<RegionPlan, "considered" | "gates"> {
   const union = (of: (plan: RegionPlan) => readonly number[]) => [...new Set(plans.flatMap(of))];
   return { considered: union(({ considered }) => considered), gates: union(({ gates }) => gates) };
 }

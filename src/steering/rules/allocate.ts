@@ -18,18 +18,22 @@ export interface Scored {
   readonly utilisation: number | null;
 }
 
-/** `all` is sorted: the best first. */
+/** Each allocator gets the scored sites, the best first, and returns their shares. */
 export const allocators = {
-  top1: (all) => equal(all.slice(0, 1)),
-  "top3-rotate": (all) => equal(all.slice(0, 3)),
-  wrr: (all) => byWeight(all, positive(all)),
-  "least-loaded": (all) =>
-    equal(all.toSorted((a, b) => busy(a) - busy(b) || b.score - a.score).slice(0, 1)),
-  "wrr-least-loaded": (all) => {
-    const weights = positive(all);
-    return byWeight(
-      all,
-      all.map((one, i) => weights[i]! * Math.max(0.01, 1 - busy(one))),
+  top1: (sites) => shareEqually(sites.slice(0, 1)),
+  "top3-rotate": (sites) => shareEqually(sites.slice(0, 3)),
+  wrr: (sites) => shareByWeight(sites, scoresToWeights(sites)),
+  "least-loaded": (sites) =>
+    shareEqually(
+      sites
+        .toSorted((a, b) => utilisationOrHalf(a) - utilisationOrHalf(b) || b.score - a.score)
+        .slice(0, 1),
+    ),
+  "wrr-least-loaded": (sites) => {
+    const weights = scoresToWeights(sites);
+    return shareByWeight(
+      sites,
+      sites.map((scored, i) => weights[i]! * Math.max(0.01, 1 - utilisationOrHalf(scored))),
     );
   },
 } as const satisfies Record<
@@ -38,24 +42,27 @@ export const allocators = {
 >;
 
 /** A site without reports counts as half full, so it is neither favoured nor avoided. */
-function busy({ utilisation }: Scored): number {
+function utilisationOrHalf({ utilisation }: Scored): number {
   return utilisation ?? 0.5;
 }
 
-function equal(all: readonly Scored[]): readonly Share[] {
-  return all.map(({ site }) => ({ group: site, part: 1 / all.length }));
+function shareEqually(sites: readonly Scored[]): readonly Share[] {
+  return sites.map(({ site }) => ({ group: site, part: 1 / sites.length }));
 }
 
-/** Scores such as minus kilometres are counted from the worst. */
-function positive(all: readonly Scored[]): readonly number[] {
-  const least = Math.min(...all.map(({ score }) => score));
-  return all.map(({ score }) => (least < 0 ? score - least : score));
+/**
+ * Turns scores into weights. If one is negative, such as minus the distance, all are counted from
+ * the worst.
+ */
+function scoresToWeights(sites: readonly Scored[]): readonly number[] {
+  const least = Math.min(...sites.map(({ score }) => score));
+  return sites.map(({ score }) => (least < 0 ? score - least : score));
 }
 
-function byWeight(all: readonly Scored[], weights: readonly number[]): readonly Share[] {
-  const sum = weights.reduce((total, one) => total + one, 0);
-  if (sum === 0) return equal(all);
-  return all.flatMap(({ site }, i) =>
+function shareByWeight(sites: readonly Scored[], weights: readonly number[]): readonly Share[] {
+  const sum = weights.reduce((total, weight) => total + weight, 0);
+  if (sum === 0) return shareEqually(sites);
+  return sites.flatMap(({ site }, i) =>
     weights[i] === 0 ? [] : [{ group: site, part: weights[i]! / sum }],
   );
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Moves clients from full sites to sites with free capacity, for all policies at once.
+ * Moves clients from full sites to sites with free capacity, for all policies at once. Here a
+ * "site" is one pool at one POP, and a "row" is one region of one policy. The "shares" of a row are
+ * the parts of its clients that each site gets.
  *
  * Policies define where the clients of a region would go (`plans.ts`), and reports show how busy
  * the sites are (`sites.ts`). From both, the demand of each region is computed (`demand.ts`), and
@@ -13,11 +15,11 @@
  *       would move clients without need.
  *   B3  Learned values are passed on by name (learned.ts), so they survive a change of the
  *       configuration and a restart.
- *   B4  A policy affects others only by the load of its clients at the sites that they share: not by
- *       its TTL, its size or its later pools.
- *   B5  While another server of the cluster estimates, this one takes in no reports and serves the
- *       shares of that one, unless it knows better: the same demand gives clearly other shares here,
- *       as after a failure that the other has not seen yet.
+ *   B4  A policy affects others only by the load of its clients at the sites that they share: not
+ *       by its TTL, its size or its later pools.
+ *   B5  While another server of the cluster estimates the demand, this one ignores load reports and
+ *       serves the shares of that server. It deviates only if the same demand gives clearly
+ *       different shares here, as after a failure that the other has not seen yet.
  */
 
 import { getOrCompute } from "../../base/common/remembered.ts";
@@ -65,23 +67,28 @@ import { type Strength, ways } from "./strength.ts";
 import { withAnticipated } from "./surge.ts";
 import { chooseTrials } from "./trials.ts";
 
-/** From one look at the reports to the next. Milliseconds. */
+/** Shortest interval between two evaluations of the load reports. */
 export const BALANCE_STEP_MS = 5000;
-/** Beyond their target the sites of a pool are filled alike, with this much to spare. */
+/**
+ * Above their target, the sites of a pool are filled equally, to this factor of the pool's demand.
+ */
 const HEADROOM = 1.02;
 /**
  * Part of its capacity from which a pool passes clients on to the next. Estimates and the sizes of resolvers
  * are off by some percent, so sites that are filled to the brim would stay above it.
  */
 const FULL_RATIO = 0.9;
-/** B2 */
+/** A share that would change by less than this stays as it is (B2). */
 const SHARE_STEP = 0.01;
-/** B5: of a share, and of a capacity. */
+/**
+ * A share (absolute) or capacity (relative) of the estimating server is kept unless ours differs by
+ * this (B5).
+ */
 const SHARED_STEP = 0.1;
 
 /**
- * From one look to the next for so many rows: planning half a million regions takes seconds, and may not
- * take more than a small part of the time.
+ * The interval between two evaluations for this number of rows. Planning half a million regions
+ * takes seconds, and must take only a small part of the time.
  */
 export function balanceStepMs(rows: number): number {
   return Math.max(BALANCE_STEP_MS, rows / 5);
@@ -91,27 +98,28 @@ export interface Balance {
   readonly rows: Rows;
   readonly structures: readonly PolicyStructure[];
   readonly demand: Demand;
-  /** Rows of the policies that load or scores concern. */
+  /** Number of rows in the policies that load or scores affect. */
   readonly rowCount: number;
   /** By row: the shares in force, by site. */
   readonly shares: readonly (readonly Share[])[];
   /** By policy and region: how clients are shared, where that differs from the plan. */
   readonly moved: ReadonlyMap<string, ReadonlyMap<number, Sharing>>;
-  /** Those that it was computed with. */
+  /** The strengths that it was computed with. */
   readonly strengths: readonly Strength[];
   /** When reports were last taken in. */
   readonly observedAt: number;
-  /** When the shares were last looked at. */
+  /** When the shares were last evaluated. */
   readonly movedAt: number;
   /** By site: the capacities that it was computed with. */
   readonly capacity: Float64Array;
-  /** B5: the estimate of another server that it has taken over; null: it is this server's own. */
+  /** The estimate that was taken over from another server (B5). Null if this server estimates. */
   readonly shared: LearnedBalance | null;
 }
 
 /**
- * The balance at this moment; null if nobody reports and no policy has a scorer. `before` may be that of
- * other policies. Without it, `earlier` is what was learned before a restart. `shared`: B5.
+ * Computes the balance at this moment. Returns null if there are no load reports and no policy has
+ * a scorer. `before` is the previous balance, possibly of other policies. Without it, `earlier` is
+ * what was learned before a restart. `shared` is the estimate of another server (B5).
  */
 export function balanceClients(
   input: BalanceInput,
@@ -121,78 +129,96 @@ export function balanceClients(
   shared: LearnedBalance | null = null,
 ): Balance | null {
   const { policies, strengths } = input;
-  if (input.loads.size === 0 && !policies.some((one) => isBalanced(one.structure.policy)))
+  if (input.loads.size === 0 && !policies.some((planned) => isBalanced(planned.structure.policy)))
     return null;
-  const rows = before !== null && isSame(before, input) ? before.rows : rowsOf(input);
+
+  // Find the rows, the load of each site, and where each row would send its clients without limits.
+  const rows = before !== null && hasSameStructures(before, input) ? before.rows : rowsOf(input);
   const reported = withCapacitiesOf(shared, rows, siteLoads(input, rows));
-  const isKnown = before !== null && hasSameNames(before, rows, policies);
-  const loads = isKnown ? withDoubts(reported, before.demand.trust) : reported;
+  const hasSameLayout = before !== null && hasSameNames(before, rows, policies);
+  const loads = hasSameLayout ? withDoubts(reported, before.demand.trust) : reported;
   const concerned = concernedOf(input);
   const preferences = preferencesOf(input, rows, loads, concerned);
-  const own =
-    before?.rows === rows ? before : begin(input, rows, preferences, before, earlier, now);
-  const old = shared === null || shared === own.shared ? own : takeOver(own, shared, now);
-  const { demand } = old;
+
+  // Start from the previous balance, or from the estimate of another server.
+  const local =
+    before?.rows === rows ? before : startBalance(input, rows, preferences, before, earlier, now);
+  const previous =
+    shared === null || shared === local.shared ? local : adoptSharedEstimate(local, shared, now);
+  const { demand } = previous;
   const rowCount = policies.reduce(
     (sum, { plans }, i) => sum + (concerned[i] ? plans.length : 0),
     0,
   );
-  const sinceMs = now - old.observedAt;
+
+  // Update the demand from the reports, at most once for each interval.
+  const sinceMs = now - previous.observedAt;
   const stepMs = balanceStepMs(rowCount);
   const isDue = shared === null && sinceMs >= stepMs;
-  if (isDue) observe(input, old, reported, concerned, Math.min(sinceMs, 4 * stepMs));
-  const filled = fill(input, rows, loads, preferences, withAnticipated(demand));
-  const sinceMoveMs = Math.min(now - old.movedAt, BALANCE_STEP_MS);
+  if (isDue) observe(input, previous, reported, concerned, Math.min(sinceMs, 4 * stepMs));
+
+  // Fill the sites, and move each row towards the result as fast as its policy allows.
+  const filled = fillSites(input, rows, loads, preferences, withAnticipated(demand));
+  const sinceMoveMs = Math.min(now - previous.movedAt, BALANCE_STEP_MS);
   const shares = preferences.map((preference, row) => {
     const wanted = filled.get(row) ?? preference;
-    const present = old.shares[row]!;
+    const present = previous.shares[row]!;
     if (isNear(present, wanted)) return present;
-    const at = rowAt(input, rows, row);
-    const { moveMaxRatio } = at.by;
+
+    const rowInfo = rowAt(input, rows, row);
+    const { moveMaxRatio } = rowInfo.by;
     if (present.length * wanted.length === 0) return wanted;
     if (moveMaxRatio === undefined && shared === null) return wanted;
-    const isLeftOut = createIsLeftOut(input, rows, loads, at);
-    const { despite } = policies[at.policy]!.plans[at.region]!;
-    const absent = absentAt(at.structure.regions[at.region]!, strengths, despite);
-    const isAbsent = (site: number) => absent?.has(rows.groupAt[at.policy]![site]!) === true;
-    const isAble = (site: number): boolean =>
+
+    const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
+    const { despite } = policies[rowInfo.policy]!.plans[rowInfo.region]!;
+    const absent = absentAt(rowInfo.structure.regions[rowInfo.region]!, strengths, despite);
+    const isAbsent = (site: number) => absent?.has(rows.groupAt[rowInfo.policy]![site]!) === true;
+    const canServe = (site: number): boolean =>
       loads.capacity[site]! > 0 && !isLeftOut(site) && !isAbsent(site);
-    const most = moveMaxRatio === undefined ? 1 : (moveMaxRatio * sinceMoveMs) / 60_000;
-    const next = moveMaxRatio === undefined ? wanted : moveShares(present, wanted, most, isAble);
-    const keeps = shared !== null && present.every(({ group }) => isAble(group));
-    return keeps && movedPart(present, next) < SHARED_STEP ? present : next;
+
+    const maxMove = moveMaxRatio === undefined ? 1 : (moveMaxRatio * sinceMoveMs) / 60_000;
+    const next =
+      moveMaxRatio === undefined ? wanted : moveShares(present, wanted, maxMove, canServe);
+    const prefersPresent = shared !== null && present.every(({ group }) => canServe(group));
+    return prefersPresent && movedPart(present, next) < SHARED_STEP ? present : next;
   });
-  const moved = movedOf(input, rows, loads, shares, own);
+
+  const moved = collectMovedRegions(input, rows, loads, shares, local);
   const structures = policies.map(({ structure }) => structure);
-  const observedAt = isDue ? now : old.observedAt;
+  const observedAt = isDue ? now : previous.observedAt;
   const inputs = { strengths, capacity: loads.capacity, shared };
   return { rows, structures, demand, rowCount, shares, moved, observedAt, movedAt: now, ...inputs };
 }
 
-/** B5 */
-function takeOver(own: Balance, shared: LearnedBalance, now: number): Balance {
-  const next = { ...own, shares: [...own.shares], observedAt: now };
+/** Returns the balance with the demand and shares that another server has estimated (B5). */
+function adoptSharedEstimate(local: Balance, shared: LearnedBalance, now: number): Balance {
+  const next = { ...local, shares: [...local.shares], observedAt: now };
   takeLearned(next, shared);
   // Equal shares stay the same objects, so that their plans are not made again.
-  next.shares = next.shares.map((one, row) =>
-    sameValue(one, own.shares[row]) ? own.shares[row]! : one,
+  next.shares = next.shares.map((shares, row) =>
+    sameValue(shares, local.shares[row]) ? local.shares[row]! : shares,
   );
   return next;
 }
 
-/** B5: capacities follow reports, which each server gets at other moments. */
+/**
+ * Uses the capacities of the estimating server where they are close to ours (B5). Capacities follow
+ * reports, which each server gets at different moments.
+ */
 function withCapacitiesOf(shared: LearnedBalance | null, rows: Rows, loads: SiteLoads): SiteLoads {
   if (shared === null) return loads;
-  const theirs = new Map(shared.sites.map((one) => [`${one.pool}\n${one.pop}`, one.capacity]));
-  const capacity = loads.capacity.map((own, site) => {
+
+  const theirs = new Map(shared.sites.map((site) => [`${site.pool}\n${site.pop}`, site.capacity]));
+  const capacity = loads.capacity.map((ours, site) => {
     const { pool, pop } = rows.sites.sites[site]!;
-    const other = theirs.get(`${pool}\n${pop.id}`) ?? own;
-    return Math.abs(other / own - 1) < SHARED_STEP ? other : own;
+    const other = theirs.get(`${pool}\n${pop.id}`) ?? ours;
+    return Math.abs(other / ours - 1) < SHARED_STEP ? other : ours;
   });
   return { ...loads, capacity };
 }
 
-function isSame(
+function hasSameStructures(
   { structures, rows }: Balance,
   { policies, groups, merging = null }: BalanceInput,
 ): boolean {
@@ -204,8 +230,11 @@ function isSame(
   );
 }
 
-/** The clients that must move, for policies whose allocator considers capacity. */
-function fill(
+/**
+ * Computes new shares for the rows whose clients must move because a site is full. Only
+ * `water-fill` policies move.
+ */
+function fillSites(
   input: BalanceInput,
   rows: Rows,
   loads: SiteLoads,
@@ -213,54 +242,63 @@ function fill(
   demand: Demand,
 ): ReadonlyMap<number, readonly Share[]> {
   const ranks = function* (row: number): Generator<readonly number[]> {
-    const at = rowAt(input, rows, row);
-    if (!isFilled(at)) return;
-    const isLeftOut = createIsLeftOut(input, rows, loads, at);
-    for (const rank of preferredRanks(input, rows, loads, at)) {
+    const rowInfo = rowAt(input, rows, row);
+    if (!usesWaterFill(rowInfo)) return;
+    const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
+    for (const rank of preferredRanks(input, rows, loads, rowInfo)) {
       const open = rank.filter((site) => !isLeftOut(site));
       if (open.length > 0) yield open;
     }
   };
+
   const harm = (row: number): number => {
-    const at = rowAt(input, rows, row);
+    const rowInfo = rowAt(input, rows, row);
     // Its clients cannot be moved, so the others have to go.
-    if (!isFilled(at)) return Number.POSITIVE_INFINITY;
-    if (Number.isNaN(rows.harm[row]!)) rows.harm[row] = harmOf(rows, at);
+    if (!usesWaterFill(rowInfo)) return Number.POSITIVE_INFINITY;
+    if (Number.isNaN(rows.harm[row]!)) rows.harm[row] = measureDetourKm(rows, rowInfo);
     return rows.harm[row]!;
   };
+
   const filling = { demand: demand.asked, nearest: preferences, ranks, harm };
   const limitsFor = createLimits(input, rows, demand, preferences, loads.capacity);
   const limit = limitsFor(new Map());
   const filled = fillGroups({ ...filling, limit });
-  // What the next pools cannot take uses the rest of the capacity.
+
+  // Demand that found no room in the next pools raises the limits of its own pool, for a second
+  // pass.
   const unplaced = new Map<string, number>();
   rows.sites.sites.forEach(({ pool }, site) => {
     const excess = filled.load[site]! - limit[site]!;
     if (excess > 1e-6 * limit[site]!) unplaced.set(pool, (unplaced.get(pool) ?? 0) + excess);
   });
   const higher = limitsFor(unplaced);
-  const isHigher = higher.some((one, site) => one > limit[site]!);
+  const isHigher = higher.some((raised, site) => raised > limit[site]!);
   return (isHigher ? fillGroups({ ...filling, limit: higher }) : filled).shares;
 }
 
-function isFilled({ by }: Row): boolean {
+function usesWaterFill({ by }: Row): boolean {
   return (by.allocator ?? "water-fill") === "water-fill";
 }
 
-/** How much farther the second rank of a region is than the first. */
-function harmOf({ sites }: Rows, { structure, region }: Row): number {
+/**
+ * The cost of moving a region: how many kilometres farther its second rank of POPs is than its
+ * first.
+ */
+function measureDetourKm({ sites }: Rows, { structure, region }: Row): number {
   const [section] = structure.lines[structure.lineOf[region]!]!.own;
   const walk = newWalk();
   const [first, next] = [0, 1].map(() => section && nextRank(structure, region, section, walk));
   if (!first || !next) return Number.MAX_VALUE;
+
   const km = ([group]: readonly number[]): number =>
     kmTo(structure.regions[region]!, sites.sites[sites.ofGroup[group!]!]!.pop);
   return km(next) - km(first);
 }
 
 /**
- * Gives up to where each site is filled: all sites of a pool alike, as far as the pool has to go. Beyond
- * FULL_RATIO it goes for the demand that is `unplaced` (by pool), and beyond its capacity only for clients
+ * Returns a function that computes the load up to which each site is filled. All sites of a pool
+ * are filled to the same ratio: the pool's target, or more if its demand requires it. The ratio
+ * exceeds FULL_RATIO only for the demand in `unplaced` (by pool), and exceeds 1 only for clients
  * that have no next pool.
  */
 function createLimits(
@@ -271,25 +309,35 @@ function createLimits(
   capacity: Float64Array,
 ): (unplaced: ReadonlyMap<string, number>) => Float64Array {
   const { sites } = rows.sites;
-  const able = capacity.map((one, site) => one / Math.exp(trim[site]!));
+  const effectiveCapacity = capacity.map(
+    (siteCapacity, site) => siteCapacity / Math.exp(trim[site]!),
+  );
+
+  // By pool: its demand, the part of that which has no next pool (`bound`), and its effective
+  // capacity (`able`).
   const totals = new Map(sites.map(({ pool }) => [pool, { asked: 0, bound: 0, able: 0 }]));
   sites.forEach(({ pool }, site) => {
-    totals.get(pool)!.able += able[site]!;
+    totals.get(pool)!.able += effectiveCapacity[site]!;
   });
+
   preferences.forEach((shares, row) => {
     if (shares.length === 0) return;
     const { structure, region } = rowAt(input, rows, row);
-    const last = structure.lines[structure.lineOf[region]!]!.own.findLast((one) => !one.standby);
+    const lastSection = structure.lines[structure.lineOf[region]!]!.own.findLast(
+      (section) => !section.standby,
+    );
     for (const { group: site, part } of shares) {
       const { pool } = sites[site]!;
       const total = totals.get(pool)!;
       total.asked += part * asked[row]!;
-      if (pool === last?.pool) total.bound += part * asked[row]!;
+      if (pool === lastSection?.pool) total.bound += part * asked[row]!;
     }
   });
+
   return (unplaced) =>
-    able.map((one, site) => {
-      if (one === 0) return 0;
+    effectiveCapacity.map((siteCapacity, site) => {
+      if (siteCapacity === 0) return 0;
+
       const { pool } = sites[site]!;
       const total = totals.get(pool)!;
       const ratioOf = (demand: number): number => (HEADROOM * demand) / total.able;
@@ -299,13 +347,14 @@ function createLimits(
         Math.max(targetRatio, FULL_RATIO) + ratioOf(unplaced.get(pool) ?? 0),
       );
       return (
-        one * Math.max(targetRatio, Math.min(full, ratioOf(total.asked)), ratioOf(total.bound))
+        siteCapacity *
+        Math.max(targetRatio, Math.min(full, ratioOf(total.asked)), ratioOf(total.bound))
       );
     });
 }
 
-/** B3: a balance for new rows, with what is known of them. */
-function begin(
+/** Creates the balance for new rows, and carries over what has been learned about them (B3). */
+function startBalance(
   input: BalanceInput,
   rows: Rows,
   preferences: readonly (readonly Share[])[],
@@ -315,20 +364,24 @@ function begin(
 ): Balance {
   const structures = input.policies.map(({ structure }) => structure);
   const fresh = { rows, structures, moved: new Map(), strengths: input.strengths };
+
   // Endpoints may come and go every second, and leave sites and regions as they are.
   if (before !== null && hasSameNames(before, rows, input.policies)) {
-    const shares = before.shares.map((own, row) => {
+    const shares = before.shares.map((rowShares, row) => {
       const groupAt = rows.groupAt[rows.policyOf[row]!]!;
-      return own.every(({ group }) => groupAt[group]! >= 0) ? own : preferences[row]!;
+      return rowShares.every(({ group }) => groupAt[group]! >= 0) ? rowShares : preferences[row]!;
     });
     return { ...before, ...fresh, shares };
   }
+
   const guess = structures.flatMap(({ regions }) => regions.map(({ addresses = 1 }) => addresses));
   const demand = createDemand(guess, preferences, rows.sites.sites.length);
   const learner = { rows, structures, demand, shares: [...preferences] };
   const learned = before === null ? earlier : passToHeirs(learnedOf(before), before.rows, rows);
   if (learned !== null) takeLearned(learner, learned);
-  // The time without a server does not count: reports go on where they have ended, too.
+
+  // The downtime of a restart does not count as elapsed time, because the reports also resume where
+  // they ended.
   const { observedAt, movedAt } = before ?? {
     observedAt: earlier === null ? Number.NEGATIVE_INFINITY : now,
     movedAt: earlier === null ? 0 : now,
@@ -337,20 +390,20 @@ function begin(
   return { ...learner, ...fresh, rowCount: 0, observedAt, movedAt, capacity, shared: null };
 }
 
-/** B2 */
+/** Whether both name the same sites, with parts that differ by less than SHARE_STEP (B2). */
 function isNear(a: readonly Share[], b: readonly Share[]): boolean {
   if (a === b) return true;
   return (
     a.length === b.length &&
     a.every(({ group, part }) => {
-      const other = b.find((one) => one.group === group);
+      const other = b.find((share) => share.group === group);
       return other !== undefined && Math.abs(other.part - part) < SHARE_STEP;
     })
   );
 }
 
-/** By policy and region; objects of before where nothing has changed. */
-function movedOf(
+/** Builds `Balance.moved` from the shares. Unchanged entries are the same objects as in `old`. */
+function collectMovedRegions(
   input: BalanceInput,
   rows: Rows,
   loads: SiteLoads,
@@ -359,40 +412,48 @@ function movedOf(
 ): Balance["moved"] {
   const moved = new Map<string, Map<number, Sharing>>();
   const missedBy = createMissed(input, rows);
-  // Equal ones are one object, so that their plans are made once.
+  // Equal sharings are one object, so that their plans are made once.
   const known = new Map<string, Sharing>();
   const intern = (sharing: Sharing) => getOrCompute(known, JSON.stringify(sharing), () => sharing);
 
-  shares.forEach((own, row) => {
-    if (own.length === 0) return;
-    const at = rowAt(input, rows, row);
-    const { policy, region, structure, by } = at;
+  shares.forEach((rowShares, row) => {
+    if (rowShares.length === 0) return;
+
+    const rowInfo = rowAt(input, rows, row);
+    const { policy, region, structure, by } = rowInfo;
     const { entries, considered } = input.policies[policy]!.plans[region]!;
     const planned = entries.filter(({ families }) => families === entries[0]!.families);
     const site = rows.sites.ofGroup[planned[0]!.group];
     const scored = isScored(by);
-    const trials = chooseTrials(input, rows, loads, at, own);
+    const trials = chooseTrials(input, rows, loads, rowInfo, rowShares);
     const isPlanned =
-      trials.length === 0 && own.length === 1 && planned.length === 1 && own[0]!.group === site;
+      trials.length === 0 &&
+      rowShares.length === 1 &&
+      planned.length === 1 &&
+      rowShares[0]!.group === site;
     if (isPlanned && !scored) return;
+
     const groupOf = (site: number): number => rows.groupAt[policy]![site]!;
-    const missed = missedBy(row, own).map(groupOf);
+    const missed = missedBy(row, rowShares).map(groupOf);
     if (isPlanned && considered.length === 1 && missed.length === 0) return;
+
     const { id } = structure.policy;
-    const before = own === old.shares[row] ? old.moved.get(id)?.get(region) : undefined;
-    const isSame = before !== undefined && sameValue(before.missed, missed);
+    const before = rowShares === old.shares[row] ? old.moved.get(id)?.get(region) : undefined;
+    const hasSameMissed = before !== undefined && sameValue(before.missed, missed);
     const byGroup = (): readonly Share[] =>
-      own.map(({ group, part }) => ({ group: groupOf(group), part }));
+      rowShares.map(({ group, part }) => ({ group: groupOf(group), part }));
     const regions = moved.get(id) ?? new Map<number, Sharing>();
     moved.set(id, regions);
-    const isLeftOut = createIsLeftOut(input, rows, loads, at);
+
+    const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
     const left = entries.flatMap(({ group }) => {
       const site = rows.sites.ofGroup[group]!;
       return site >= 0 && isLeftOut(site) ? [group] : [];
     });
-    const instead = scored ? insteadOf(input, rows, loads, at, own) : [];
+    const instead = scored ? findFamilySubstitutes(input, rows, loads, rowInfo, rowShares) : [];
+
     const isUnchanged =
-      isSame &&
+      hasSameMissed &&
       sameValue([before.left, before.instead, before.trials ?? []], [left, instead, trials]);
     regions.set(
       region,
@@ -408,50 +469,56 @@ function movedOf(
           }),
     );
   });
+
   return new Map(
     [...moved].map(([id, regions]) => {
       const before = old.moved.get(id);
-      const isSame = before?.size === regions.size;
-      const isAll = isSame && [...regions].every(([region, own]) => before.get(region) === own);
-      return [id, isAll ? before : regions];
+      const hasSameSize = before?.size === regions.size;
+      const isUnchanged =
+        hasSameSize && [...regions].every(([region, sharing]) => before.get(region) === sharing);
+      return [id, isUnchanged ? before : regions];
     }),
   );
 }
 
 /**
- * Where scores decide: who serves the address families that none of the shares has. It is the best that has
- * them; if none of those that are scored does, the plan decides, without the POPs that are left out.
+ * For a scored row, finds the groups that serve the address families that none of its shares has.
+ * The site with the best score that has a family serves it. If no scored site has it, the ordinary
+ * plan decides, without the POPs that are left out.
  */
-function insteadOf(
+function findFamilySubstitutes(
   input: BalanceInput,
   rows: Rows,
   loads: SiteLoads,
-  at: Row,
+  rowInfo: Row,
   /** By site. */
   shares: readonly Share[],
 ): readonly RegionEntry[] {
   const { policies } = input;
-  const strengths = strengthsAt(input, at);
-  const { policy, region, structure, by } = at;
+  const strengths = strengthsAt(input, rowInfo);
+  const { policy, region, structure, by } = rowInfo;
   const { families } = structure.lines[structure.lineOf[region]!]!;
-  const all =
+  const wantedFamilies =
     by.families === "together" ? familiesOf(policies[policy]!.plans[region]!.entries) : families;
   const groupOf = (site: number): number => rows.groupAt[policy]![site]!;
-  const lacks = (group: number): number => all & ~strengths[group]!.serves[ways.up]!;
+  const lacks = (group: number): number => wantedFamilies & ~strengths[group]!.serves[ways.up]!;
   if (shares.every(({ group: site }) => lacks(groupOf(site)) === 0)) return [];
+
   const byGroup = shares.map(({ group, part }) => ({ group: groupOf(group), part }));
-  let missing = all & ~familiesOf(shareEntries(byGroup, all, strengths));
+  let missing = wantedFamilies & ~familiesOf(shareEntries(byGroup, wantedFamilies, strengths));
   if (missing === 0) return [];
-  const isLeftOut = createIsLeftOut(input, rows, loads, at);
+
+  const isLeftOut = createIsLeftOut(input, rows, loads, rowInfo);
   const entries: RegionEntry[] = [];
-  for (const { site } of scoreSites(input, rows, loads, at)) {
+  for (const { site } of scoreSites(input, rows, loads, rowInfo)) {
     const group = groupOf(site);
     const families = strengths[group]!.serves[ways.up]! & missing;
     if (families === 0 || isLeftOut(site)) continue;
     entries.push({ group, families, part: PLAN_PART_ALL });
     missing &= ~families;
   }
-  if (missing === 0 || at.skip === 0) return entries;
+  if (missing === 0 || rowInfo.skip === 0) return entries;
+
   const { sites } = rows.sites;
   const pops = new Set(sites.filter((_, site) => isLeftOut(site)).map(({ pop }) => pop));
   const left = leaveOutPops(structure, region, pops);

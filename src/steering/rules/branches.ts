@@ -17,42 +17,54 @@ import {
   sectionsIn,
 } from "./lines.ts";
 
-/** The structure with those of its branches; `branches` are these, and theirs. */
+/**
+ * Adds the structures of its branches to that of a policy. `branches` lists them at every depth.
+ */
 export function branchOut(
   root: PolicyStructure,
   branches: readonly Policy[] | undefined,
 ): PolicyStructure {
   if (branches === undefined) return root;
+
   const named = [root.policy, ...(root.named ?? [])];
   const grow = (parent: PolicyStructure): PolicyStructure => {
     const start = branchId(parent.policy.id, "");
-    const own = branches.flatMap((policy): [string, PolicyStructure][] => {
+    const children = branches.flatMap((policy): [string, PolicyStructure][] => {
       const entry = policy.id.slice(start.length);
       if (!policy.id.startsWith(start) || isBranch(entry)) return [];
-      const lines = parent.lines.map((line) => lineOfBranch(line, entry, root.policy));
+      const lines = parent.lines.map((line) => buildBranchLine(line, entry, root.policy));
       return [[policy.id, grow({ ...root, policy, named, lines })]];
     });
-    return own.length === 0 ? parent : { ...parent, branches: new Map(own) };
+    return children.length === 0 ? parent : { ...parent, branches: new Map(children) };
   };
   return grow(root);
 }
 
-/** A structure, followed by those of its branches and of theirs. */
+/** Lists a structure, followed by those of its branches at every depth. */
 export function withItsBranches(structure: PolicyStructure): readonly PolicyStructure[] {
   return [structure, ...[...(structure.branches?.values() ?? [])].flatMap(withItsBranches)];
 }
 
-/** An empty line if the first shares of this one do not name `entry`. */
-function lineOfBranch(line: Line, entry: string, by: Policy): Line {
+/**
+ * Replaces the first step with shares by the steps of `entry`. Returns an empty line if that step
+ * does not name it.
+ */
+function buildBranchLine(line: Line, entry: string, by: Policy): Line {
   const { location, steps = [], others, beside = [] } = line;
-  const at = steps.findIndex(isFork);
+  const forkIndex = steps.findIndex(isFork);
   const branches = steps.find(isFork)?.branches ?? [];
-  const branch = branches.find((one) => one.entry === entry);
+  const branch = branches.find((candidate) => candidate.entry === entry);
   if (branch === undefined) return lineOfSteps(location, [], []);
-  const own = mapSections(steps.toSpliced(at, 1, ...branch.steps), (one) => ({ by, ...one }));
-  const last = others.map((one) => ({ by, ...one }));
-  // Behind an earlier step, the shares are no concern of clients while that step serves.
-  const neighbours = at > 0 ? [] : branches.filter((one) => one !== branch && one.weight > 0);
-  const wholes = neighbours.flatMap((one) => sectionsIn(one.steps)[0]?.whole ?? []);
+
+  const own = mapSections(steps.toSpliced(forkIndex, 1, ...branch.steps), (section) => ({
+    by,
+    ...section,
+  }));
+  const last = others.map((section) => ({ by, ...section }));
+
+  // If an earlier step precedes the shares, they do not affect clients while that step serves.
+  const neighbours =
+    forkIndex > 0 ? [] : branches.filter((other) => other !== branch && other.weight > 0);
+  const wholes = neighbours.flatMap((neighbour) => sectionsIn(neighbour.steps)[0]?.whole ?? []);
   return { ...lineOfSteps(location, own, last), beside: [...beside, ...wholes] };
 }

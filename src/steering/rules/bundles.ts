@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which endpoints may share an answer in a zone that Azimuth signs.
+ * Decides which endpoints may appear together in an answer of a zone that Azimuth signs.
  *
  * Each possible answer is signed ahead, and eight of 4,096 endpoints can be combined in 2 × 10^24
  * ways. So a policy with too many combinations is bundled: its groups are cut into bundles, and an
@@ -21,10 +21,13 @@ import { listPolicyKinds } from "../resource/equal-policies.ts";
 import type { DesiredState, Endpoint, Policy, Pool } from "../resource/types.ts";
 import { familiesOf } from "./endpoints.ts";
 
-/** A policy is free up to so many variants for each endpoint; a full bundle has as many. */
+/**
+ * A policy is not bundled while it has at most this many possible answers for each endpoint. A full
+ * bundle has as many.
+ */
 const FREE_VARIANTS_PER_ENDPOINT = 32;
 
-/** What may answer for a policy. Policies that are equal in this share one object. */
+/** The pools that may answer for a policy. Policies with equal candidates share one object. */
 export interface Candidates {
   readonly pools: readonly Pool[];
   /** Endpoints in one answer at most. */
@@ -35,12 +38,15 @@ export interface Candidates {
   readonly isWhole?: true;
 }
 
-/** The hidden policy of an ALIAS with fixed addresses: nothing probes or drains them. */
+/**
+ * Whether this is the hidden policy of an ALIAS with fixed addresses, which are never probed or
+ * drained.
+ */
 export function isFixed({ id, copyOf }: { id: string; copyOf?: string | undefined }): boolean {
   return isHidden(id) && copyOf === undefined;
 }
 
-/** The policies of one configuration, looked at when they are asked for. */
+/** The policies of one configuration. Their candidates are computed on demand. */
 export interface PolicyIndex {
   readonly byId: ReadonlyMap<string, Policy>;
   candidatesOf(policy: Policy): Candidates;
@@ -60,25 +66,29 @@ export function indexPolicies({
     candidatesOf(policy) {
       const reach = reachOf(policy, finder);
       // A plan has the picker of one policy, but may serve a family from the pools of another.
-      const answers = Math.max(...[...reach.policies].map(answersOf));
+      const answers = Math.max(...[...reach.policies].map(countMaxAnswers));
       const ids = [...reach.pools].sort();
       if (isFixed(policy)) {
         return { pools: ids.map((id) => poolsById.get(id)!), answers, bundled: 0, isWhole: true };
       }
+
       const key = `${answers} ${ids.join()}`;
-      const found =
+      const candidates =
         known.get(key) ??
         makeCandidates(
           ids.flatMap((id) => poolsById.get(id) ?? []),
           answers,
         );
-      known.set(key, found);
-      return found;
+      known.set(key, candidates);
+      return candidates;
     },
   };
 }
 
-/** The `bundled` of each policy. Most configurations answer with one endpoint, and cost nothing here. */
+/**
+ * Returns a function that gives `Candidates.bundled` of a policy. It costs nothing if all answers
+ * have one endpoint, as is usual.
+ */
 export function bundledFamilies(
   state: Pick<DesiredState, "pools" | "policies">,
 ): (policy: Policy) => number {
@@ -87,13 +97,16 @@ export function bundledFamilies(
   return (policy) => candidatesOf(policy).bundled;
 }
 
-/** If not, the pools have no bearing on `bundledFamilies`. */
+/**
+ * Whether any policy answers with several endpoints. If none does, the pools do not affect
+ * bundling.
+ */
 export function mayBundle(policies: readonly Policy[]): boolean {
-  return listPolicyKinds(policies).some(({ sample }) => answersOf(sample) !== 1);
+  return listPolicyKinds(policies).some(({ sample }) => countMaxAnswers(sample) !== 1);
 }
 
 /** Endpoints in one answer of a policy's own picker at most. */
-function answersOf({ picker, answers }: Pick<Policy, "picker" | "answers">): number {
+function countMaxAnswers({ picker, answers }: Pick<Policy, "picker" | "answers">): number {
   return picker === "all" || picker === "independent"
     ? ANSWERS_MAX
     : Math.min(answers, ANSWERS_MAX);
@@ -101,12 +114,14 @@ function answersOf({ picker, answers }: Pick<Policy, "picker" | "answers">): num
 
 function makeCandidates(pools: readonly Pool[], answers: number): Candidates {
   if (answers === 1) return { pools, answers, bundled: 0 };
+
   const endpoints = pools.flatMap((pool) => pool.endpoints);
   // Endpoints with equal records, such as those of their POP, count once.
-  const isBundled = (dataOf: (one: Endpoint) => string | null | undefined): boolean => {
-    const { size } = new Set(endpoints.flatMap((one) => dataOf(one) ?? []));
+  const isBundled = (dataOf: (endpoint: Endpoint) => string | null | undefined): boolean => {
+    const { size } = new Set(endpoints.flatMap((endpoint) => dataOf(endpoint) ?? []));
     return subsetCount(size, answers) > FREE_VARIANTS_PER_ENDPOINT * size;
   };
+
   const bundled =
     (isBundled(({ v4 }) => v4) ? endpointFlags.V4 : 0) |
     (isBundled(({ v6 }) => v6) ? endpointFlags.V6 : 0) |
@@ -125,13 +140,15 @@ export function subsetCount(n: number, k: number): number {
 }
 
 /**
- * The bundles of a group, as indices into `members`, ascending in each. Members of one bundle are
- * alike: in their families, so that answers are full, and in their weights, because those govern
- * only the first endpoint of an answer. A hash mixes equals, since neighbours by name fail together.
+ * Cuts a group into bundles. Each is a list of ascending indices into `members`. Members of one
+ * bundle have similar families, so that answers are full, and similar weights, because weights
+ * govern only the first endpoint of an answer. Ties are broken by a hash, since endpoints with
+ * adjacent names tend to fail together.
  */
 export function bundlesOf(members: readonly Endpoint[]): number[][] {
   const order = [...members.keys()];
   if (members.length <= ANSWERS_MAX) return [order];
+
   const families = members.map(familiesOf);
   const hashes = members.map(({ id }) => mixHash(hashText(0, id)));
   order.sort(
@@ -141,6 +158,7 @@ export function bundlesOf(members: readonly Endpoint[]): number[][] {
       hashes[a]! - hashes[b]! ||
       (members[a]!.id < members[b]!.id ? -1 : 1),
   );
+
   const count = Math.ceil(members.length / ANSWERS_MAX);
   const startOf = (bundle: number): number => Math.floor((bundle * members.length) / count);
   return Array.from({ length: count }, (_, bundle) =>
@@ -169,5 +187,5 @@ export function bundlesOfPool({ endpoints }: Pool): Endpoint[][] {
     const sites = [...Map.groupBy(whole, ({ pop }) => pop).values()];
     return sites.length === 1 ? sites : [whole, ...sites];
   });
-  return groups.flatMap((group) => bundlesOf(group).map((one) => one.map((i) => group[i]!)));
+  return groups.flatMap((group) => bundlesOf(group).map((bundle) => bundle.map((i) => group[i]!)));
 }

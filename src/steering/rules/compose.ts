@@ -36,8 +36,8 @@ import {
 import { regionsOfPolicy } from "./site-region.ts";
 
 /**
- * The structures of all policies, in their order. None may name itself through others: `check-chains.ts`
- * sees to that.
+ * Builds the structures of all policies, in their order. `check-chains.ts` ensures that no policy
+ * refers to itself through others.
  */
 export function structuresOf(
   policies: readonly Policy[],
@@ -47,7 +47,10 @@ export function structuresOf(
   return policies.map(createStructureMaker(policies, regionsOf, table));
 }
 
-/** Gives the structure of one of these policies. Groups are numbered in the order of the calls. */
+/**
+ * Returns a function that builds the structure of one of these policies. Groups are numbered in the
+ * order of the calls.
+ */
 export function createStructureMaker(
   policies: readonly Policy[],
   regionsOf: (map: string) => readonly Region[],
@@ -56,13 +59,15 @@ export function createStructureMaker(
   const byId = createPolicyFinder(policies);
   const findPlain = createStructureFinder(table);
   const made = new Map<string, PolicyStructure>();
-  // What a policy names is asked about its own regions, of which it may have one more than they do.
+  // A referenced policy is built for the regions of the referring one, which may have one region
+  // more.
   const make = (policy: Policy, regions: readonly Region[]): PolicyStructure => {
     if (!hasShares(policy) && namedBy(policy).length === 0) return findPlain(policy, regions);
 
     const key = `${policy.id} ${regions.length}`;
-    const before = made.get(key);
-    if (before !== undefined) return before;
+    const cached = made.get(key);
+    if (cached !== undefined) return cached;
+
     const plain = findPlain(policy, regions);
     const parts = new Map(
       namedBy(policy).map((id) => {
@@ -71,10 +76,11 @@ export function createStructureMaker(
         return [id, make(part, regions)];
       }),
     );
-    const structure = compose(plain, parts, table);
+    const structure = composeStructure(plain, parts, table);
     made.set(key, structure);
     return structure;
   };
+
   const all = withBranches(policies);
   const branches = Map.groupBy(
     all === policies ? [] : all.filter(({ id }) => isBranch(id)),
@@ -87,7 +93,10 @@ export function createStructureMaker(
     );
 }
 
-/** All that the lines of a policy depend on. With `skip` they name their policy. */
+/**
+ * A cache key of everything that the lines of a policy depend on. Lines with `skip` refer to their
+ * policy, so they are not shared.
+ */
 const describeLines = remembered((policy: Policy): string =>
   policy.skip ? policy.id : JSON.stringify([policy.match, policy.fence, slowStartOf(policy)]),
 );
@@ -107,26 +116,35 @@ function createStructureFinder(table: GroupTable) {
 
 type Parts = ReadonlyMap<string, PolicyStructure>;
 
-/** `plain`: as if the policies in its lists were pools without endpoints. */
-function compose(plain: PolicyStructure, parts: Parts, table: GroupTable): PolicyStructure {
+/**
+ * Inserts the lines of the referenced policies (`parts`). `plain` is the structure in which they
+ * count as empty pools.
+ */
+function composeStructure(
+  plain: PolicyStructure,
+  parts: Parts,
+  table: GroupTable,
+): PolicyStructure {
   const rows = plain.lineOf;
   const named = [...parts.values()];
   const lines: Line[] = [];
-  /** Regions with the same rows here and in all that is named have the same line. */
+  /** Regions that match the same rule here and in every referenced policy share one line. */
   const known = new Map<string | number, number>();
   const lineOf = rows.map((row, region) => {
     let key: string | number = row;
     for (const part of named) key = `${key} ${part.lineOf[region]}`;
-    const before = known.get(key);
-    if (before !== undefined) return before;
+    const knownLine = known.get(key);
+    if (knownLine !== undefined) return knownLine;
     known.set(key, lines.length);
-    return lines.push(lineAt(plain.policy, row, region, parts, table)) - 1;
+    return lines.push(composeLine(plain.policy, row, region, parts, table)) - 1;
   });
-  const whole = named.flatMap((part) => [part.policy, ...(part.named ?? [])]);
-  return { ...plain, lines, lineOf, named: [...new Set(whole)] };
+
+  const referenced = named.flatMap((part) => [part.policy, ...(part.named ?? [])]);
+  return { ...plain, lines, lineOf, named: [...new Set(referenced)] };
 }
 
-function lineAt(
+/** Builds the line of one region, which matches rule number `row` of the policy. */
+function composeLine(
   policy: Policy,
   row: number,
   region: number,
@@ -135,32 +153,50 @@ function lineAt(
 ): Line {
   const { location, pools } = policy.match[row]!;
   const slowStartMs = slowStartOf(policy);
-  const pool = (id: string, standby: boolean): readonly Section[] =>
+
+  const poolSections = (id: string, standby: boolean): readonly Section[] =>
     [sectionOf(table, id, standby, slowStartMs) ?? []].flat();
-  const from = (id: string, of: (line: Line) => readonly Step[]): readonly Step[] => {
+  const stepsFromPolicy = (
+    id: string,
+    selectSteps: (line: Line) => readonly Step[],
+  ): readonly Step[] => {
     const part = parts.get(id)!;
-    return mapSections(of(part.lines[part.lineOf[region]!]!), (one) => ({
+    return mapSections(selectSteps(part.lines[part.lineOf[region]!]!), (section) => ({
       by: part.policy,
-      ...one,
+      ...section,
     }));
   };
-  const serving = (entry: string, of = (line: Line) => line.steps ?? line.own): readonly Step[] => {
+  const stepsOfEntry = (
+    entry: string,
+    selectSteps = (line: Line) => line.steps ?? line.own,
+  ): readonly Step[] => {
     const named = namedPolicy(entry);
-    return named === null ? pool(entry, false) : from(named, of);
+    return named === null ? poolSections(entry, false) : stepsFromPolicy(named, selectSteps);
   };
   const standbys = (entries: readonly string[]): readonly Section[] =>
-    entries.flatMap((entry) => (namedPolicy(entry) === null ? pool(entry, true) : []));
+    entries.flatMap((entry) => (namedPolicy(entry) === null ? poolSections(entry, true) : []));
+
   const steps = stepsOf(policy.match[row]!).flatMap((step): readonly Step[] => {
-    if (typeof step === "string") return serving(step);
-    return [{ by: policy, branches: step.map((one) => ({ ...one, steps: serving(one.entry) })) }];
+    if (typeof step === "string") return stepsOfEntry(step);
+    return [
+      {
+        by: policy,
+        branches: step.map((branch) => ({ ...branch, steps: stepsOfEntry(branch.entry) })),
+      },
+    ];
   });
+
   const shared = policy.fence ? [] : sharedPools(policy.match);
   const named = pools.flatMap((entry) => namedPolicy(entry) ?? []);
-  const last = sectionsIn([
-    ...named.flatMap((id) => from(id, (line) => line.others)),
-    ...shared.flatMap((entry) => serving(entry, (line) => [...line.own, ...line.others])),
+  const lastResort = sectionsIn([
+    ...named.flatMap((id) => stepsFromPolicy(id, (line) => line.others)),
+    ...shared.flatMap((entry) => stepsOfEntry(entry, (line) => [...line.own, ...line.others])),
     ...standbys(shared),
   ]);
-  const own = mapSections([...steps, ...standbys(pools)], (one) => skippedBy(policy, [one])[0]!);
-  return lineOfSteps(location, own, skippedBy(policy, last));
+
+  const own = mapSections(
+    [...steps, ...standbys(pools)],
+    (section) => skippedBy(policy, [section])[0]!,
+  );
+  return lineOfSteps(location, own, skippedBy(policy, lastResort));
 }

@@ -2,9 +2,11 @@
 /**
  * Estimates the demand of each region from the load of the groups.
  *
- * A group reports its load as a whole, not by region. Also known are the part of each region that
- * the group was given, and the number of addresses in a region. So the first estimate is by
- * addresses, and each report scales the regions that the group serves until the sum is right.
+ * A group reports its total load, not the load by region. The server also knows which part of each
+ * region it has sent to the group, and how many addresses a region has. So the first estimate
+ * divides the load by addresses, and each report scales the regions of the group until their sum
+ * matches. For example, a group serves all of A (demand 60) and half of B (demand 80), so 100 is
+ * expected. If it reports 120, A grows by 20% to 72, and B by 10% to 88.
  *
  * **Cached answers.** A client uses an old answer until its TTL ends, and reports are smoothed. So
  * loads are compared with the shares of that earlier time, not with the present ones: otherwise
@@ -18,19 +20,33 @@
 import type { Share } from "./spill.ts";
 
 export interface Demand {
-  /** By region: how much of the first load that is reported it is thought to be, in any unit. */
+  /**
+   * By region: its relative size, in any unit. It divides load among regions that have no estimate
+   * yet.
+   */
   readonly guess: Float64Array;
-  /** By region, in the unit of the reports; 0 before the first report. */
+  /** By region: the estimated demand, in the unit of the reports. 0 before the first report. */
   readonly asked: Float64Array;
-  /** By region: the shares by which clients are where they are, since they keep answers for a while. */
+  /**
+   * By region: where its clients are now. These shares lag behind the plan, because answers are
+   * cached.
+   */
   readonly settling: (readonly Share[])[];
-  /** By region: the shares that the reported loads come from. */
+  /**
+   * By region: the shares that caused the reported loads. They lag behind `settling` by the delay
+   * of the reports.
+   */
   readonly present: (readonly Share[])[];
-  /** By group: logarithm of what a client costs there, compared with elsewhere. */
+  /** By group: the logarithm of the load that a client causes there, relative to other groups. */
   readonly trim: Float64Array;
-  /** By group: what its smoothed load still lacks after a surge (surge.ts). */
+  /**
+   * By group: how far its smoothed load still lags behind the real one after a surge (surge.ts).
+   */
   readonly lead: Float64Array;
-  /** By region: the demand that a rise of its queries announces, and that from before; 0 without one. */
+  /**
+   * By region: the demand that a rise of its queries predicts, and (`onset`) its demand before the
+   * rise. 0 without a rise.
+   */
   readonly ahead: Float64Array;
   readonly onset: Float64Array;
   /** By region: its recent answers times their TTL, which compares the clients of different policies. */
@@ -39,16 +55,19 @@ export interface Demand {
   readonly trust: Trust[];
 }
 
-/** low: next to nothing, as with 0 or a wrong unit. frozen: the same number, though clients have come. */
+/**
+ * Why a report is doubted. `low`: it is almost zero, as with a wrong unit. `frozen`: it stays the
+ * same although clients have arrived.
+ */
 export const doubtCauses = ["low", "frozen"] as const;
 
-/** What is thought of the reports of one group (doubt.ts). */
+/** How far the reports of one group are believed (doubt.ts). */
 export interface Trust {
-  /** Its load for a client ÷ that of the other groups, from when its reports were plausible. */
+  /** Its load per client ÷ that of the other groups, measured while its reports were plausible. */
   readonly cost: number;
   /** How long its reports have contradicted the answers. */
   readonly againstMs: number;
-  /** Null: they are believed. */
+  /** Why its reports are doubted. Null if they are believed. */
   readonly cause: (typeof doubtCauses)[number] | null;
   /** The load that is used instead; 0 while they are believed. */
   readonly estimate: number;
@@ -56,7 +75,7 @@ export interface Trust {
 
 export const TRUSTED: Trust = { cost: 1, againstMs: 0, cause: null, estimate: 0 };
 
-/** How far a trim may go: half, or twice. */
+/** Bound of a trim. As e^0.7 is about 2, a client counts at least half and at most twice. */
 const TRIM_MAX = 0.7;
 const TRIM_STEP_MAX = 0.03;
 /** Part of a trim that is forgotten at each step. */
@@ -92,46 +111,53 @@ export interface Observation {
   /** By region: the shares in force since the last step. */
   readonly shares: readonly (readonly Share[])[];
   readonly stepMs: number;
-  /** By region: how much it has asked of late, in any unit. */
+  /** By region: its recent queries, in any unit. */
   readonly guess?: readonly number[];
-  /** By region: how long answers are kept. */
+  /** By region: the TTL of its answers. */
   readonly ttlMs: readonly number[];
-  /** Time that reports take and are smoothed over. */
+  /** How far reports lag behind the real load, through transport and smoothing. */
   readonly delayMs: number;
 }
 
-/** Takes in the loads of one moment. */
+/** Updates the demand, in place, from the loads of one moment. */
 export function observeLoad(demand: Demand, observation: Observation): void {
   const { asked, settling, present, trim } = demand;
   const { load, shares, stepMs, ttlMs, delayMs } = observation;
-  const reported = 1 - Math.exp(-stepMs / delayMs);
-  // Smoothing begins with the first report, so it has nothing of the plans while POPs were coming up.
-  const isFirst = asked.every((one) => one === 0);
+
+  const reportPace = 1 - Math.exp(-stepMs / delayMs);
+  // Smoothing starts with the first report, so that report does not reflect the plans from while
+  // POPs were coming up.
+  const isFirst = asked.every((regionDemand) => regionDemand === 0);
   shares.forEach((next, region) => {
     const old = settling[region]!;
-    const settled = 1 - Math.exp((-2 * stepMs) / ttlMs[region]!);
-    if (old !== next) settling[region] = approach(old, next, settled);
+    const settlePace = 1 - Math.exp((-2 * stepMs) / ttlMs[region]!);
+    if (old !== next) settling[region] = interpolateShares(old, next, settlePace);
     const [seen, soon] = [present[region]!, settling[region]!];
-    if (seen !== soon) present[region] = isFirst ? soon : approach(seen, soon, reported);
+    if (seen !== soon) present[region] = isFirst ? soon : interpolateShares(seen, soon, reportPace);
   });
+
   if (observation.guess !== undefined) weighRegions(demand, observation.guess);
-  beginRegions(demand, load);
-  const ratio = compare(demand, load);
+  estimateNewRegions(demand, load);
+
+  // Scale each region by the ratio of reported to expected load at its groups.
+  const ratio = computeLoadRatios(demand, load);
   present.forEach((groups, region) => {
     let factor = 0;
     let known = 0;
     for (const { group, part } of groups) {
-      const one = ratio[group]!;
-      if (Number.isNaN(one)) continue;
-      factor += part * one;
+      const groupRatio = ratio[group]!;
+      if (Number.isNaN(groupRatio)) continue;
+      factor += part * groupRatio;
       known += part;
     }
     if (known > 0) asked[region] = asked[region]! * (1 - known + factor);
   });
-  const groupTtlMs = meanTtls(demand, ttlMs);
-  compare(demand, load).forEach((one, group) => {
+
+  // Attribute the difference that remains to the trims of the groups.
+  const groupTtlMs = computeMeanTtls(demand, ttlMs);
+  computeLoadRatios(demand, load).forEach((residualRatio, group) => {
     const gain = (TRIM_GAIN * stepMs) / (groupTtlMs[group]! / 2 + delayMs);
-    const change = Number.isNaN(one) ? 0 : gain * (one - 1);
+    const change = Number.isNaN(residualRatio) ? 0 : gain * (residualRatio - 1);
     const bounded = Math.max(-TRIM_STEP_MAX, Math.min(TRIM_STEP_MAX, change));
     const next = trim[group]! * (1 - TRIM_LEAK) + bounded;
     trim[group] = Math.max(-TRIM_MAX, Math.min(TRIM_MAX, next));
@@ -139,7 +165,7 @@ export function observeLoad(demand: Demand, observation: Observation): void {
 }
 
 /** By group: the TTL of its clients, on average by their demand; NaN if it has none. */
-function meanTtls({ asked, present, trim }: Demand, ttlMs: readonly number[]): Float64Array {
+function computeMeanTtls({ asked, present, trim }: Demand, ttlMs: readonly number[]): Float64Array {
   const sum = new Float64Array(trim.length);
   const weighted = new Float64Array(trim.length);
   present.forEach((groups, region) => {
@@ -148,21 +174,23 @@ function meanTtls({ asked, present, trim }: Demand, ttlMs: readonly number[]): F
       weighted[group] = weighted[group]! + part * asked[region]! * ttlMs[region]!;
     }
   });
-  return weighted.map((one, group) => one / sum[group]!);
+  return weighted.map((weightedTtl, group) => weightedTtl / sum[group]!);
 }
 
-/** Part of what a group's regions ask for that is divided anew at each step. */
-const WEIGHED = 0.2;
+/** Part of a group's demand that is redistributed among its regions at each step. */
+const REWEIGH_RATIO = 0.2;
 /**
- * All of it is, if the group has so many queries and this part is still with regions that have never
- * asked. Otherwise a crowd soon after the start is blamed on them, and moving them relieves nobody.
+ * All of the demand is redistributed at once if the group has QUERIES_MIN queries, and more than
+ * UNSEEN_RATIO of its demand is still attributed to regions that have never sent one. Otherwise a
+ * surge soon after the start would be blamed on those regions, and moving them would relieve no
+ * site.
  */
 const QUERIES_MIN = 50;
 const UNSEEN_RATIO = 0.1;
 
 /**
- * Brings the regions of each group nearer to how they compare by their queries. The sums stay. Where
- * no region of a group has asked this server, nothing is known, and nothing changes.
+ * Redistributes the demand of each group among its regions, towards the proportions of their
+ * queries. The sums stay. A group none of whose regions has queried this server is left alone.
  */
 function weighRegions(demand: Demand, queries: readonly number[]): void {
   const { guess, asked, present, clients } = demand;
@@ -170,9 +198,10 @@ function weighRegions(demand: Demand, queries: readonly number[]): void {
   present.forEach((shares, region) => {
     if (queries[region]! > 0) for (const { group } of shares) counted.add(group);
   });
+
   const groups = new Map<number, { asked: number; queries: number; unseen: number }>();
   present.forEach((shares, region) => {
-    // A region that has never asked has no clients to speak of, and may get some.
+    // A region without queries keeps a tiny weight, because it may get clients later.
     if (shares.some(({ group }) => counted.has(group))) guess[region] = queries[region]! + 1e-3;
     for (const { group, part } of shares) {
       const sum = groups.get(group) ?? { asked: 0, queries: 0, unseen: 0 };
@@ -182,6 +211,7 @@ function weighRegions(demand: Demand, queries: readonly number[]): void {
       if (queries[region] === 0 && clients[region] === 0) sum.unseen += part * asked[region]!;
     }
   });
+
   present.forEach((shares, region) => {
     let change = 0;
     for (const { group, part } of shares) {
@@ -189,65 +219,79 @@ function weighRegions(demand: Demand, queries: readonly number[]): void {
       const sum = groups.get(group)!;
       const byQueries = (guess[region]! * sum.asked) / sum.queries;
       const isGuess = sum.queries >= QUERIES_MIN && sum.unseen > UNSEEN_RATIO * sum.asked;
-      change += part * (isGuess ? 1 : WEIGHED) * (byQueries - asked[region]!);
+      change += part * (isGuess ? 1 : REWEIGH_RATIO) * (byQueries - asked[region]!);
     }
     asked[region] = Math.max(0, asked[region]! + change);
   });
 }
 
-/** Regions of which nothing is known yet get what is reported beyond the others, by their guesses. */
-function beginRegions({ guess, asked, present }: Demand, load: Float64Array): void {
-  const sum = new Float64Array(load.length);
-  const known = new Float64Array(load.length);
-  let isNew = false;
+/**
+ * Gives a first estimate to regions without one: the reported load that other regions do not
+ * explain, divided by `guess`.
+ */
+function estimateNewRegions({ guess, asked, present }: Demand, load: Float64Array): void {
+  const newGuesses = new Float64Array(load.length);
+  const explainedLoad = new Float64Array(load.length);
+  let hasNewRegions = false;
   present.forEach((groups, region) => {
     for (const { group, part } of groups) {
-      if (asked[region] === 0) sum[group] = sum[group]! + part * guess[region]!;
-      else known[group] = known[group]! + part * asked[region]!;
+      if (asked[region] === 0) newGuesses[group] = newGuesses[group]! + part * guess[region]!;
+      else explainedLoad[group] = explainedLoad[group]! + part * asked[region]!;
     }
-    isNew ||= asked[region] === 0 && groups.length > 0;
+    hasNewRegions ||= asked[region] === 0 && groups.length > 0;
   });
-  if (!isNew) return;
+  if (!hasNewRegions) return;
+
   present.forEach((groups, region) => {
     if (asked[region] !== 0) return;
     for (const { group, part } of groups) {
-      const rest = load[group]! - known[group]!;
-      if (rest > 0) asked[region] = asked[region]! + (part * guess[region]! * rest) / sum[group]!;
+      const rest = load[group]! - explainedLoad[group]!;
+      if (rest > 0)
+        asked[region] = asked[region]! + (part * guess[region]! * rest) / newGuesses[group]!;
     }
   });
 }
 
-/** What the groups should have by now. */
+/** By group: the load that it should report, according to the estimate. */
 export function expectedLoad({ asked, present, trim }: Demand): Float64Array {
   const sum = new Float64Array(trim.length);
   present.forEach((groups, region) => {
     for (const { group, part } of groups) sum[group] = sum[group]! + part * asked[region]!;
   });
-  return sum.map((one, group) => one * Math.exp(trim[group]!));
+  return sum.map((groupDemand, group) => groupDemand * Math.exp(trim[group]!));
 }
 
 /** Reported ÷ expected by group, bounded; NaN where one of them is not known. */
-function compare(demand: Demand, load: Float64Array): Float64Array {
-  return expectedLoad(demand).map((one, group) => {
-    const most = demand.lead[group]! > 0 ? SURGE_GROWTH_MAX : GROWTH_MAX;
-    return one > 0 ? Math.max(1 / GROWTH_MAX, Math.min(most, load[group]! / one)) : Number.NaN;
+function computeLoadRatios(demand: Demand, load: Float64Array): Float64Array {
+  return expectedLoad(demand).map((expected, group) => {
+    const maxGrowth = demand.lead[group]! > 0 ? SURGE_GROWTH_MAX : GROWTH_MAX;
+    return expected > 0
+      ? Math.max(1 / GROWTH_MAX, Math.min(maxGrowth, load[group]! / expected))
+      : Number.NaN;
   });
 }
 
 /**
- * Shares on the way from `old` to `next`; `next` itself when they are as good as there. No shares mean
- * that nothing is known, not that there are no clients, so there is no way from them or to them.
+ * Moves shares from `old` towards `next` by the fraction `pace`, and returns `next` itself once
+ * they are close. Empty shares mean "unknown", not "no clients", so nothing is interpolated from or
+ * to them.
  */
-function approach(old: readonly Share[], next: readonly Share[], pace: number): readonly Share[] {
+function interpolateShares(
+  old: readonly Share[],
+  next: readonly Share[],
+  pace: number,
+): readonly Share[] {
   if (old.length === 0 || next.length === 0 || pace > 0.999) return next;
+
   const parts = new Map(old.map(({ group, part }) => [group, part * (1 - pace)]));
-  let apart = 0;
+  let maxDifference = 0;
   for (const { group, part } of next) {
     const before = (parts.get(group) ?? 0) / (1 - pace);
-    apart = Math.max(apart, Math.abs(part - before));
+    maxDifference = Math.max(maxDifference, Math.abs(part - before));
     parts.set(group, (parts.get(group) ?? 0) + part * pace);
   }
-  const left = old.filter(({ group }) => !next.some((one) => one.group === group));
-  apart = left.reduce((most, { part }) => Math.max(most, part), apart);
-  return apart < 0.001 ? next : [...parts].map(([group, part]) => ({ group, part }));
+
+  const dropped = old.filter(({ group }) => !next.some((share) => share.group === group));
+  maxDifference = dropped.reduce((most, { part }) => Math.max(most, part), maxDifference);
+  return maxDifference < 0.001 ? next : [...parts].map(([group, part]) => ({ group, part }));
 }

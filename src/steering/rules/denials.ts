@@ -12,7 +12,10 @@ import type { Policy } from "../resource/types.ts";
 import { ALL_FAMILIES, familiesOf } from "./overlay.ts";
 import type { RegionPlan } from "./region-plan.ts";
 
-/** `plans`: of all regions of the policy. The same list is returned if its marks are right. */
+/**
+ * Sets `withheld` of each plan to the families that it denies and another plan gives. `plans`
+ * covers all regions of the policy. The same list is returned if its marks are already right.
+ */
 export function markWithheld(policy: Policy, plans: readonly RegionPlan[]): readonly RegionPlan[] {
   let given = 0;
   for (const plan of plans) given |= findGiven(policy, plan);

@@ -3,31 +3,40 @@
  * Compares the report of each site with the answers that named it. A site that seems idle gets the
  * overflow of all others, so a broken exporter would overload it.
  *
- * The other sites of the pool tell how much load a client brings. That differs between regions, and a
- * server may see only a part of the queries. So only gross contradictions count.
+ * The other sites of the pool show how much load a client causes. That differs between regions, and
+ * a server may see only a part of the queries. So only gross contradictions count. For example, the
+ * other sites are busy and report 2 for each client, and this one has 500 clients, so about 1,000
+ * is expected. If it reports 10 for DOUBT_MS, the report is doubted, and 1,000 is used instead.
  *
  * Invariants
  *   D1  A doubt never lowers a load: an attack, or the clients of another name, are real load.
  *   D2  A doubt begins only for a site with many of the pool's answers, while other sites are busy,
  *       and after the contradiction has lasted DOUBT_MS.
  *   D3  It ends when the report fits again, and not because the site has lost clients by the doubt.
- *   D4  Sites that are overloaded or doubted are no measure for others.
+ *   D4  Sites that are overloaded or doubted are not used as the reference for others.
  */
 import { type Demand, TRUSTED, type Trust } from "./demand.ts";
 import type { PoolAtPop, SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 
 const DOUBT_MS = 15_000;
-/** The most that one look counts for: after a pause nothing is known of the time between. */
-const LOOK_MS = 5000;
-/** A report is low below this part of what the others suggest, and fits again above the second. */
+/**
+ * The most time that one evaluation counts for, because nothing is known about a pause before it.
+ */
+const STEP_MAX_MS = 5000;
+/**
+ * A report is too low below LOW_RATIO of the expected load, and plausible again from FITS_RATIO.
+ */
 const LOW_RATIO = 1 / 20;
 const FITS_RATIO = 1 / 5;
-/** A number that stands still is frozen when so much more is expected. */
+/** An unchanging report counts as frozen when the expected load exceeds it by this factor. */
 const FROZEN_RATIO = 1.25;
 /** Below this part of its capacity a site is idle. */
 const IDLE_RATIO = 0.05;
-/** D2: recent answers, and their part of an equal share. */
+/**
+ * A doubt begins only for a site with ANSWERS_MIN recent answers and SHARE_MIN of an equal share
+ * (D2).
+ */
 const ANSWERS_MIN = 50;
 const SHARE_MIN = 0.25;
 const COST_MAX = 4;
@@ -40,115 +49,194 @@ export interface Evidence {
   readonly stepMs: number;
 }
 
-/** What the other sites of a pool are like. */
+/** The reference that a site is compared with: the medians of the other sites of its pool. */
 interface Measure {
   readonly loadPerClient: number;
   /** Load ÷ capacity; 0 if they have no capacities. */
   readonly fullness: number;
 }
 
+/** What is known about one site at one evaluation. */
+interface SiteEvidence {
+  readonly site: number;
+  readonly loads: SiteLoads;
+  /** Null if no other site can serve as the reference. */
+  readonly measure: Measure | null;
+  /** The clients that caused its smoothed load. */
+  readonly reportedClients: number;
+  /** The clients that it has now. */
+  readonly currentClients: number;
+  /** Whether it gets enough of the pool's answers to be doubted (D2). */
+  readonly hasManyAnswers: boolean;
+}
+
+/** The load that a site should have, judging by the other sites. */
+interface Expectation {
+  /** Its smoothed load if a client cost the same as elsewhere. Null without a measure. */
+  readonly usual: number | null;
+  /** The same at the site's own cost. It replaces a doubted load. */
+  readonly estimate: number;
+  /** The estimate scaled to the current clients, to be compared with the latest report. */
+  readonly expected: number;
+  readonly isBusy: boolean;
+}
+
 /** Brings `demand.trust` up to date. */
 export function judgeReports(demand: Demand, { sites, loads, answers, stepMs }: Evidence): void {
-  const { trust, lead } = demand;
-  const { load, latest, capacity, still } = loads;
-  const clients = bySite(demand.present, demand.clients, sites.length);
-  const soon = bySite(demand.settling, demand.clients, sites.length);
-  const given = bySite(demand.settling, answers, sites.length);
-  for (const own of Map.groupBy(sites.keys(), (site) => sites[site]!.pool).values()) {
-    const measureFor = createMeasure(own, trust, loads, clients);
-    const equalShare = own.reduce((sum, site) => sum + soon[site]!, 0) / own.length;
-    for (const site of own) {
+  const { trust } = demand;
+  const reportedClients = sumBySite(demand.present, demand.clients, sites.length);
+  const currentClients = sumBySite(demand.settling, demand.clients, sites.length);
+  const siteAnswers = sumBySite(demand.settling, answers, sites.length);
+
+  for (const poolSites of Map.groupBy(sites.keys(), (site) => sites[site]!.pool).values()) {
+    const measureFor = createMeasure(poolSites, trust, loads, reportedClients);
+    const poolClients = poolSites.reduce((sum, site) => sum + currentClients[site]!, 0);
+    const equalShare = poolClients / poolSites.length;
+
+    for (const site of poolSites) {
       const before = trust[site]!;
-      if (Number.isNaN(load[site]!)) trust[site] = { ...TRUSTED, cost: before.cost };
-      const measure = measureFor(site);
-      if (Number.isNaN(load[site]!) || (measure === null && before.cause === null)) continue;
-      // Without a measure the last estimate stays.
-      const usual = measure === null ? null : measure.loadPerClient * clients[site]!;
-      const estimate = usual === null ? before.estimate : usual * before.cost;
-      const expected = usual ? (estimate * soon[site]!) / clients[site]! : estimate;
-      const isBusy = expected >= IDLE_RATIO * finite(capacity[site]!);
-      if (before.cause !== null) {
-        const fits = before.cause === "low" ? latest[site]! >= FITS_RATIO * expected : !still[site];
-        trust[site] = fits || !isBusy ? { ...TRUSTED, cost: before.cost } : { ...before, estimate };
-        // The smoothed load still has the wrong reports in it.
-        if (fits) lead[site] = Math.max(0, Math.min(estimate, latest[site]!) - load[site]!);
+      if (Number.isNaN(loads.load[site]!)) {
+        trust[site] = { ...TRUSTED, cost: before.cost };
         continue;
       }
-      const counts = isBusy && given[site]! >= ANSWERS_MIN && soon[site]! >= SHARE_MIN * equalShare;
-      const cause = counts ? contradiction(loads, site, expected, measure!) : null;
-      const againstMs = cause === null ? 0 : before.againstMs + Math.min(stepMs, LOOK_MS);
-      const isCalm = !still[site] && Math.abs(latest[site]! / load[site]! - 1) < 0.1;
-      const cost = isCalm && cause === null && usual ? costOf(load[site]! / usual) : before.cost;
-      trust[site] =
-        againstMs >= DOUBT_MS
-          ? { cost, againstMs, cause, estimate }
-          : { ...TRUSTED, cost, againstMs };
+
+      const measure = measureFor(site);
+      if (measure === null && before.cause === null) continue;
+
+      const evidence: SiteEvidence = {
+        site,
+        loads,
+        measure,
+        reportedClients: reportedClients[site]!,
+        currentClients: currentClients[site]!,
+        hasManyAnswers:
+          siteAnswers[site]! >= ANSWERS_MIN && currentClients[site]! >= SHARE_MIN * equalShare,
+      };
+      const expectation = estimateSiteLoad(before, evidence);
+      if (before.cause === null)
+        trust[site] = judgeTrustedSite(before, evidence, expectation, stepMs);
+      else reviewDoubtedSite(demand, evidence, expectation);
     }
   }
 }
 
-/** D1 */
+/** Raises each doubted report to its estimate. It lowers none, because an attack is real load (D1). */
 export function withDoubts(loads: SiteLoads, trust: readonly Trust[]): SiteLoads {
-  if (trust.every(({ cause }) => cause === null)) return loads;
-  return { ...loads, load: loads.load.map((one, site) => Math.max(one, trust[site]!.estimate)) };
+  const hasDoubts = trust.some(({ cause }) => cause !== null);
+  if (!hasDoubts) return loads;
+
+  const load = loads.load.map((reported, site) => Math.max(reported, trust[site]!.estimate));
+  return { ...loads, load };
 }
 
-function contradiction(
+function estimateSiteLoad(before: Trust, evidence: SiteEvidence): Expectation {
+  const { site, loads, measure, reportedClients, currentClients } = evidence;
+
+  // Without a measure the last estimate stays.
+  const usual = measure === null ? null : measure.loadPerClient * reportedClients;
+  const estimate = usual === null ? before.estimate : usual * before.cost;
+  const expected = usual ? (estimate * currentClients) / reportedClients : estimate;
+  const isBusy = expected >= IDLE_RATIO * finiteOrZero(loads.capacity[site]!);
+  return { usual, estimate, expected, isBusy };
+}
+
+/** Begins a doubt once a contradiction has lasted DOUBT_MS (D2). A steady, plausible report updates the cost. */
+function judgeTrustedSite(
+  before: Trust,
+  { site, loads, measure, hasManyAnswers }: SiteEvidence,
+  { usual, estimate, expected, isBusy }: Expectation,
+  stepMs: number,
+): Trust {
+  const { load, latest, still } = loads;
+  const cause =
+    isBusy && hasManyAnswers ? findContradiction(loads, site, expected, measure!) : null;
+  const againstMs = cause === null ? 0 : before.againstMs + Math.min(stepMs, STEP_MAX_MS);
+
+  const isCalm = !still[site] && Math.abs(latest[site]! / load[site]! - 1) < 0.1;
+  const cost = isCalm && cause === null && usual ? ratioToCost(load[site]! / usual) : before.cost;
+
+  if (againstMs >= DOUBT_MS) return { cost, againstMs, cause, estimate };
+  return { ...TRUSTED, cost, againstMs };
+}
+
+/** Ends the doubt if the report fits again (D3) or the site should be idle. Otherwise renews the estimate. */
+function reviewDoubtedSite(
+  { trust, lead }: Demand,
+  { site, loads }: SiteEvidence,
+  { estimate, expected, isBusy }: Expectation,
+): void {
+  const { load, latest, still } = loads;
+  const before = trust[site]!;
+  const fits = before.cause === "low" ? latest[site]! >= FITS_RATIO * expected : !still[site];
+  trust[site] = fits || !isBusy ? { ...TRUSTED, cost: before.cost } : { ...before, estimate };
+
+  // The smoothed load still contains the wrong reports, so it is raised for a while.
+  if (fits) lead[site] = Math.max(0, Math.min(estimate, latest[site]!) - load[site]!);
+}
+
+function findContradiction(
   { latest, capacity, still }: SiteLoads,
   site: number,
   expected: number,
   { fullness }: Measure,
 ): Trust["cause"] {
   const report = latest[site]!;
-  // Answers alone prove nothing: this server may be the one that the clients of the site ask.
-  const isEmpty = report <= LOW_RATIO * fullness * finite(capacity[site]!);
+  // Answers alone prove nothing: the clients of the site may happen to query mostly this server.
+  const isEmpty = report <= LOW_RATIO * fullness * finiteOrZero(capacity[site]!);
   if (isEmpty && report < LOW_RATIO * expected) return "low";
+
   const hasRoom = report < capacity[site]!;
   return still[site] && hasRoom && expected > FROZEN_RATIO * report ? "frozen" : null;
 }
 
-/** D4: the lower medians of the other sites; null if none of them is busy. */
+/**
+ * Returns a function that gives the lower medians of the other sites of the pool, or null if none
+ * of them is busy. Overloaded and doubted sites are left out (D4).
+ */
 function createMeasure(
-  own: readonly number[],
+  poolSites: readonly number[],
   trust: readonly Trust[],
   { load, latest, capacity }: SiteLoads,
   clients: Float64Array,
 ): (site: number) => Measure | null {
   const fullness = (site: number): number => load[site]! / capacity[site]!;
   const perClient = (site: number): number => load[site]! / clients[site]!;
-  const usable = own.filter((site) => {
-    const isBusy = load[site]! > IDLE_RATIO * finite(capacity[site]!) && clients[site]! > 0;
+  const usable = poolSites.filter((site) => {
+    const isBusy = load[site]! > IDLE_RATIO * finiteOrZero(capacity[site]!) && clients[site]! > 0;
     return isBusy && latest[site]! <= capacity[site]! && trust[site]!.againstMs === 0;
   });
-  const [loadOf, fullnessOf] = [perClient, fullness].map((of) => {
-    const sorted = usable.toSorted((a, b) => of(a) - of(b));
+
+  const [loadOf, fullnessOf] = [perClient, fullness].map((metric) => {
+    const sorted = usable.toSorted((a, b) => metric(a) - metric(b));
     return (site: number): number => {
-      const at = sorted.indexOf(site);
-      const middle = (sorted.length - (at < 0 ? 1 : 2)) >> 1;
-      return of(sorted[at >= 0 && at <= middle ? middle + 1 : middle]!);
+      const position = sorted.indexOf(site);
+      // The index of the lower median once the site itself is taken out of the list.
+      const middle = (sorted.length - (position < 0 ? 1 : 2)) >> 1;
+      return metric(sorted[position >= 0 && position <= middle ? middle + 1 : middle]!);
     };
   });
+
   return (site) =>
     usable.some((other) => other !== site)
       ? { loadPerClient: loadOf!(site), fullness: fullnessOf!(site) }
       : null;
 }
 
-function bySite(
+function sumBySite(
   shares: readonly (readonly Share[])[],
   amounts: ArrayLike<number>,
   sites: number,
 ): Float64Array {
   const sum = new Float64Array(sites);
-  shares.forEach((own, region) => {
-    for (const { group, part } of own) sum[group] = sum[group]! + part * amounts[region]!;
+  shares.forEach((regionShares, region) => {
+    for (const { group, part } of regionShares) sum[group] = sum[group]! + part * amounts[region]!;
   });
   return sum;
 }
 
-/** A site that has always reported next to nothing has taught nothing. */
-function costOf(ratio: number): number {
+/** A ratio near zero is taken for a broken report and not learned as the cost. */
+function ratioToCost(ratio: number): number {
   return ratio < LOW_RATIO ? 1 : Math.min(COST_MAX, ratio);
 }
 
-const finite = (capacity: number): number => (Number.isFinite(capacity) ? capacity : 0);
+const finiteOrZero = (capacity: number): number => (Number.isFinite(capacity) ? capacity : 0);

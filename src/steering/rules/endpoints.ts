@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * All endpoints of a configuration in one order, and the endpoints of a pool by their position in
- * it.
+ * Numbers all endpoints of a configuration, and lists those of each pool by POP. The rules of
+ * steering refer to an endpoint by this index.
  *
  * The order is that of the table: `pool/endpoint` sorted by UTF-16 code units, whatever the order
  * of the pools, so that an endpoint's index is the same on every node (`Steering.endpoints`).
@@ -19,7 +19,10 @@ export interface IndexedEndpoint {
   readonly pool: string;
   readonly pop: Pop;
   readonly endpoint: Endpoint;
-  /** Of a member of a host endpoint: the index of the written one, which has the weight and the load. */
+  /**
+   * For a member (a resolved address) of a host endpoint: the index of the configured endpoint,
+   * which has the weight and the load.
+   */
   readonly parent?: number;
 }
 
@@ -29,13 +32,16 @@ export interface PoolSite {
   readonly endpoints: readonly number[];
 }
 
-/** The sites of a pool by POP id: of the endpoints in service, and of those of weight 0. */
+/**
+ * The sites of a pool, sorted by POP id. `service` has the endpoints with a weight, and `standby`
+ * those of weight 0.
+ */
 export interface IndexedPool {
   readonly service: readonly PoolSite[];
   readonly standby: readonly PoolSite[];
   /** Part of their capacity up to which its sites are filled before clients go farther. */
   readonly targetRatio: number;
-  /** With a smaller part of its weight up it serves after the next pools. */
+  /** If less than this part of its weight is up, the pool is tried after the next pools. */
   readonly minUpRatio: number;
   /** When its endpoints leave and return; null: at once. */
   readonly delay: DelayRule | null;
@@ -64,23 +70,26 @@ export function indexEndpoints(state: Pick<DesiredState, "pools" | "pops">): End
     }
   }
   endpoints.sort((a, b) => (a.id < b.id ? -1 : 1));
+
   const at = new Map(endpoints.map((entry, index) => [entry.id, index]));
   endpoints.forEach((entry, index) => {
     const written = writtenId(entry);
     if (written !== entry.id) endpoints[index] = { ...entry, parent: at.get(written)! };
   });
+
   const members = Map.groupBy(endpoints.keys(), (index) => endpoints[index]!.pool);
   const pools = new Map(
     state.pools.map((pool) => {
       const { id, targetRatio = TARGET_RATIO, minUpRatio = 0 } = pool;
-      const own = members.get(id) ?? [];
-      const serves = (index: number): boolean => endpoints[index]!.endpoint.weight > 0;
-      const waits = (index: number): boolean => !serves(index);
-      const service = sitesOf(own.filter(serves), endpoints);
-      const standby = sitesOf(own.filter(waits), endpoints);
-      return [id, { service, standby, targetRatio, minUpRatio, delay: delayRuleOf(pool) }];
+      const poolEndpoints = members.get(id) ?? [];
+      const hasWeight = (index: number): boolean => endpoints[index]!.endpoint.weight > 0;
+      const isStandby = (index: number): boolean => !hasWeight(index);
+      const service = groupByPop(poolEndpoints.filter(hasWeight), endpoints);
+      const standby = groupByPop(poolEndpoints.filter(isStandby), endpoints);
+      return [id, { service, standby, targetRatio, minUpRatio, delay: buildDelayRule(pool) }];
     }),
   );
+
   return {
     endpoints,
     pools,
@@ -89,19 +98,25 @@ export function indexEndpoints(state: Pick<DesiredState, "pools" | "pops">): End
   };
 }
 
-/** `pool/endpoint` of the host endpoint that a member belongs to; of all others their own. */
+/**
+ * The `pool/endpoint` that the operator has configured: that of the host endpoint for a member,
+ * otherwise its own.
+ */
 export function writtenId({ id, pool, endpoint: { from } }: IndexedEndpoint): string {
   return from !== undefined && "endpoint" in from ? `${pool}/${from.endpoint}` : id;
 }
 
-/** Those that the operator sees. The hidden ones of ALIAS records sort last, so indices stay. */
+/**
+ * Lists the endpoints that the operator sees. The hidden ones of ALIAS records sort last, so the
+ * indices stay valid.
+ */
 export function shownEndpoints({ endpoints }: EndpointIndex): readonly IndexedEndpoint[] {
   const end = endpoints.findLastIndex(({ id }) => !isHidden(id)) + 1;
   return end === endpoints.length ? endpoints : endpoints.slice(0, end);
 }
 
-/** Without probes nothing is ever down. */
-function delayRuleOf(pool: Pool): DelayRule | null {
+/** Null if the pool has no delays, or no probes: without probes nothing is ever down. */
+function buildDelayRule(pool: Pool): DelayRule | null {
   const { failoverDelaySecs = 0, failbackDelaySecs = 0, manualResume: manual = false } = pool;
   if (failoverDelaySecs + failbackDelaySecs === 0 && !manual) return null;
   if (pool.probes.length === 0 && !pool.endpoints.some(({ probes }) => probes?.length)) return null;
@@ -117,8 +132,8 @@ export function familiesOf({ v4, v6, target, records }: Endpoint): number {
   );
 }
 
-function sitesOf(own: readonly number[], endpoints: readonly IndexedEndpoint[]): PoolSite[] {
-  const sites = Map.groupBy(own, (index) => endpoints[index]!.pop);
+function groupByPop(indices: readonly number[], endpoints: readonly IndexedEndpoint[]): PoolSite[] {
+  const sites = Map.groupBy(indices, (index) => endpoints[index]!.pop);
   return [...sites]
     .map(([pop, members]) => ({ pop, endpoints: members }))
     .sort((a, b) => (a.pop.id < b.pop.id ? -1 : 1));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The order in which the POPs of a region's pools are tried, and what each can serve. It explains
- * to people why a client gets its endpoint.
+ * Lists the POPs of a region's pools in the order in which they are tried, with what each can
+ * serve. It explains to an operator why a client gets its endpoint.
  */
 
 import { policyOfBranch } from "../resource/shares.ts";
@@ -12,27 +12,32 @@ import type { Strength } from "./strength.ts";
 
 export interface ExplainedSite {
   readonly pool: string;
-  /** Whose pool it is, if that is another policy, which the one of the name names. */
+  /**
+   * The referenced policy that the pool comes from. Absent for a pool of the explained policy
+   * itself.
+   */
   readonly policy?: string;
   /** Null for all POPs of a pool that is shared by weight. */
   readonly pop: string | null;
-  /** Place in the order of trial, from 0; equal ones share. */
+  /**
+   * Position in the order in which sites are tried, from 0. Equally good sites have the same rank.
+   */
   readonly rank: number;
   /** Null if the region has no coordinates, or distance does not count. */
   readonly distanceKm: number | null;
   readonly standby: boolean;
-  /** Of a pool that other rows of `match` name: a last resort. */
+  /** Whether the pool is named only by other rules of `match`, and so is a last resort. */
   readonly otherRow: boolean;
   /** Number of the group. */
   readonly group: number;
   readonly endpoints: number;
   /** Endpoints that take clients, in any address family: up, else unknown, else draining. */
   readonly living: number;
-  /** How they live; null if none does. */
+  /** The status of the endpoints counted in `living`. Null if there are none. */
   readonly status: "up" | "unknown" | "draining" | null;
 }
 
-/** All of them, the first to be tried first. */
+/** Lists all sites of the region, in the order in which they are tried. */
 export function explainSites(
   structure: PolicyStructure,
   region: number,
@@ -40,7 +45,8 @@ export function explainSites(
 ): readonly ExplainedSite[] {
   const line = structure.lines[structure.lineOf[region]!]!;
   const { latitude, longitude } = structure.regions[region]!;
-  const own = policyOfBranch(structure.policy.id);
+  const policyId = policyOfBranch(structure.policy.id);
+
   const sites: ExplainedSite[] = [];
   let rank = 0;
   for (const section of [...line.own, ...line.others]) {
@@ -48,14 +54,16 @@ export function explainSites(
       for (const group of groups) {
         const { pop, endpoints } = structure.groups[group]!;
         const { order } = section.by ?? structure.policy;
-        const isPlaced = order === "nearest" && pop !== null;
+        const hasDistance = order === "nearest" && pop !== null;
         sites.push({
           pool: section.pool,
-          ...(section.by === undefined || section.by.id === own ? {} : { policy: section.by.id }),
+          ...(section.by === undefined || section.by.id === policyId
+            ? {}
+            : { policy: section.by.id }),
           pop: pop?.id ?? null,
           rank,
           distanceKm:
-            isPlaced && latitude !== null && longitude !== null
+            hasDistance && latitude !== null && longitude !== null
               ? Math.round(wayKm(structure.regions[region]!, pop))
               : null,
           standby: section.standby,
@@ -63,7 +71,7 @@ export function explainSites(
           group,
           // A host endpoint is counted by its members.
           endpoints: endpoints.length - strengths[group]!.shares.filter(isBareHost).length,
-          ...livingOf(strengths[group]!),
+          ...countLiving(strengths[group]!),
         });
       }
       rank += 1;
@@ -72,8 +80,11 @@ export function explainSites(
   return sites;
 }
 
-/** Members that answer although nobody lives are not among them. */
-function livingOf({ shares, serves }: Strength): Pick<ExplainedSite, "living" | "status"> {
+/**
+ * Counts the endpoints with the best status in the group. Those that answer only because all are
+ * down do not count.
+ */
+function countLiving({ shares, serves }: Strength): Pick<ExplainedSite, "living" | "status"> {
   const way = serves.findIndex((families) => families !== 0);
   const status = (["up", "unknown", "draining"] as const)[way] ?? null;
   const families = serves[way] ?? 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds clients without failover, and POPs that no clients would use. It needs only match rows,
- * pools and coordinates, so problems are found before anything has failed.
+ * Warns of clients without failover, and of POPs that no clients would use, for `azimuth check`. It
+ * needs only the rules, pools and coordinates, so problems are found before anything has failed.
  *
  * Two questions are checked for every policy. Are all endpoints for some clients at one POP? And is
  * there a POP that is the first choice of no region, or of none in its own country? The usual
@@ -29,7 +29,7 @@ import { indexEndpoints } from "./endpoints.ts";
 import { createGroups, type GroupTable, type Section } from "./groups.ts";
 import { type Line, newWalk, nextRank, type PolicyStructure } from "./lines.ts";
 
-/** POPs that one finding names; of more it gives the number. */
+/** A warning names at most this many POPs, and counts the rest. */
 const POPS_NAMED_MAX = 10;
 
 export interface FailoverInput {
@@ -47,21 +47,26 @@ interface RowRecord {
   /** The POPs of its first pool, which serves while all endpoints are healthy. */
   readonly first: readonly number[];
   regionCount: number;
+  /** The name of one of its regions, for the message. */
   example: string;
 }
 
 interface PolicyRecord {
   readonly rows: readonly RowRecord[];
-  /** By POP: the marks that its regions have given it. */
+  /** By POP: the bits CHOSEN, CHOSEN_AT_HOME and PASSED_AT_HOME. */
   readonly marks: Uint8Array;
 }
 
-/** The POP is the first choice of a region; of one in its own country; such a region prefers another. */
+/**
+ * CHOSEN: the POP is the first choice of some region. CHOSEN_AT_HOME: of a region in its own
+ * country. PASSED_AT_HOME: a region in its own country prefers another POP.
+ */
 const CHOSEN = 1;
 const CHOSEN_AT_HOME = 2;
 const PASSED_AT_HOME = 4;
 
 type Marks = readonly { readonly pop: number; readonly mark: number }[];
+/** By country path: the POPs in that country. */
 type Homes = ReadonlyMap<string, readonly number[]>;
 
 /** Warnings STEER_ONE_POP and STEER_POP_PASSED, and those of denial-faults.ts. Pure. */
@@ -72,14 +77,15 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
   // An operator with a single POP needs no warning that there is no failover.
   if (new Set(endpoints.map(({ pop }) => pop)).size < 2) return [];
 
-  const unknown = new Set(state.pools.filter(hasUnknownPlaces).map(({ id }) => id));
+  const unplacedPools = new Set(state.pools.filter(hasUnknownPlaces).map(({ id }) => id));
   const homes = Map.groupBy(pops.keys(), (i) => findHomeCountry(pops[i]!));
-  const examine = createExaminer(table, unknown, homes);
+  const examine = createExaminer(table, unplacedPools, homes);
   const records = new Map<string, PolicyRecord>();
-  const known = state.policies.filter(({ map }) => regions.has(map));
-  const structures = structuresOf(known, (map) => regions.get(map)!, table);
+  const mappedPolicies = state.policies.filter(({ map }) => regions.has(map));
+  const structures = structuresOf(mappedPolicies, (map) => regions.get(map)!, table);
   // A policy that others refer to is not checked, because the outer policies provide its failover.
   const inner = innerPolicies(state);
+
   return structures.flatMap((structure) => {
     const { policy } = structure;
     if (inner.has(policy.id)) return [];
@@ -104,27 +110,32 @@ function hasUnknownPlaces({ endpoints, discover, isPending }: Pool): boolean {
   return discover !== undefined && (isPending || endpoints.every(({ from }) => from === undefined));
 }
 
-/** `unknown`: pools whose places are not known. */
+/** Lists the POPs of a line. `unplacedPools` are the pools whose places are not known. */
 function describeLine(
   { location, own, others }: Line,
   { index }: GroupTable,
-  unknown: ReadonlySet<string>,
+  unplacedPools: ReadonlySet<string>,
 ): RowRecord {
   const sections = [...own, ...others];
-  const isKnown = sections.every(({ pool }) => !unknown.has(pool));
-  const isThere = (section: Section, pop: number): boolean => section.atPop[pop]! >= 0;
-  const all = [...index.pops.keys()];
+  const isKnown = sections.every(({ pool }) => !unplacedPools.has(pool));
+  const hasEndpointsAt = (section: Section, pop: number): boolean => section.atPop[pop]! >= 0;
+  const allPops = [...index.pops.keys()];
   return {
     location,
-    pops: isKnown ? all.filter((pop) => sections.some((one) => isThere(one, pop))) : null,
-    first: all.filter((pop) => own[0]?.standby === false && isThere(own[0], pop)),
+    pops: isKnown
+      ? allPops.filter((pop) => sections.some((section) => hasEndpointsAt(section, pop)))
+      : null,
+    first: allPops.filter((pop) => own[0]?.standby === false && hasEndpointsAt(own[0], pop)),
     regionCount: 0,
     example: "",
   };
 }
 
-/** Follows each region to the row that decides for it, and to the POPs that come first there. */
-function createExaminer(table: GroupTable, unknown: ReadonlySet<string>, homes: Homes) {
+/**
+ * Returns a function that finds, for each region of a policy, its line and the POPs that are tried
+ * first.
+ */
+function createExaminer(table: GroupTable, unplacedPools: ReadonlySet<string>, homes: Homes) {
   const rowsBySections = new Map<string, RowRecord>();
   /** By first pool and options, and by region. Policies that differ still have few of these. */
   const knownMarks = new Map<string, Marks[]>();
@@ -132,7 +143,9 @@ function createExaminer(table: GroupTable, unknown: ReadonlySet<string>, homes: 
   return (structure: PolicyStructure): PolicyRecord => {
     const { policy, lines, lineOf, regions } = structure;
     const rows = lines.map((line) => ({
-      ...getOrCompute(rowsBySections, listSections(line), () => describeLine(line, table, unknown)),
+      ...getOrCompute(rowsBySections, listSections(line), () =>
+        describeLine(line, table, unplacedPools),
+      ),
       location: line.location,
     }));
     const marksByLine = lines.map(({ own: [first] }) => {
@@ -184,15 +197,15 @@ function findOnePopFaults(
   policy: Policy,
   { rows }: PolicyRecord,
   input: FailoverInput,
-  all: readonly Pop[],
+  allPops: readonly Pop[],
 ): Fault[] {
   const alone = rows.filter(({ pops, regionCount }) => pops?.length === 1 && regionCount > 0);
   // A row that names other policies has several lines.
-  const found = Map.groupBy(alone, ({ location, pops }) => `${location} ${pops![0]}`);
-  return [...found.values()].map((lines) => {
+  const byRuleAndPop = Map.groupBy(alone, ({ location, pops }) => `${location} ${pops![0]}`);
+  return [...byRuleAndPop.values()].map((lines) => {
     const { location, pops, example } = lines[0]!;
-    const regionCount = lines.reduce((sum, one) => sum + one.regionCount, 0);
-    const pop = all[pops![0]!]!.id;
+    const regionCount = lines.reduce((sum, line) => sum + line.regionCount, 0);
+    const pop = allPops[pops![0]!]!.id;
     const regions = regionCount === 1 ? example : `${regionCount} regions such as ${example}`;
     const detail =
       `policy ${policy.id}, rule ${location}: ` +
@@ -207,7 +220,7 @@ function findPassedPopFaults(
   policy: Policy,
   record: PolicyRecord,
   input: FailoverInput,
-  all: readonly Pop[],
+  allPops: readonly Pop[],
 ): Fault[] {
   const { order, strategy, scorer = "distance", allocator = "water-fill" } = policy;
   if (order === "weight" || strategy !== undefined || scorer === "static") return [];
@@ -216,10 +229,11 @@ function findPassedPopFaults(
 
   // A cost or a negative bias is meant to send clients elsewhere.
   const names = listPassedPops(record)
-    .map((pop) => all[pop]!)
+    .map((pop) => allPops[pop]!)
     .filter(({ costKm = 0, bias = 0 }) => costKm === 0 && bias >= 0)
     .map(({ id }) => id);
   if (names.length === 0) return [];
+
   const more = names.length - POPS_NAMED_MAX;
   const named = names.slice(0, POPS_NAMED_MAX).join(", ") + (more > 0 ? ` and ${more} more` : "");
   const detail =
@@ -229,6 +243,10 @@ function findPassedPopFaults(
   return [fault("STEER_POP_PASSED", input.placeOf(["policies", policy.id], "key"), detail)];
 }
 
+/**
+ * Lists the POPs of first pools that no region chooses, or that the regions of their own country
+ * all pass over.
+ */
 const listPassedPops = remembered(({ rows, marks }: PolicyRecord): readonly number[] => {
   const isPassed = (pop: number): boolean =>
     (marks[pop]! & CHOSEN) === 0 ||

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds shares and orders that one address family would overturn.
+ * Warns of policies in which an address family defeats the configured order or shares, because only
+ * some pools have it.
  *
- * Each family goes down a list by itself. So a backup with IPv6 behind a pool without it gets all AAAA
- * queries, and with them most clients that have both families, since these prefer IPv6.
+ * Each family fails over separately. So a backup with IPv6 behind a pool without it gets all AAAA
+ * queries, and with them most dual-stack clients, since these prefer IPv6.
  */
 
 import { type Fault, fault } from "../../base/common/faults.ts";
@@ -25,79 +26,96 @@ export function familyFaults(
   state: Pick<DesiredState, "pools" | "policies" | "zones">,
   placeOf: PlaceOf,
 ): readonly Fault[] {
-  const policies = new Map(state.policies.map((one) => [one.id, one]));
-  const pools = new Map(state.pools.map((one) => [one.id, one]));
+  const policies = new Map(state.policies.map((policy) => [policy.id, policy]));
+  const pools = new Map(state.pools.map((pool) => [pool.id, pool]));
   const poolsOf = (entry: string): readonly Pool[] => {
     const named = policies.get(namedPolicy(entry) ?? "");
     const ids = named === undefined ? [entry] : [...reachOf(named, policies).pools];
     return ids.flatMap((id) => pools.get(id) ?? []);
   };
-  let asked: ReadonlySet<string> | undefined;
+
+  let dualStackPolicies: ReadonlySet<string> | undefined;
   return state.policies.flatMap((policy) => {
-    // The option counts in the policy that names the pool.
+    // The option `families` of the policy that names the pool applies.
     const isApart = (entry: string): boolean =>
       (policies.get(namedPolicy(entry) ?? "") ?? policy).families === "apart";
     for (const row of policy.match) {
       for (const family of FAMILIES) {
-        const found = overturned(row, family, poolsOf);
-        if (found === null || !isApart(found.lacking)) continue;
-        asked ??= askedForBoth(state, policies);
-        if (!asked.has(policy.id)) return [];
+        const diversion = findDiversion(row, family, poolsOf);
+        if (diversion === null || !isApart(diversion.lacking)) continue;
+        dualStackPolicies ??= listDualStackPolicies(state, policies);
+        if (!dualStackPolicies.has(policy.id)) return [];
         const place = placeOf(["policies", policy.id, "match", row.location], "key");
-        return [fault("STEER_FAMILY", place, detailOf(policy, row, family, found))];
+        return [fault("STEER_FAMILY", place, describeDiversion(policy, row, family, diversion))];
       }
     }
     return [];
   });
 }
 
-interface Overturned {
-  /** An entry that should get clients, and one that gets them instead. */
+interface Diversion {
+  /**
+   * `lacking` is the entry that should get the clients but lacks the family. `taking` gets them
+   * instead.
+   */
   readonly lacking: string;
   readonly taking: string;
-  /** Only the addresses of a `host` can have the family. */
+  /** `taking` has the family only if its `host` resolves to such addresses. */
   readonly isHost: boolean;
 }
 
-function overturned(
+/** Finds an entry of the rule's first step that lacks a family which another entry has. */
+function findDiversion(
   row: GeoMatch,
   { key }: Family,
   poolsOf: (entry: string) => readonly Pool[],
-): Overturned | null {
+): Diversion | null {
   if (row.pools.length < 2) return null;
+
   const [step = []] = stepsOf(row);
   const first =
-    typeof step === "string" ? [step] : step.flatMap((one) => (one.weight > 0 ? one.entry : []));
+    typeof step === "string"
+      ? [step]
+      : step.flatMap((share) => (share.weight > 0 ? share.entry : []));
+
   const endpointsOf = (entry: string) => poolsOf(entry).flatMap(sampleEndpoints);
-  const has = (entry: string): boolean => endpointsOf(entry).some((one) => one[key] !== null);
+  const hasFamily = (entry: string): boolean =>
+    endpointsOf(entry).some((endpoint) => endpoint[key] !== null);
   const mayHave = (entry: string): boolean =>
-    has(entry) || endpointsOf(entry).some(({ host }) => host !== undefined);
+    hasFamily(entry) || endpointsOf(entry).some(({ host }) => host !== undefined);
   // Nothing is known here of the addresses that a source will give.
-  const isWritten = (entry: string): boolean => poolsOf(entry).every((one) => !one.discover);
-  const lacking = first.find((one) => isWritten(one) && !mayHave(one));
+  const isWritten = (entry: string): boolean => poolsOf(entry).every((pool) => !pool.discover);
+
+  const lacking = first.find((entry) => isWritten(entry) && !mayHave(entry));
   const taking = [...first, ...row.pools].find(mayHave);
   if (lacking === undefined || taking === undefined) return null;
-  return { lacking, taking, isHost: !has(taking) };
+  return { lacking, taking, isHost: !hasFamily(taking) };
 }
 
 /** Ids of the policies that answer A and AAAA of a name, and of those that they name. */
-function askedForBoth(
+function listDualStackPolicies(
   { zones }: Pick<DesiredState, "zones">,
   policies: ReadonlyMap<string, Policy>,
 ): ReadonlySet<string> {
   const ids = new Set<string>();
   for (const { steered } of zones) {
-    for (const { policy, types } of steeringIn(steered)) {
-      const found = policies.get(policy);
-      if (!found || ids.has(policy) || !types.includes("A") || !types.includes("AAAA")) continue;
-      for (const { id } of reachOf(found, policies).policies) ids.add(id);
+    for (const { policy: policyId, types } of steeringIn(steered)) {
+      const steeringPolicy = policies.get(policyId);
+      if (!steeringPolicy || ids.has(policyId) || !types.includes("A") || !types.includes("AAAA"))
+        continue;
+      for (const { id } of reachOf(steeringPolicy, policies).policies) ids.add(id);
     }
   }
   return ids;
 }
 
-function detailOf(policy: Policy, row: GeoMatch, family: Family, found: Overturned): string {
-  const { lacking, taking, isHost } = found;
+function describeDiversion(
+  policy: Policy,
+  row: GeoMatch,
+  family: Family,
+  diversion: Diversion,
+): string {
+  const { lacking, taking, isHost } = diversion;
   const condition = isHost ? `, if its host has ${family.name}` : "";
   return (
     `policy ${policy.id}, rule ${row.location}: ${lacking} has no ${family.name} address, so its clients get ` +

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Steered names as a server that cannot steer should answer them (`transferSteered: flatten`): with what the public
- * gets while all endpoints are healthy. Health does not count, because secondaries follow far too slowly.
+ * Flattens steered names into plain records for secondaries that cannot steer (`transferSteered:
+ * flatten`). They get what the public gets while all endpoints are healthy. Health does not count,
+ * because secondaries follow far too slowly.
  *
  * Example: `match: { net/office: [staging], EU: [eu, us], default: [us, sorry] }` gives the endpoints of `us` and `eu`.
  * While all of `us` is drained, it gives those of `sorry` and `eu`.
@@ -22,14 +23,20 @@ export function isFlattened({ transfer, steered }: Zone): boolean {
   return transfer.steered === "flatten" && steered.length > 0;
 }
 
-/** The same for a zone with these policies: an ALIAS needs no `flatten`. */
+/**
+ * Whether transfers of a zone with these policies carry flattened records. An ALIAS is flattened
+ * even without the option.
+ */
 export function sendsFlattened(zone: Zone, policies: readonly string[]): boolean {
   return isFlattened(zone) || (zone.transfer.allowTransfer.length > 0 && policies.some(isHidden));
 }
 
 /** What secondaries get for a policy. Types are mnemonics. */
 export interface Choice {
-  /** Those that have the type. The first is one that the default rule gives, if that gives any. */
+  /**
+   * The endpoints to send for a record type. The first comes from the default rule, if that gives
+   * any.
+   */
   listSent(type: string): readonly Endpoint[];
   /** All that may serve the public, also as a standby or after a failover. */
   listPublic(): readonly Endpoint[];
@@ -138,7 +145,8 @@ function chooseEndpoints(
         ? usual
         : chooseAt({ ...search, takesStandby: true }, policy, location);
     });
-    if (chosen.length > 0) return [...new Set(chosen)].filter((one) => hasType(one, type));
+    if (chosen.length > 0)
+      return [...new Set(chosen)].filter((endpoint) => hasType(endpoint, type));
   }
   return [];
 }
@@ -181,12 +189,12 @@ function listSteps({ pools, shares = [] }: GeoMatch, takesStandby: boolean): str
   return steps;
 }
 
-/** By the precedence of src/steering/planning/forced.ts. */
+/** The forced state of an endpoint, by the precedence of src/steering/planning/forced.ts. */
 function findState(orders: Orders, pool: Pool, endpoint: Endpoint): "up" | "draining" | "down" {
   const poolId = plainId(pool.id);
   const host = endpoint.from && "endpoint" in endpoint.from ? endpoint.from.endpoint : endpoint.id;
-  const own = orders.get(`${poolId}/${endpoint.id}`) ?? orders.get(`${poolId}/${host}`);
-  if (own !== undefined) return own;
+  const endpointState = orders.get(`${poolId}/${endpoint.id}`) ?? orders.get(`${poolId}/${host}`);
+  if (endpointState !== undefined) return endpointState;
 
   const [ofPool, ofPop] = [orders.get(`pool:${poolId}`), orders.get(`pop:${endpoint.pop}`)];
   const isConfigured = endpoint.drain === true || (ofPool === undefined && pool.drain === true);
@@ -203,12 +211,13 @@ export function hasType({ v4, v6, target, records = [] }: Endpoint, type: string
 /** The records of a type, by its mnemonic; there may be none. */
 export function flattenedRdatas(type: string, endpoints: readonly Endpoint[]): Uint8Array[] {
   if (type === "CNAME") {
-    const target = endpoints.find((one) => one.target !== null)?.target ?? null;
+    const target = endpoints.find((endpoint) => endpoint.target !== null)?.target ?? null;
     return target === null ? [] : [nameFromText(target)!];
   }
+
   const texts = endpoints.flatMap(({ v4, v6, records = [] }) => {
     if (type === "A" || type === "AAAA") return (type === "A" ? v4 : v6) ?? [];
-    return records.find((one) => one.type === type)?.data ?? [];
+    return records.find((rrset) => rrset.type === type)?.data ?? [];
   });
   return rdatasFromText(typeNumber(type), [...new Set(texts)].sort()) ?? [];
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The plan of a region whose line has shares: which branches get its clients now, and how many.
+ * Plans a region whose line has a step with shares (a "fork"), such as 90% to one pool and 10% to
+ * another. It decides which branches get the clients now, and how many.
  *
  * Each branch has a complete plan of its own (branches.ts). For each address family these plans are
  * compared, and the branches with the best ones share the clients. So the order of failover is that of
@@ -10,8 +11,8 @@
  * Invariants
  *   F1  The part of a branch does not depend on the number or the weights of its endpoints.
  *   F2  A branch that serves nobody gives its part to the others in proportion to theirs.
- *   F3  A branch that has just come back, or is being drained, takes as much of its part as its
- *       endpoints take of their weight.
+ *   F3  A branch that has just recovered, or is being drained, gets the same fraction of its part
+ *       as its endpoints get of their weight.
  */
 
 import { remembered } from "../../base/common/remembered.ts";
@@ -26,7 +27,10 @@ import { type Strength, ways } from "./strength.ts";
 
 type Planner = (region: number) => RegionPlan;
 
-/** How a branch would serve a family, the best first. */
+/**
+ * How well a branch would serve a family. Lower is better; the order is that of failover, as in the
+ * head.
+ */
 const grades = { UP: 0, STANDBY: 1, LATER: 2, WEAK: 3, LAST: 4, DRAINING: 5, DOWN: 6, NONE: 7 };
 const FLAGS = Array.from({ length: PLAN_FAMILIES }, (_, kind) => 1 << kind);
 const ALL_FAMILIES = 2 ** PLAN_FAMILIES - 1;
@@ -37,9 +41,9 @@ interface Option {
   readonly id: string;
   readonly share: number;
   readonly plan: RegionPlan;
-  /** What it names itself, without endpoints of weight 0. */
+  /** The pools of the branch itself, without endpoints of weight 0. */
   readonly sections: readonly Section[];
-  /** The same of the steps before the shares. */
+  /** The pools of the steps before the shares. */
   readonly before: readonly Section[];
 }
 
@@ -50,31 +54,35 @@ export function createForkPlanner(
   plain: Planner,
   plannerOf: (branch: PolicyStructure) => Planner,
 ): Planner {
-  const planners = new Map([...structure.branches!].map(([id, one]) => [id, plannerOf(one)]));
+  const planners = new Map([...structure.branches!].map(([id, branch]) => [id, plannerOf(branch)]));
   // Regions share a plan if they share those of all branches.
   const numbers = new Map<RegionPlan, number>();
   const numberOf = (plan: RegionPlan): number =>
     numbers.get(plan) ?? numbers.set(plan, numbers.size).size - 1;
   const known = new Map<string, RegionPlan>();
+
   const findIds = remembered(({ branches }: Fork) =>
     branches.map(
       ({ entry }) => structure.branches!.get(branchId(structure.policy.id, entry))!.policy.id,
     ),
   );
+
   return (region) => {
     const line = structure.lines[structure.lineOf[region]!]!;
     const { steps = [] } = line;
     const fork = steps.find(isFork);
     if (fork === undefined) return plain(region);
+
     const ids = findIds(fork);
     const plans = ids.map((id) => planners.get(id)!(region));
     const key = `${structure.lineOf[region]} ${plans.map(numberOf).join()}`;
-    const found = known.get(key);
-    if (found !== undefined) return found;
+    const cached = known.get(key);
+    if (cached !== undefined) return cached;
+
     const before = sectionsIn(steps.slice(0, steps.indexOf(fork)));
     const sum = fork.branches.reduce((total, { weight }) => total + weight, 0);
-    const options = fork.branches.map(({ weight, steps: own }, i) => {
-      const sections = sectionsIn(own).filter(({ standby }) => !standby);
+    const options = fork.branches.map(({ weight, steps: branchSteps }, i) => {
+      const sections = sectionsIn(branchSteps).filter(({ standby }) => !standby);
       return { id: ids[i]!, share: weight / sum, plan: plans[i]!, sections, before };
     });
     const plan = { ...planFork(structure, line, options, strengths), by: fork.by };
@@ -93,56 +101,67 @@ function planFork(
   const graded = options.map((option) =>
     FLAGS.map((flag) => {
       // As in plans.ts: a dead machine is no answer for AAAA while another one works for A.
-      const isWanted = isAllDown || (flag === endpointFlags.V4 && policy.allDown === "all");
-      if (option.plan.state === planStates.ALL_DOWN && !isWanted) return grades.NONE;
-      return gradeOf(option, flag, line, strengths);
+      const usesDeadEndpoints =
+        isAllDown || (flag === endpointFlags.V4 && policy.allDown === "all");
+      if (option.plan.state === planStates.ALL_DOWN && !usesDeadEndpoints) return grades.NONE;
+      return gradeBranch(option, flag, line, strengths);
     }),
   );
+
   let families = chooseBest(options, graded);
   if (line.own.some(({ by = policy }) => by.families === "together")) {
     families = keepTogether(options, graded, families);
   }
-  // Nobody has anything to give, which their own plans have to say.
-  if (families.every((own) => own === 0)) families = options.map(() => ALL_FAMILIES);
+  // If no branch serves any family, all take part, so that their own plans decide the empty answer.
+  if (families.every((flags) => flags === 0)) families = options.map(() => ALL_FAMILIES);
+
   const ramps = options.map(({ sections }, i) =>
-    Math.min(...graded[i]!) > grades.STANDBY ? 1 : rampOf(sections, strengths),
+    Math.min(...graded[i]!) > grades.STANDBY ? 1 : computeBranchRamp(sections, strengths),
   );
-  const weights = weightsOf(options, families, ramps);
+  const weights = computeBranchWeights(options, families, ramps);
   const branches = options.map((option, i): RegionBranch => {
     const { id, share, plan } = option;
-    const state = stateOf(option, graded[i]!, ramps[i]!, strengths);
+    const state = findBranchState(option, graded[i]!, ramps[i]!, strengths);
     return { id, share, weight: weights[i]!, families: families[i]!, state, plan };
   });
-  return summaryOf(branches, line, strengths);
+  return combineBranchPlans(branches, line, strengths);
 }
 
-function gradeOf(
+/**
+ * The grade of a branch for one family: that of the best group which serves the family in its plan.
+ */
+function gradeBranch(
   { plan, share, sections, before }: Option,
   flag: number,
   { own }: Line,
   strengths: readonly Strength[],
 ): number {
-  const lives = (group: number, way: number): boolean =>
-    strengths[group]!.serves.some((flags, at) => at <= way && (flags & flag) !== 0);
+  const servesAtLeast = (group: number, worstWay: number): boolean =>
+    strengths[group]!.serves.some((flags, way) => way <= worstWay && (flags & flag) !== 0);
+
   const gradeOfGroup = (group: number): number => {
-    const isIn = ({ groups }: Section): boolean => groups.includes(group);
-    const section = own.find(isIn);
+    const containsGroup = ({ groups }: Section): boolean => groups.includes(group);
+    const section = own.find(containsGroup);
     const isDown = plan.state === planStates.ALL_DOWN || ((plan.failed ?? 0) & flag) !== 0;
-    if (isDown || !lives(group, ways.draining)) return grades.DOWN;
-    if (!lives(group, ways.unknown) || ((plan.despite ?? 0) & flag) !== 0) return grades.DRAINING;
+    if (isDown || !servesAtLeast(group, ways.draining)) return grades.DOWN;
+    if (!servesAtLeast(group, ways.unknown) || ((plan.despite ?? 0) & flag) !== 0)
+      return grades.DRAINING;
     if (section === undefined) return grades.LAST;
     if (section.standby || strengths[section.whole]!.thin) return grades.WEAK;
-    const isAble = sections.some(
-      ({ whole }) => lives(whole, ways.unknown) && !strengths[whole]!.thin,
+
+    const hasWorkingPool = sections.some(
+      ({ whole }) => servesAtLeast(whole, ways.unknown) && !strengths[whole]!.thin,
     );
-    if (!isAble || !(sections.some(isIn) || before.some(isIn))) return grades.LATER;
+    if (!hasWorkingPool || !(sections.some(containsGroup) || before.some(containsGroup)))
+      return grades.LATER;
     return share > 0 ? grades.UP : grades.STANDBY;
   };
+
   const serving = plan.entries.filter(({ families }) => (families & flag) !== 0);
   return Math.min(grades.NONE, ...serving.map(({ group }) => gradeOfGroup(group)));
 }
 
-/** By option: endpointFlags in which no other one is better. */
+/** By option: the families (endpointFlags) in which no other option has a better grade. */
 function chooseBest(options: readonly Option[], graded: readonly (readonly number[])[]): number[] {
   const families = options.map(() => 0);
   FLAGS.forEach((flag, kind) => {
@@ -156,23 +175,32 @@ function chooseBest(options: readonly Option[], graded: readonly (readonly numbe
   return families;
 }
 
-/** `families: together`: the branches that work in all of their families serve both, if there are any. */
+/**
+ * Applies `families: together`: if some branches have IPv4 and are up in all their address
+ * families, only they serve A and AAAA.
+ */
 function keepTogether(
   options: readonly Option[],
   graded: readonly (readonly number[])[],
   families: number[],
 ): number[] {
   const isWhole = options.map(({ sections }, i) => {
-    const has = sections.reduce((all, one) => all | one.families, 0) & ADDRESSES;
-    const isUp = FLAGS.every((flag, kind) => (has & flag) === 0 || graded[i]![kind] === grades.UP);
-    return isUp && (has & endpointFlags.V4) !== 0;
+    const ownFamilies = sections.reduce((all, section) => all | section.families, 0) & ADDRESSES;
+    const isUp = FLAGS.every(
+      (flag, kind) => (ownFamilies & flag) === 0 || graded[i]![kind] === grades.UP,
+    );
+    return isUp && (ownFamilies & endpointFlags.V4) !== 0;
   });
   if (!isWhole.includes(true)) return families;
-  return families.map((own, i) => (own & ~ADDRESSES) | (isWhole[i] ? ADDRESSES : 0));
+
+  return families.map((flags, i) => (flags & ~ADDRESSES) | (isWhole[i] ? ADDRESSES : 0));
 }
 
-/** F3: how much of their weight the endpoints of the strongest pool take, 0..1. */
-function rampOf(sections: readonly Section[], strengths: readonly Strength[]): number {
+/**
+ * The fraction of its weight that the branch's strongest pool takes during a slow start or drain,
+ * 0..1 (F3).
+ */
+function computeBranchRamp(sections: readonly Section[], strengths: readonly Strength[]): number {
   const ramps = sections.flatMap(({ whole }) => {
     const { steady, weight, fullWeight, thin } = strengths[whole]!;
     if (thin || fullWeight === 0) return [];
@@ -182,44 +210,57 @@ function rampOf(sections: readonly Section[], strengths: readonly Strength[]): n
   return ramps.length === 0 ? 1 : Math.max(...ramps);
 }
 
-/** F2, F3. Standbys share equally, and only among themselves. */
-function weightsOf(
+/**
+ * Computes the weights for the table. What a ramping branch does not take goes to the steady ones
+ * in proportion (F2, F3): with shares 0.5 and 0.5 and a ramp of 0.2, the parts are 0.1 and 0.9.
+ * Standbys share equally, and only among themselves.
+ */
+function computeBranchWeights(
   options: readonly Option[],
   families: readonly number[],
   ramps: readonly number[],
 ): readonly number[] {
   const shares = options.map(({ share }, i) => (families[i] === 0 ? 0 : share));
-  const sumOf = (of: (share: number, ramp: number) => number): number =>
-    shares.reduce((total, share, i) => total + of(share, ramps[i]!), 0);
-  const steady = sumOf((share, ramp) => (ramp === 1 ? share : 0));
-  const left = sumOf((share, ramp) => share * (1 - ramp));
+  const sumOf = (term: (share: number, ramp: number) => number): number =>
+    shares.reduce((total, share, i) => total + term(share, ramps[i]!), 0);
+  const steadyShare = sumOf((share, ramp) => (ramp === 1 ? share : 0));
+  const releasedShare = sumOf((share, ramp) => share * (1 - ramp));
   const parts = shares.map((share, i) =>
-    ramps[i]! < 1 || share === 0 ? share * ramps[i]! : share * (1 + left / steady),
+    ramps[i]! < 1 || share === 0 ? share * ramps[i]! : share * (1 + releasedShare / steadyShare),
   );
-  const most = Math.max(...parts);
+
+  const largestPart = Math.max(...parts);
   return parts.map((part) =>
-    part === 0 ? BRANCH_WEIGHT_MAX : Math.max(1, Math.round((BRANCH_WEIGHT_MAX * part) / most)),
+    part === 0
+      ? BRANCH_WEIGHT_MAX
+      : Math.max(1, Math.round((BRANCH_WEIGHT_MAX * part) / largestPart)),
   );
 }
 
-function stateOf(
+function findBranchState(
   { sections }: Option,
   graded: readonly number[],
   ramp: number,
   strengths: readonly Strength[],
 ): RegionBranch["state"] {
   if (sections.length === 0) return "empty";
-  const has = sections.reduce((all, one) => all | one.families, 0);
-  const own = graded.filter((_, kind) => (has & FLAGS[kind]!) !== 0);
-  if (own.some((grade) => grade <= grades.STANDBY)) {
-    return own.some((grade) => grade > grades.STANDBY) ? "partial" : ramp < 1 ? "ramping" : "up";
+
+  const ownFamilies = sections.reduce((all, section) => all | section.families, 0);
+  const ownGrades = graded.filter((_, kind) => (ownFamilies & FLAGS[kind]!) !== 0);
+  if (ownGrades.some((grade) => grade <= grades.STANDBY)) {
+    if (ownGrades.some((grade) => grade > grades.STANDBY)) return "partial";
+    return ramp < 1 ? "ramping" : "up";
   }
+
   const isThin = ({ whole }: Section) => strengths[whole]!.thin && strengths[whole]!.weight > 0;
   return sections.some(isThin) ? "thin" : "out";
 }
 
-/** The branches as one plan, for all that ask who serves and what the plan depends on. */
-function summaryOf(
+/**
+ * Combines the branches into one plan, for callers that need only the serving groups and the
+ * dependencies.
+ */
+function combineBranchPlans(
   branches: readonly RegionBranch[],
   { own }: Line,
   strengths: readonly Strength[],
@@ -230,20 +271,23 @@ function summaryOf(
       .map((entry) => ({ ...entry, families: entry.families & families }))
       .filter((entry) => entry.families !== 0),
   );
-  const flagsOf = (of: (plan: RegionPlan) => number | undefined): number =>
-    serving.reduce((all, { plan, families }) => all | ((of(plan) ?? 0) & families), 0);
+
+  const flagsOf = (selectFlags: (plan: RegionPlan) => number | undefined): number =>
+    serving.reduce((all, { plan, families }) => all | ((selectFlags(plan) ?? 0) & families), 0);
   const isDown = ({ state }: RegionPlan): boolean => state === planStates.ALL_DOWN;
   const states = serving.map(({ plan }) => plan.state);
   const isTroubled = states.includes(planStates.DEGRADED) || states.includes(planStates.ALL_DOWN);
-  const living = isTroubled ? planStates.DEGRADED : Math.max(...states);
-  const state = serving.every(({ plan }) => isDown(plan)) ? planStates.ALL_DOWN : living;
+  const liveState = isTroubled ? planStates.DEGRADED : Math.max(...states);
+  const state = serving.every(({ plan }) => isDown(plan)) ? planStates.ALL_DOWN : liveState;
   const failed = flagsOf((plan) => (isDown(plan) ? ALL_FAMILIES : plan.failed));
   const despite = flagsOf((plan) => plan.despite);
+
   const wholes = own.map(({ whole }) => whole);
   const plans = branches.map(({ plan }) => plan);
   const unsteady = wholes.filter((whole) => strengths[whole]!.steady === 0);
   const { left } = serving[0]!.plan;
   const limits = serving.flatMap(({ plan }) => plan.ttlLimitSecs ?? []);
+
   return {
     ttlSecs: Math.min(...serving.map(({ plan }) => plan.ttlSecs)),
     ...(limits.length > 0 && { ttlLimitSecs: Math.min(...limits) }),
@@ -259,7 +303,10 @@ function summaryOf(
   };
 }
 
-/** The part of the clients that each branch gets who ask for one of endpointFlags; they add up to 1, or 0. */
+/**
+ * The part of the clients that each branch gets in the family `flag`. The parts add up to 1, or are
+ * all 0.
+ */
 export function partsOfBranches(
   branches: readonly RegionBranch[],
   flag: number,

@@ -12,7 +12,7 @@ import { type EndpointIndex, familiesOf, type PoolSite } from "./endpoints.ts";
 
 export interface Group {
   readonly pool: string;
-  /** Null: those of all POPs, which share by weight alone. */
+  /** Null for the group that spans all POPs of the pool. Its endpoints share by weight alone. */
   readonly pop: Pop | null;
   /** Indices into EndpointIndex.endpoints, ascending. */
   readonly endpoints: readonly number[];
@@ -21,26 +21,34 @@ export interface Group {
   readonly slowStartMs: number;
 }
 
-/** One pool, its endpoints in service or those on standby. Numbers of groups are indices. */
+/**
+ * The groups of one pool: either of its endpoints in service, or of those on standby. Groups are
+ * indices into `GroupTable.groups`.
+ */
 export interface Section {
   readonly pool: string;
   readonly standby: boolean;
-  /** By POP, as in EndpointIndex.pops; -1 where the pool has nothing. */
+  /**
+   * Its group at each POP, in the order of `EndpointIndex.pops`. -1 where the pool has no
+   * endpoints.
+   */
   readonly atPop: Int32Array;
-  /** POPs where it has something. */
+  /** Number of POPs at which it has endpoints. */
   readonly sites: number;
-  /** All of it. */
+  /** The group with all of its endpoints. */
   readonly whole: number;
-  /** All groups of it. */
+  /** All of its groups, including `whole`. */
   readonly groups: readonly number[];
   readonly families: number;
-  /** The policy that names the pool; not given: that of the structure (compose.ts). */
+  /** The policy that names the pool (compose.ts). By default that of the structure. */
   readonly by?: Policy;
-  /** Policies that lead to the pool and leave out its best POPs; not given: none (skips.ts). */
+  /** The policies with `skip` that lead to the pool, and so leave out its best POPs (skips.ts). */
   readonly skipping?: readonly Policy[];
 }
 
-/** Groups while the policies of a configuration are looked at; each is made when first wanted. */
+/**
+ * Collects the groups while the structures of a configuration are built. Each is made on first use.
+ */
 export interface GroupTable {
   readonly index: EndpointIndex;
   readonly groups: Group[];
@@ -51,7 +59,10 @@ export function createGroups(index: EndpointIndex): GroupTable {
   return { index, groups: [], sections: new Map() };
 }
 
-/** The section; null if the pool has no such endpoints. */
+/**
+ * Returns the section of a pool, which is made on first use. Null if the pool has no such
+ * endpoints.
+ */
 export function sectionOf(
   table: GroupTable,
   pool: string,
@@ -59,12 +70,13 @@ export function sectionOf(
   slowStartMs: number,
 ): Section | null {
   const key = `${pool} ${standby} ${slowStartMs}`;
-  const before = table.sections.get(key);
-  if (before !== undefined) return before;
+  const cached = table.sections.get(key);
+  if (cached !== undefined) return cached;
+
   const sites = table.index.pools.get(pool)?.[standby ? "standby" : "service"] ?? [];
-  const made = sites.length === 0 ? null : makeSection(table, pool, standby, slowStartMs, sites);
-  table.sections.set(key, made);
-  return made;
+  const section = sites.length === 0 ? null : makeSection(table, pool, standby, slowStartMs, sites);
+  table.sections.set(key, section);
+  return section;
 }
 
 function makeSection(
@@ -75,17 +87,18 @@ function makeSection(
   sites: readonly PoolSite[],
 ): Section {
   const { index, groups } = table;
-  const add = (pop: Pop | null, endpoints: readonly number[]): number => {
+  const addGroup = (pop: Pop | null, endpoints: readonly number[]): number => {
     const families = endpoints.reduce(
-      (all, one) => all | familiesOf(index.endpoints[one]!.endpoint),
+      (all, endpoint) => all | familiesOf(index.endpoints[endpoint]!.endpoint),
       0,
     );
     groups.push({ pool, pop, endpoints, families, slowStartMs });
     return groups.length - 1;
   };
-  const byPop = new Map(sites.map((site) => [site.pop.id, add(site.pop, site.endpoints)]));
-  const all = sites.flatMap((site) => site.endpoints).sort((a, b) => a - b);
-  const whole = sites.length === 1 ? [...byPop.values()][0]! : add(null, all);
+
+  const byPop = new Map(sites.map((site) => [site.pop.id, addGroup(site.pop, site.endpoints)]));
+  const allEndpoints = sites.flatMap((site) => site.endpoints).sort((a, b) => a - b);
+  const whole = sites.length === 1 ? [...byPop.values()][0]! : addGroup(null, allEndpoints);
   return {
     pool,
     standby,

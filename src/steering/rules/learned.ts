@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What load sharing has learned, by the names of policies, regions and sites. Numbers of rows and
- * sites belong to one configuration; in this form it survives a reload and a restart, and goes to
- * the other servers of a cluster.
+ * Converts what load sharing has learned (demand, shares, trims) to and from a form that is keyed
+ * by the names of policies, regions and sites. Indices of rows and sites are valid in one
+ * configuration only. The named form survives a reload and a restart, and is sent to the other
+ * servers of a cluster.
  */
 import { remembered } from "../../base/common/remembered.ts";
 import { type Demand, TRUSTED, type Trust } from "./demand.ts";
@@ -16,14 +17,17 @@ export interface LearnedBalance {
   readonly rows: readonly LearnedRow[];
 }
 
-/** Earlier versions have saved none of the optional fields. */
+/**
+ * The fields are those of `Demand`. The optional ones are missing in state saved by earlier
+ * versions.
+ */
 interface LearnedSite {
   readonly pool: string;
   readonly pop: string;
   readonly trim: number;
   readonly lead?: number | undefined;
   readonly trust?: Trust | undefined;
-  /** Not given: it has no limit. */
+  /** Absent if the site has no limit. */
   readonly capacity?: number | undefined;
 }
 
@@ -35,7 +39,7 @@ interface LearnedRow {
   readonly ahead?: number | undefined;
   readonly clients?: number | undefined;
   readonly shares: readonly Share[];
-  /** Not given: as `shares`, which holds for most regions. */
+  /** Absent if equal to `shares`, as for most regions. */
   readonly settling?: readonly Share[] | undefined;
   readonly present?: readonly Share[] | undefined;
 }
@@ -49,7 +53,7 @@ interface Learner<Shares> {
   readonly capacity?: Float64Array;
 }
 
-/** Whether the numbers of rows and sites mean the same as before. */
+/** Whether each index of a row or site still refers to the same policy, region, pool and POP. */
 export function hasSameNames(
   before: Pick<Learner<unknown>, "rows" | "structures">,
   rows: Rows,
@@ -85,9 +89,11 @@ export function learnedOf(balance: Learner<readonly (readonly Share[])[]>): Lear
         const shares = balance.shares[row]!;
         const asked = demand.asked[row]!;
         if (asked === 0 && shares.length === 0) return [];
-        const other = (own: readonly Share[]) => (own === shares ? undefined : own);
-        const settling = other(demand.settling[row]!);
-        const present = other(demand.present[row]!);
+
+        const unlessSame = (laggingShares: readonly Share[]) =>
+          laggingShares === shares ? undefined : laggingShares;
+        const settling = unlessSame(demand.settling[row]!);
+        const present = unlessSame(demand.present[row]!);
         const byQueries = {
           ahead: demand.ahead[row] || undefined,
           clients: demand.clients[row] || undefined,
@@ -100,7 +106,10 @@ export function learnedOf(balance: Learner<readonly (readonly Share[])[]>): Lear
   };
 }
 
-/** When merged lines part, each takes an equal part of their demand along. */
+/**
+ * When merged lines (merged-lines.ts) are separated, divides their demand equally among the
+ * members.
+ */
 export function passToHeirs(
   learned: LearnedBalance,
   { merging: before }: Rows,
@@ -116,7 +125,10 @@ export function passToHeirs(
     if (byHeir.size === 1 && byHeir.has(id)) continue;
     heirs.set(
       id,
-      [...byHeir].map(([policy, own]) => ({ policy, part: own.length / members.length })),
+      [...byHeir].map(([policy, heirMembers]) => ({
+        policy,
+        part: heirMembers.length / members.length,
+      })),
     );
   }
 
@@ -133,7 +145,7 @@ export function passToHeirs(
   return { ...learned, rows };
 }
 
-/** Writes into a new balance what is known of its regions and sites. */
+/** Writes the learned values into a new balance, for the regions and sites that still exist. */
 export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: LearnedBalance): void {
   const { rows, structures, demand, shares } = balance;
   const sites = new Map(rows.sites.sites.map(({ pool, pop }, i) => [`${pool}\n${pop.id}`, i]));
@@ -145,30 +157,38 @@ export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: Lea
     demand.lead[site] = lead;
     demand.trust[site] = trust;
   });
-  const carry = (old: readonly Share[]): readonly Share[] =>
+
+  const renumberShares = (old: readonly Share[]): readonly Share[] =>
     old.flatMap(({ group, part }) => {
       const site = siteOf[group];
       return site === undefined ? [] : [{ group: site, part }];
     });
+
   const byPolicy = Map.groupBy(learned.rows, createIdFinder(rows));
   structures.forEach(({ policy, regions }, i) => {
-    const own = byPolicy.get(policy.id);
-    if (own === undefined) return;
-    const byRegion = Map.groupBy(own, ({ region }) => region);
+    const policyRows = byPolicy.get(policy.id);
+    if (policyRows === undefined) return;
+
+    const byRegion = Map.groupBy(policyRows, ({ region }) => region);
     regions.forEach(({ name }, region) => {
       // What was learned before lines were merged has a row for each. The busiest gives the shares.
-      const all = byRegion.get(name) ?? [];
-      const [old] = all.sort((a, b) => b.asked - a.asked);
+      const regionRows = byRegion.get(name) ?? [];
+      const [old] = regionRows.sort((a, b) => b.asked - a.asked);
       if (old === undefined) return;
+
       const row = rows.first[i]! + region;
-      const carried = carry(old.shares);
+      const carried = renumberShares(old.shares);
       // The policy may have lost a pool that other policies still have.
-      const isOwn = carried.every(({ group }) => rows.groupAt[i]![group]! >= 0);
-      if (isOwn && carried.length === old.shares.length) shares[row] = carried;
+      const hasAllSites = carried.every(({ group }) => rows.groupAt[i]![group]! >= 0);
+      if (hasAllSites && carried.length === old.shares.length) shares[row] = carried;
+
       for (const field of ["asked", "ahead", "clients"] as const)
-        demand[field][row] = all.reduce((sum, learnedRow) => sum + (learnedRow[field] ?? 0), 0);
-      demand.settling[row] = old.settling === undefined ? carried : carry(old.settling);
-      demand.present[row] = old.present === undefined ? carried : carry(old.present);
+        demand[field][row] = regionRows.reduce(
+          (sum, learnedRow) => sum + (learnedRow[field] ?? 0),
+          0,
+        );
+      demand.settling[row] = old.settling === undefined ? carried : renumberShares(old.settling);
+      demand.present[row] = old.present === undefined ? carried : renumberShares(old.present);
     });
   });
 }

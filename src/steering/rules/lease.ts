@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Computes the TTL of answers.
+ * Computes the TTL of answers. A "lease" is the TTL of a plan together with the time at which it
+ * next changes.
  *
  * A region is in trouble if an endpoint is not up or has begun to fail, in a group that serves the
  * region or would serve it if it could. During trouble, and for `ttlHoldSecs` after it, the plan
@@ -25,44 +26,47 @@ const OVERLOAD_STEP_MS = 60_000;
 
 export interface Lease {
   readonly ttlSecs: number;
-  /** What the host names in the answers allow; not given: there are none. */
+  /** The highest TTL that the host names in the answers allow. Absent if there are none. */
   readonly ttlLimitSecs?: number;
   /** One of planStates. */
   readonly state: number;
-  /** Infinity: forever. */
+  /** Infinity if it never changes by itself. */
   readonly nextChangeAt: number;
 }
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** What else the TTL follows from. Times as in strength.ts. */
+/** The facts other than health that affect the TTL. Times are as in strength.ts. */
 export interface Prospect {
-  /** Since when everything that serves is up; minus infinity: it is not probed. */
+  /** Since when all serving endpoints are up. Minus infinity if they are not probed. */
   readonly steadySince: number;
-  /** When the first of it will be out of service by its schedule; infinity: never. */
+  /** When the first of them leaves service by its schedule. Infinity if none does. */
   readonly endsAt: number;
-  /** Since when the server gets too many queries; null: it does not. */
+  /** Since when the server gets too many queries. Null if it does not. */
   readonly overloadedSince?: number | null;
 }
 
 const NO_PROSPECT: Prospect = { steadySince: Number.NEGATIVE_INFINITY, endsAt: NEVER };
 
 /** The groups that a plan depends on. */
-interface Concerned {
-  /** They serve, or would if they could: any trouble of them counts. */
+interface PlanGroups {
+  /**
+   * The groups that serve, or would if they were healthy. Trouble in any of them lowers the TTL.
+   */
   readonly considered: readonly number[];
-  /** They serve: their planned end counts. */
+  /** The groups that serve. Their scheduled end of service lowers the TTL. */
   readonly entries: readonly { readonly group: number }[];
-  readonly trials?: Concerned["entries"];
+  readonly trials?: PlanGroups["entries"];
 }
 
 /**
- * The lease of a plan: of several policies the shortest, so that clients notice when the better one is back.
- * `nextChangeAt` is also when a group of it changes by itself.
+ * Computes the lease of a plan. With several policies the shortest TTL applies, so that clients
+ * notice when the preferred one is back. `nextChangeAt` also covers the next step of a slow start
+ * or drain in its groups.
  */
 export function leaseOfPlan(
   policies: readonly Policy[],
-  { considered, entries, trials }: Concerned,
+  { considered, entries, trials }: PlanGroups,
   strengths: readonly Strength[],
   now: number,
   overloadedSince: number | null,
@@ -76,6 +80,7 @@ export function leaseOfPlan(
     recoveredBy = Math.max(recoveredBy, strength.recoveredBy);
     nextStepAt = Math.min(nextStepAt, strength.nextStepAt);
   }
+
   let steadySince = Number.NEGATIVE_INFINITY;
   let endsAt = NEVER;
   let hostTtlSecs = Number.POSITIVE_INFINITY;
@@ -84,6 +89,7 @@ export function leaseOfPlan(
     steadySince = Math.max(steadySince, strengths[group]!.steadySince);
     endsAt = Math.min(endsAt, strengths[group]!.endsAt);
   }
+
   const prospect = { steadySince, endsAt, overloadedSince };
   const leases = policies.map((policy) =>
     leaseOf(policy, troubled, recoveredBy, Math.floor(now), prospect),
@@ -98,7 +104,10 @@ export function leaseOfPlan(
   };
 }
 
-/** `recoveredBy`: when the last slow start ends or ended; minus infinity if there never was one. */
+/**
+ * Computes the lease under one policy. `recoveredBy` is when the last slow start ends or ended;
+ * minus infinity if there never was one.
+ */
 export function leaseOf(
   policy: Policy,
   troubled: boolean,
@@ -106,29 +115,39 @@ export function leaseOf(
   now: number,
   { steadySince, endsAt, overloadedSince = null }: Prospect = NO_PROSPECT,
 ): Lease {
-  const lease = leaseByHealth(policy, troubled, recoveredBy, now);
+  const lease = computeHealthLease(policy, troubled, recoveredBy, now);
   if (lease.state !== planStates.NORMAL) return shortenLease(policy, lease, endsAt, now);
-  const steady = growth(Math.max(steadySince, recoveredBy), STEADY_STEP_MS, now);
+
+  const steady = countDoublings(Math.max(steadySince, recoveredBy), STEADY_STEP_MS, now);
   const overload =
     overloadedSince === null
       ? NO_GROWTH
-      : growth(overloadedSince - OVERLOAD_STEP_MS, OVERLOAD_STEP_MS, now);
+      : countDoublings(overloadedSince - OVERLOAD_STEP_MS, OVERLOAD_STEP_MS, now);
   return shortenLease(policy, growLease(policy, lease, steady, overload), endsAt, now);
 }
 
-function leaseByHealth(policy: Policy, troubled: boolean, recoveredBy: number, now: number): Lease {
-  const low = degradedTtl(policy);
-  if (troubled) return { ttlSecs: low, state: planStates.DEGRADED, nextChangeAt: NEVER };
+/** The degraded TTL during trouble and the hold, then its growth back to `ttlSecs`. */
+function computeHealthLease(
+  policy: Policy,
+  troubled: boolean,
+  recoveredBy: number,
+  now: number,
+): Lease {
+  const degradedSecs = degradedTtl(policy);
+  if (troubled) return { ttlSecs: degradedSecs, state: planStates.DEGRADED, nextChangeAt: NEVER };
+
   const holdMs = Math.round(policy.ttlHoldSecs * 1000);
   const holdEndsAt = recoveredBy + holdMs;
   if (now < holdEndsAt) {
-    return { ttlSecs: low, state: planStates.RECOVERING, nextChangeAt: holdEndsAt };
+    return { ttlSecs: degradedSecs, state: planStates.RECOVERING, nextChangeAt: holdEndsAt };
   }
+
   const normal = { ttlSecs: policy.ttlSecs, state: planStates.NORMAL, nextChangeAt: NEVER };
   const stepMs = Math.ceil(holdMs / TTL_STEPS_PER_HOLD);
   if (stepMs === 0 || recoveredBy === Number.NEGATIVE_INFINITY) return normal;
+
   const step = 1 + Math.floor((now - holdEndsAt) / stepMs);
-  const ttlSecs = Math.max(1, low) * 2 ** step;
+  const ttlSecs = Math.max(1, degradedSecs) * 2 ** step;
   if (ttlSecs >= policy.ttlSecs) return normal;
   return { ttlSecs, state: planStates.RECOVERING, nextChangeAt: holdEndsAt + step * stepMs };
 }
@@ -141,34 +160,42 @@ interface Growth {
 
 const NO_GROWTH: Growth = { steps: 0, nextAt: NEVER };
 
-/** Where nobody probes, nobody knows since when all is well. */
-function growth(since: number, stepMs: number, now: number): Growth {
+/**
+ * Counts the doublings since `since`. There are none without probes, since it is unknown how long
+ * the endpoints have been up.
+ */
+function countDoublings(since: number, stepMs: number, now: number): Growth {
   if (since === Number.NEGATIVE_INFINITY) return NO_GROWTH;
   const steps = Math.max(0, Math.floor((now - since) / stepMs));
   return { steps, nextAt: since + (steps + 1) * stepMs };
 }
 
-/** Up to `ttlMaxSecs`, by the stronger reason. */
+/** Doubles the TTL by the larger of the two counts, up to `ttlMaxSecs`. */
 function growLease(policy: Policy, lease: Lease, a: Growth, b: Growth): Lease {
-  const { ttlSecs, ttlMaxSecs: most = ttlSecs } = policy;
-  if (most <= ttlSecs || ttlSecs === 0) return lease;
-  const grown = Math.min(most, ttlSecs * 2 ** Math.max(a.steps, b.steps));
+  const { ttlSecs, ttlMaxSecs: maxSecs = ttlSecs } = policy;
+  if (maxSecs <= ttlSecs || ttlSecs === 0) return lease;
+
+  const grown = Math.min(maxSecs, ttlSecs * 2 ** Math.max(a.steps, b.steps));
   return {
     ...lease,
     ttlSecs: grown,
-    nextChangeAt: grown === most ? NEVER : Math.min(a.nextAt, b.nextAt),
+    nextChangeAt: grown === maxSecs ? NEVER : Math.min(a.nextAt, b.nextAt),
   };
 }
 
-/** No answer should outlast what is in it: the TTL is halved until it ends before `endsAt`. */
+/**
+ * An answer should not outlive its endpoints, so the TTL is halved until it ends before `endsAt`.
+ */
 function shortenLease(policy: Policy, lease: Lease, endsAt: number, now: number): Lease {
   if (endsAt === NEVER) return lease;
-  const least = Math.min(lease.ttlSecs, leastTtl(policy));
+
+  const minSecs = Math.min(lease.ttlSecs, leastTtl(policy));
   let { ttlSecs } = lease;
-  while (ttlSecs > least && now + ttlSecs * 1000 > endsAt) {
-    ttlSecs = Math.max(least, Math.floor(ttlSecs / 2));
+  while (ttlSecs > minSecs && now + ttlSecs * 1000 > endsAt) {
+    ttlSecs = Math.max(minSecs, Math.floor(ttlSecs / 2));
   }
-  const shorterAt = ttlSecs > least ? Math.floor(endsAt - ttlSecs * 1000) + 1 : NEVER;
+
+  const shorterAt = ttlSecs > minSecs ? Math.floor(endsAt - ttlSecs * 1000) + 1 : NEVER;
   return { ...lease, ttlSecs, nextChangeAt: Math.min(lease.nextChangeAt, shorterAt) };
 }
 

@@ -1,19 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The structure of a policy: for each region, which pools may serve it and in which order.
+ * Builds the structure of a policy: for each region, which pools may serve it and in which order.
  *
  * It depends only on the configuration and the map. Health, recovery and load come later
  * (`plans.ts`); an outage never changes it.
  *
- * A line is the order that one row of `match` gives. First the row's own pools in failover order,
- * then their endpoints of weight 0 (standby). Behind them, as a last resort, are the pools of the
- * other rows: a client in Europe is better served from America than by a dead endpoint. Pools that
- * are named only in rows for own networks or AS numbers are not included, since other clients may
- * be unable to reach them. With `fence` there is no last resort.
+ * A "line" is the order of pools that one row (rule) of `match` gives. First come the row's own
+ * pools in failover order, then their endpoints of weight 0 (standby). Behind them, as a last
+ * resort, are the pools of the other rows: a client in Europe is better served from America than by
+ * a dead endpoint. Pools that are named only in rows for own networks or AS numbers are not
+ * included, since other clients may be unable to reach them. With `fence` there is no last resort.
  *
- * Within a pool the POPs are in the order of their distance from the region. Those within the
- * tolerance of the nearest of them are equal, and so are the `spread` nearest. With order `weight`,
- * and for a region without coordinates, all endpoints of a pool are equal.
+ * Within a pool the POPs are ordered by their distance from the region. A "rank" is a set of POPs
+ * that count as equally near: those within the tolerance of the nearest of them, and at least the
+ * `spread` nearest. With order `weight`, and for a region without coordinates, the whole pool is
+ * one rank.
  */
 import { assert } from "../../base/common/assert.ts";
 import { remembered } from "../../base/common/remembered.ts";
@@ -29,14 +30,18 @@ import { equalKm, reachKm } from "./reach.ts";
 export interface Line {
   /** Location of the row. */
   readonly location: string;
-  /** In the order of trial. */
+  /** The row's own pools, in the order in which they are tried. */
   readonly own: readonly Section[];
+  /** The last resort: the pools of other rows. */
   readonly others: readonly Section[];
   /** endpointFlags that the row's own pools have. */
   readonly families: number;
-  /** If `own` has steps with shares: the same with these steps. */
+  /** `own` with its steps of shares still in place. Absent if there are none. */
   readonly steps?: readonly Step[];
-  /** Of a branch: the groups of all POPs whose clients it gets when they fail. */
+  /**
+   * For a branch: the whole-pool groups of the sibling branches, whose clients it gets when they
+   * fail.
+   */
   readonly beside?: readonly number[];
 }
 
@@ -44,7 +49,7 @@ export type Step = Section | Fork;
 
 /** A step in which pools or policies share the clients. */
 export interface Fork {
-  /** Where it is written. */
+  /** The policy in which the step is written. */
   readonly by: Policy;
   readonly branches: readonly (WeightedEntry & { readonly steps: readonly Step[] })[];
 }
@@ -63,11 +68,14 @@ export function sectionsIn(steps: readonly Step[]): readonly Section[] {
 /** The same steps with other sections. */
 export function mapSections(
   steps: readonly Step[],
-  to: (one: Section) => Section,
+  transform: (one: Section) => Section,
 ): readonly Step[] {
   return steps.map((step) => {
-    if (!isFork(step)) return to(step);
-    const branches = step.branches.map((one) => ({ ...one, steps: mapSections(one.steps, to) }));
+    if (!isFork(step)) return transform(step);
+    const branches = step.branches.map((branch) => ({
+      ...branch,
+      steps: mapSections(branch.steps, transform),
+    }));
     return { ...step, branches };
   });
 }
@@ -82,24 +90,28 @@ export function lineOfSteps(
     const alike = Map.groupBy(sections, ({ pool, standby }) => `${pool} ${standby}`);
     return [...alike.values()].map(([first]) => first!);
   };
+
   const own = unique(sectionsIn(steps));
   const others = unique([...own, ...last]).slice(own.length);
-  const families = own.reduce((all, one) => all | one.families, 0);
+  const families = own.reduce((all, section) => all | section.families, 0);
   return { location, own, others, families, ...(steps.some(isFork) && { steps }) };
 }
 
 export interface PolicyStructure {
   readonly policy: Policy;
   readonly regions: readonly Region[];
-  /** By row of `match`, if no other policy is named. */
+  /** One for each row of `match`. There may be more if the policy refers to other policies. */
   readonly lines: readonly Line[];
   /** By region: its line. */
   readonly lineOf: Uint16Array;
   readonly nearest: NearestPops;
   readonly groups: readonly Group[];
-  /** Policies that it names, and those that these name; not given: none. */
+  /** The policies that it refers to, directly or indirectly. Absent if there are none. */
   readonly named?: readonly Policy[];
-  /** By id: those of the first step with shares in any line (branches.ts); not given: none. */
+  /**
+   * By id: the branches of the first step with shares in any line (branches.ts). Absent if there
+   * are none.
+   */
   readonly branches?: ReadonlyMap<string, PolicyStructure>;
 }
 
@@ -113,49 +125,58 @@ export function structureOf(
     [false, true].flatMap((standby) =>
       [...pools].flatMap((pool) => sectionOf(table, pool, standby, slowStartMs) ?? []),
     );
+
   const shared = policy.fence ? [] : sharedPools(policy.match);
   const lines = policy.match.map((row): Line => {
     const own = skippedBy(policy, sectionsOf(new Set(row.pools)));
-    const last = shared.filter((pool) => !row.pools.includes(pool));
-    const others = skippedBy(policy, sectionsOf(new Set(last)));
-    const families = own.reduce((all, one) => all | one.families, 0);
+    const lastResort = shared.filter((pool) => !row.pools.includes(pool));
+    const others = skippedBy(policy, sectionsOf(new Set(lastResort)));
+    const families = own.reduce((all, section) => all | section.families, 0);
     return { location: row.location, own, others, families };
   });
+
   const lineOf = matchRegions(policy, regions);
   const nearest = nearestPops(regions, table.index.pops);
   return { policy, regions, lines, lineOf, nearest, groups: table.groups };
 }
 
-/** Its plans follow from its options and from one line, and not from its name or from other policies. */
+/**
+ * Whether each plan follows from the policy's options and one line alone, and not from its id or
+ * from other policies.
+ */
 export function isSelfContained({ policy, named = [] }: PolicyStructure): boolean {
   if (policy.skip || policy.strategy !== undefined) return false;
   return named.every(({ id }) => id === policyOfBranch(policy.id));
 }
 
-/** The picker `all` knows no weights, so nothing can start slowly. */
+/** The duration of a slow start in ms. The picker `all` ignores weights, so it has none. */
 export function slowStartOf({ picker, slowStartSecs }: Policy): number {
   return picker === "all" ? 0 : Math.round(slowStartSecs * 1000);
 }
 
-/** Lists of locations that are kept for one map: far more than policies differ in. */
+/** Bound of the cache for one map. Policies rarely have this many different lists of locations. */
 const MATCHED_MAX = 4096;
 
 /** By the regions of a map, and by the locations of a policy's rows: the row of each region. */
 const matched = new WeakMap<readonly Region[], Map<string, Uint16Array>>();
 
-/** Each dynamic record with subnets has other locations, so a map is matched a thousand times. */
+/**
+ * Cached, because each dynamic record with subnets has other locations, so a map is matched a
+ * thousand times.
+ */
 const listMatchNames = remembered((regions: readonly Region[]) => regions.map(matchNames));
 
 /**
- * The row of each region. Kept as long as the map's regions are, since it follows from them and from
- * the locations alone: thousands of policies have few lists of these, and another TTL none.
+ * Finds the row that matches each region. The result depends only on the regions and the rows'
+ * locations, so it is cached while the map lives: thousands of policies have few different lists,
+ * and a changed TTL adds none.
  */
 function matchRegions({ id, match }: Policy, regions: readonly Region[]): Uint16Array {
   const known = matched.get(regions) ?? new Map<string, Uint16Array>();
   matched.set(regions, known);
   const key = JSON.stringify(match.map(({ location }) => location));
-  const before = known.get(key);
-  if (before !== undefined) return before;
+  const cached = known.get(key);
+  if (cached !== undefined) return cached;
 
   const rows = new Map(match.map(({ location }, row) => [location, row] as const).toReversed());
   const lineOf = new Uint16Array(regions.length);
@@ -170,11 +191,11 @@ function matchRegions({ id, match }: Policy, regions: readonly Region[]): Uint16
   return lineOf;
 }
 
-/** How far a section has been followed for a region. */
+/** A cursor over the POPs of a section, in the order of their distance from a region. */
 export interface Walk {
-  /** POPs of the order that were passed. */
+  /** Number of POPs that were examined. */
   passed: number;
-  /** Groups that were met. */
+  /** Number of the section's groups that were returned. */
   met: number;
 }
 
@@ -182,7 +203,7 @@ export function newWalk(): Walk {
   return { passed: 0, met: 0 };
 }
 
-/** The groups of the next rank of a section, equal among themselves; null behind the last. */
+/** Advances the walk, and returns the groups of the section's next rank. Null after the last. */
 export function nextRank(
   { policy: outer, regions, nearest }: PolicyStructure,
   region: number,
@@ -195,6 +216,7 @@ export function nextRank(
     walk.met += 1;
     return walk.met === 1 ? [section.whole] : null;
   }
+
   const { pops } = nearest;
   let rank: number[] | null = null;
   let untilKm = 0;
@@ -228,8 +250,11 @@ export function* ranksOf(
   }
 }
 
-/** The sections with a policy that leaves out the best of them. */
+/** If the policy has `skip`, adds it to `skipping` of each section. */
 export function skippedBy(policy: Policy, sections: readonly Section[]): readonly Section[] {
   if ((policy.skip ?? 0) === 0) return sections;
-  return sections.map((one) => ({ ...one, skipping: [...(one.skipping ?? []), policy] }));
+  return sections.map((section) => ({
+    ...section,
+    skipping: [...(section.skipping ?? []), policy],
+  }));
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The members of a host endpoint share its weight (src/steering/discovery/hosts.ts).
+ * Divides the weight of a host endpoint among its members: the addresses that its host name
+ * resolves to (src/steering/discovery/hosts.ts).
  *
  * Invariants
  *   M1  In each family, the members that answer have together exactly the weight of the written
@@ -10,15 +11,15 @@
 import { endpointFlags } from "../../base/layout/table.ts";
 import type { EndpointIndex } from "./endpoints.ts";
 
-/** What a member of a group takes now. */
+/** How much traffic one endpoint of a group takes now. */
 export interface MemberShare {
   /** Steps of its slow start that it has taken: RAMP_STEPS is all of its weight. */
   readonly ramp: number;
-  /** endpointFlags that it answers with; 0 takes nothing. */
+  /** The families (endpointFlags) that it answers with. With 0 it gets no clients. */
   readonly answers: number;
-  /** Of a member of a host endpoint: what it has instead of weight × ramp. */
+  /** For a member of a host endpoint: its effective weight, which replaces weight × ramp. */
   readonly part?: number;
-  /** Of a host endpoint: endpointFlags that its members answer with. */
+  /** For a host endpoint: the families that its members answer with. */
   readonly byMembers?: number;
 }
 
@@ -27,7 +28,7 @@ export function servedFlags({ answers, byMembers = 0 }: MemberShare): number {
   return answers | byMembers;
 }
 
-/** `shares` of the endpoints of a group, with `part` and `byMembers`. */
+/** Returns the `shares` of a group's endpoints with `part` and `byMembers` filled in. */
 export function divideWeights(
   endpoints: readonly number[],
   index: EndpointIndex,
@@ -35,17 +36,19 @@ export function divideWeights(
 ): readonly MemberShare[] {
   const parentOf = (i: number): number | undefined => index.endpoints[endpoints[i]!]!.parent;
   if (endpoints.every((_, i) => parentOf(i) === undefined)) return shares;
+
   const members = Map.groupBy(endpoints.keys(), parentOf);
   const divided = [...shares];
-  endpoints.forEach((written, at) => {
-    const own = members.get(written);
-    if (own === undefined) return;
-    const weight = Math.max(1, index.endpoints[written]!.endpoint.weight);
+  endpoints.forEach((host, hostPosition) => {
+    const hostMembers = members.get(host);
+    if (hostMembers === undefined) return;
+
+    const weight = Math.max(1, index.endpoints[host]!.endpoint.weight);
     let [byMembers, ramp] = [0, 0];
     for (const flag of [endpointFlags.V4, endpointFlags.V6]) {
-      const serving = own.filter((i) => (shares[i]!.answers & flag) !== 0);
+      const serving = hostMembers.filter((i) => (shares[i]!.answers & flag) !== 0);
       if (serving.length > 0) byMembers |= flag;
-      const parts = divide(
+      const parts = divideByRamps(
         weight,
         serving.map((i) => shares[i]!.ramp),
       );
@@ -54,20 +57,27 @@ export function divideWeights(
         divided[i] = { ...shares[i]!, part: parts[n]! };
       });
     }
-    divided[at] = { ...shares[at]!, ramp: ramp || shares[at]!.ramp, byMembers };
+    divided[hostPosition] = {
+      ...shares[hostPosition]!,
+      ramp: ramp || shares[hostPosition]!.ramp,
+      byMembers,
+    };
   });
   return divided;
 }
 
-/** Whole numbers in proportion to `ramps`. One member at full strength is enough for the whole weight. */
-function divide(weight: number, ramps: readonly number[]): readonly number[] {
-  let left = weight * Math.max(...ramps);
+/**
+ * Divides a weight into integers in proportion to `ramps`. One member at full strength is enough
+ * for the whole weight.
+ */
+function divideByRamps(weight: number, ramps: readonly number[]): readonly number[] {
+  let weightLeft = weight * Math.max(...ramps);
   let rampsLeft = ramps.reduce((sum, ramp) => sum + ramp, 0);
   return ramps.map((ramp, i) => {
     // Each of those that follow needs at least 1.
-    const most = left - (ramps.length - 1 - i);
-    const part = Math.max(1, Math.min(most, Math.round((left * ramp) / rampsLeft)));
-    left -= part;
+    const most = weightLeft - (ramps.length - 1 - i);
+    const part = Math.max(1, Math.min(most, Math.round((weightLeft * ramp) / rampsLeft)));
+    weightLeft -= part;
     rampsLeft -= ramp;
     return part;
   });

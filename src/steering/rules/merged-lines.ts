@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Load sharing in a large configuration works on lines instead of policies. A thousand policies that send
- * Europe to `[eu, us]` put their clients on the same sites, whatever their TTLs and their other rules are.
- * So such lines are merged into one stand-in policy, whose demand is that of all of them, and whose shares
- * hold for all.
+ * Merges equal lines of different policies, so that load sharing stays fast in a large
+ * configuration. A thousand policies that send Europe to `[eu, us]` put their clients on the same
+ * sites, whatever their TTLs and their other rules are. So such lines become one "stand-in" policy.
+ * Its demand is that of all of them, and its shares apply to all.
  */
 import { hashText } from "../../base/common/hash.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -20,7 +20,7 @@ export interface BalancedPolicy {
 }
 
 export interface Merging {
-  /** Of all policies, merged or not. */
+  /** The structures of all policies, merged or not. */
   readonly sources: readonly PolicyStructure[];
   /** By the id of the stand-in. */
   readonly lines: ReadonlyMap<string, MergedLine>;
@@ -31,7 +31,7 @@ export interface Merging {
 interface MergedLine {
   readonly structure: PolicyStructure;
   readonly members: readonly Member[];
-  /** By region: the source whose plan stands for all; -1 if no member has the region. */
+  /** By region: the source whose plan represents all members; -1 if no member has the region. */
   readonly planFrom: Int32Array;
 }
 
@@ -41,10 +41,16 @@ interface Member {
   readonly line: number;
 }
 
-/** Up to so many rows a cluster shares one estimate. That names policies, which every release knows. */
+/**
+ * Up to this many rows a cluster shares one estimate. Such rows stay unmerged, because every
+ * release knows the ids of policies.
+ */
 export const SHARED_ROWS_MAX = 10_000;
 
-/** `concerned`: by policy, whether load or scores concern it. Null for a configuration that is not large. */
+/**
+ * Returns null if the configuration is not large. `concerned` says for each policy whether load or
+ * scores affect it.
+ */
 export function mergeLines(
   policies: readonly BalancedPolicy[],
   concerned: readonly boolean[],
@@ -87,7 +93,10 @@ const hashOptions = remembered((policy: Policy): string => {
   return [0, 1].map((seed) => (hashText(seed, text) >>> 0).toString(36)).join("");
 });
 
-/** The names stay the same across restarts, and no policy can have them. */
+/**
+ * Gives each line the id of its stand-in. The ids are stable across restarts, and no policy can
+ * have them.
+ */
 function nameLines({ policy, lines }: PolicyStructure): readonly string[] {
   return lines.map(({ own, steps }) => {
     if (steps !== undefined || own.length === 0) return "";

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds sites that get no clients of a region because they are in trouble or have just recovered.
- * They affect the TTL of the region too, so that its clients return soon after the recovery.
+ * Finds the sites that a region "misses": those that would get its clients if they were not in
+ * trouble or still recovering. They affect the TTL of the region too, so that its clients return
+ * soon after the recovery.
  *
  * To find them, the allocator runs once more as if all sites in trouble were up and idle. The rule
  * of `spill.ts` examines one site after the other, so there it is the sites that were skipped
@@ -17,7 +18,7 @@ import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 import { type EndpointFact, type Strength, strengthOf } from "./strength.ts";
 
-const WELL: EndpointFact = {
+const HEALTHY: EndpointFact = {
   status: "up",
   v4: null,
   v6: null,
@@ -29,84 +30,90 @@ const WELL: EndpointFact = {
 
 const NONE: readonly number[] = [];
 
-/** Gives them for a row and the shares that it has; all are sites. */
+/** Returns a function that lists the missed sites of a row, given its present shares by site. */
 export function createMissed(
   input: BalanceInput,
   rows: Rows,
 ): (row: number, shares: readonly Share[]) => readonly number[] {
   const { strengths } = input;
-  if (strengths.every(isCalm)) return () => NONE;
-  const well = asIfWell(input);
-  const loads = idleLoads(well, rows);
+  if (strengths.every(isHealthyEverywhere)) return () => NONE;
+
+  const healthyInput = assumeAllHealthy(input);
+  const loads = findLoadsOrIdle(healthyInput, rows);
   return (row, shares) => {
-    const at = rowAt(input, rows, row);
-    const seen = strengthsAt(input, at);
-    const isSiteWell = (site: number): boolean => isWell(seen[rows.sites.sites[site]!.group]!);
-    const { structure, region } = at;
+    const rowInfo = rowAt(input, rows, row);
+    const seen = strengthsAt(input, rowInfo);
+    const isSiteHealthy = (site: number): boolean =>
+      isHealthy(seen[rows.sites.sites[site]!.group]!);
+    const { structure, region } = rowInfo;
     const { own } = structure.lines[structure.lineOf[region]!]!;
-    if (own.every(({ whole }) => isCalm(strengths[whole]!))) return NONE;
-    if (isScored(at.by) && nearSites(well, rows, at).every(isSiteWell)) return NONE;
-    const served = new Set(countingSites(shares));
+    if (own.every(({ whole }) => isHealthyEverywhere(strengths[whole]!))) return NONE;
+    if (isScored(rowInfo.by) && nearSites(healthyInput, rows, rowInfo).every(isSiteHealthy))
+      return NONE;
+
+    const served = new Set(listSignificantSites(shares));
     const missed: number[] = [];
-    for (const site of preferredSites(well, rows, loads, at, served)) {
-      if (!isSiteWell(site) && !served.has(site)) missed.push(site);
+    for (const site of preferredSites(healthyInput, rows, loads, rowInfo, served)) {
+      if (!isSiteHealthy(site) && !served.has(site)) missed.push(site);
     }
     return missed;
   };
 }
 
 /** Sites whose shares are large enough for a plan. */
-function countingSites(shares: readonly Share[]): readonly number[] {
+function listSignificantSites(shares: readonly Share[]): readonly number[] {
   const largest = largestShares(shares);
   const least = (largest[0]?.part ?? 0) / (2 * PLAN_PART_ALL);
   return largest.flatMap(({ group, part }) => (part < least ? [] : [group]));
 }
 
-function isWell({ troubled, weight, fullWeight }: Strength): boolean {
+function isHealthy({ troubled, weight, fullWeight }: Strength): boolean {
   return !troubled && weight === fullWeight;
 }
 
-/** For all regions. */
-function isCalm(strength: Strength): boolean {
-  return isWell(strength) && strength.absent === undefined;
+function isHealthyEverywhere(strength: Strength): boolean {
+  return isHealthy(strength) && strength.absent === undefined;
 }
 
-function asIfWell(input: BalanceInput): BalanceInput {
+function assumeAllHealthy(input: BalanceInput): BalanceInput {
   const { index, groups, strengths } = input;
-  const facts = index.endpoints.map(() => WELL);
-  const well = strengths.map((strength, group) =>
-    isCalm(strength) ? strength : strengthOf(groups[group]!, index, facts, 0),
+  const facts = index.endpoints.map(() => HEALTHY);
+  const healthy = strengths.map((strength, group) =>
+    isHealthyEverywhere(strength) ? strength : strengthOf(groups[group]!, index, facts, 0),
   );
-  return { ...input, strengths: well };
+  return { ...input, strengths: healthy };
 }
 
-/** Sites without a report have nothing to do. */
-function idleLoads(input: BalanceInput, rows: Rows): SiteLoads {
+/** The loads of the sites, with 0 for those without a report. */
+function findLoadsOrIdle(input: BalanceInput, rows: Rows): SiteLoads {
   const loads = siteLoads(input, rows);
-  return { ...loads, load: loads.load.map((one) => (Number.isNaN(one) ? 0 : one)) };
+  return { ...loads, load: loads.load.map((load) => (Number.isNaN(load) ? 0 : load)) };
 }
 
-/** Those that clients would go to, or past, to reach the sites that serve them now. */
+/**
+ * Yields the sites that the clients would use, or try before their present sites, if all were
+ * healthy.
+ */
 function* preferredSites(
-  well: BalanceInput,
+  healthyInput: BalanceInput,
   rows: Rows,
   loads: SiteLoads,
-  at: Row,
+  rowInfo: Row,
   served: ReadonlySet<number>,
 ): Generator<number> {
-  const { allocator = "water-fill", strategy } = at.by;
+  const { allocator = "water-fill", strategy } = rowInfo.by;
   if (strategy !== undefined) {
-    for (const { site } of candidatesOf(well, rows, loads, at)) yield site;
+    for (const { site } of candidatesOf(healthyInput, rows, loads, rowInfo)) yield site;
   } else if (allocator !== "water-fill") {
-    const scored = scoreSites(well, rows, loads, at);
-    for (const { site } of scored.slice(0, at.skip)) yield site;
-    yield* countingSites(allocators[allocator](scored.slice(at.skip)));
+    const scored = scoreSites(healthyInput, rows, loads, rowInfo);
+    for (const { site } of scored.slice(0, rowInfo.skip)) yield site;
+    yield* listSignificantSites(allocators[allocator](scored.slice(rowInfo.skip)));
   } else {
-    let left = served.size;
-    for (const rank of preferredRanks(well, rows, loads, at)) {
+    let unseenCount = served.size;
+    for (const rank of preferredRanks(healthyInput, rows, loads, rowInfo)) {
       yield* rank;
-      left -= rank.filter((site) => served.has(site)).length;
-      if (left === 0) return;
+      unseenCount -= rank.filter((site) => served.has(site)).length;
+      if (unseenCount === 0) return;
     }
   }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The POPs in the order of their distance from a region.
+ * Sorts the POPs by their distance from each region, lazily.
  *
  * The order is the same for all policies, because it depends only on the regions of a map and the
  * coordinates of the POPs. It is cached as long as the regions exist, so a reload that does not
@@ -19,27 +19,37 @@ export interface NearestPops {
   readonly pops: readonly Pop[];
   readonly regions: readonly Region[];
   readonly places: PlaceIndex;
-  /** By region, `pops.length` numbers each: indices into `pops`, of which `sorted` are in order. */
+  /**
+   * For each region, `pops.length` indices into `pops`, the nearest first. Only the first
+   * `sorted[region]` are filled in.
+   */
   readonly order: Uint16Array;
   readonly sorted: Uint32Array;
 }
 
-/** A region begins with so many, and continues with so many times as many: 40 are enough for scores. */
-const FIRST = 5;
-const MORE = 8;
-/** Distances are compared in millimetres, or as exactly as a key has digits for. */
+/**
+ * At first FIRST_COUNT POPs are sorted for a region, then GROWTH_FACTOR times as many: 40 are
+ * enough for scores.
+ */
+const FIRST_COUNT = 5;
+const GROWTH_FACTOR = 8;
+/** Distances are compared in millimetres, or as precisely as a sort key allows. */
 const MM_PER_KM = 1e6;
 
-const known = new WeakMap<readonly Region[], NearestPops>();
+const cacheByRegions = new WeakMap<readonly Region[], NearestPops>();
 
-/** `pops` are sorted by id, which decides between equal distances. */
+/**
+ * Returns the cached order for these regions and POPs, or an empty one. `pops` must be sorted by
+ * id, which breaks ties.
+ */
 export function nearestPops(regions: readonly Region[], pops: readonly Pop[]): NearestPops {
-  const before = known.get(regions);
-  if (before?.pops === pops) return before;
-  if (before !== undefined && samePlaces(before.pops, pops)) {
-    known.set(regions, { ...before, pops });
-    return known.get(regions)!;
+  const cached = cacheByRegions.get(regions);
+  if (cached?.pops === pops) return cached;
+  if (cached !== undefined && samePlaces(cached.pops, pops)) {
+    cacheByRegions.set(regions, { ...cached, pops });
+    return cacheByRegions.get(regions)!;
   }
+
   const places = indexPlaces(
     pops.map((pop) => {
       const { latitude, longitude, costKm = 0 } = pop;
@@ -48,11 +58,14 @@ export function nearestPops(regions: readonly Region[], pops: readonly Pop[]): N
   );
   const order = new Uint16Array(regions.length * pops.length);
   const nearest = { pops, regions, places, order, sorted: new Uint32Array(regions.length) };
-  known.set(regions, nearest);
+  cacheByRegions.set(regions, nearest);
   return nearest;
 }
 
-/** The POP of a rank from 0, as index into `pops`. The region must have coordinates. */
+/**
+ * The index into `pops` of the POP that is nearest (rank 0), second nearest, and so on. The region
+ * must have coordinates.
+ */
 export function popAt(nearest: NearestPops, region: number, rank: number): number {
   const { pops, order, sorted } = nearest;
   while (rank >= sorted[region]!) sortMore(nearest, region);
@@ -63,14 +76,17 @@ function sortMore({ pops, regions, places, order, sorted }: NearestPops, region:
   const latitude = regions[region]!.latitude!;
   const longitude = regions[region]!.longitude!;
   const { length } = pops;
-  // Distance and number in one, since numbers are sorted without a call for each comparison.
-  const steps = Math.min(MM_PER_KM, Math.floor(2 ** 53 / (REACH_KM_MAX * length)));
+
+  // A key packs the distance and the POP's index into one number, because numbers sort without a
+  // comparator call.
+  const stepsPerKm = Math.min(MM_PER_KM, Math.floor(2 ** 53 / (REACH_KM_MAX * length)));
   const keyOf = (pop: number): number =>
-    Math.round(reachKm(regions[region]!, pops[pop]!) * steps) * length + pop;
-  const wanted = Math.max(FIRST, MORE * sorted[region]!);
-  const isFew = wanted * MORE <= length;
+    Math.round(reachKm(regions[region]!, pops[pop]!) * stepsPerKm) * length + pop;
+
+  const wanted = Math.max(FIRST_COUNT, GROWTH_FACTOR * sorted[region]!);
+  const isFew = wanted * GROWTH_FACTOR <= length;
   const keys = isFew
-    ? nearestKeys(places, { latitude, longitude }, wanted, keyOf, (km) => km * steps * length)
+    ? nearestKeys(places, { latitude, longitude }, wanted, keyOf, (km) => km * stepsPerKm * length)
     : Float64Array.from(pops, (_, pop) => keyOf(pop)).sort();
   keys.forEach((key, rank) => {
     order[region * length + rank] = key % length;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One look at the reports and the queries: all that changes the estimate of demand, in its order. */
+/**
+ * One step of demand estimation: feeds the load reports and the query counts to surge.ts, doubt.ts
+ * and demand.ts, in the right order.
+ */
 import { type Demand, observeLoad } from "./demand.ts";
 import { judgeReports, withDoubts } from "./doubt.ts";
 import { plannedShares } from "./preferences.ts";
@@ -8,7 +11,9 @@ import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 import { anticipate, leadLoads } from "./surge.ts";
 
-/** What reports are late by, the smoothing over the last half minute included. Milliseconds. */
+/**
+ * How far reports lag behind the real load, including their smoothing over the last half minute.
+ */
 const REPORT_DELAY_MS = 38_000;
 
 interface Observed {
@@ -18,7 +23,9 @@ interface Observed {
   readonly shares: readonly (readonly Share[])[];
 }
 
-/** Takes the reports into the demand of `old`. `concerned` is by policy. */
+/**
+ * Updates `old.demand` in place. `concerned` says for each policy whether load or scores affect it.
+ */
 export function observe(
   input: BalanceInput,
   old: Observed,
@@ -28,30 +35,37 @@ export function observe(
 ): void {
   const { rows, demand } = old;
   const { clients } = demand;
-  const guess = old.shares.map(() => 0);
+  const queries = old.shares.map(() => 0);
   const rise = old.shares.map(() => 1);
   const ttlMs = old.shares.map(() => 1000);
-  const shares = old.shares.map((own, row) => {
-    if (!concerned[rows.policyOf[row]!]) return own;
-    const at = rowAt(input, rows, row);
-    const { policy } = at.structure;
-    const plan = input.policies[at.policy]!.plans[at.region]!;
+
+  const shares = old.shares.map((rowShares, row) => {
+    if (!concerned[rows.policyOf[row]!]) return rowShares;
+    const rowInfo = rowAt(input, rows, row);
+    const { policy } = rowInfo.structure;
+    const plan = input.policies[rowInfo.policy]!.plans[rowInfo.region]!;
+
     // Answers from before a failure have the normal TTL, and a TTL may have grown beyond it.
     const ttls = (plan.asked ?? [policy]).map(({ ttlSecs }) => ttlSecs);
     const normalSecs = Math.min(...ttls, plan.ttlLimitSecs ?? Number.POSITIVE_INFINITY);
-    const ms = 1000 * Math.max(1, normalSecs, plan.ttlSecs);
-    ttlMs[row] = ms;
-    guess[row] = input.asked?.(policy.id, at.region) ?? 0;
-    // With the TTL of trouble the same clients ask more often.
+    const cachedMs = 1000 * Math.max(1, normalSecs, plan.ttlSecs);
+    ttlMs[row] = cachedMs;
+
+    queries[row] = input.asked?.(policy.id, rowInfo.region) ?? 0;
+    // With the degraded TTL the same clients query more often, which must not count as a rise.
     const isNormal = plan.ttlSecs >= normalSecs;
-    if (isNormal) rise[row] = input.rise?.(policy.id, at.region) ?? 1;
-    const pace = clients[row] === 0 ? 1 : isNormal ? Math.min(1, stepMs / ms) : 0;
-    clients[row] = clients[row]! + pace * (guess[row]! * Math.max(1, plan.ttlSecs) - clients[row]!);
-    // While no site is known to be up nothing is shared, and clients go where the plan says.
-    return own.length > 0 ? own : plannedShares(input, rows, at);
+    if (isNormal) rise[row] = input.rise?.(policy.id, rowInfo.region) ?? 1;
+    const pace = clients[row] === 0 ? 1 : isNormal ? Math.min(1, stepMs / cachedMs) : 0;
+    clients[row] =
+      clients[row]! + pace * (queries[row]! * Math.max(1, plan.ttlSecs) - clients[row]!);
+
+    // While no site is known to be up there are no shares, and clients go where the plan sends
+    // them.
+    return rowShares.length > 0 ? rowShares : plannedShares(input, rows, rowInfo);
   });
+
   anticipate(demand, rise);
-  judgeReports(demand, { sites: rows.sites.sites, loads, answers: guess, stepMs });
+  judgeReports(demand, { sites: rows.sites.sites, loads, answers: queries, stepMs });
   const load = leadLoads(demand, withDoubts(loads, demand.trust), shares, stepMs);
-  observeLoad(demand, { guess, load, shares, stepMs, ttlMs, delayMs: REPORT_DELAY_MS });
+  observeLoad(demand, { guess: queries, load, shares, stepMs, ttlMs, delayMs: REPORT_DELAY_MS });
 }

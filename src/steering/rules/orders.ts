@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The forced states that transfers follow, as plain data for flatten.ts. Pools and endpoints carry their own `drain`.
- * Drains that agents report are left out: each server learns of them by itself, and all must send the same records.
+ * Lists the forced states (drains and the like, here called "orders") that zone transfers follow,
+ * as plain data for flatten.ts. Pools and endpoints carry their own `drain`. Drains that agents
+ * report are left out: each server learns of them separately, and all must send the same records.
  */
 import { remembered } from "../../base/common/remembered.ts";
 import type { ForcedState } from "../health/verdict.ts";
@@ -27,7 +28,9 @@ export function listFollowedStates(
   return isInCluster ? listShared(forced) : forced;
 }
 
-/** The same object for the same lists. `forced`: the states of commands that count. */
+/**
+ * Returns the same object for the same arguments. `forced` is the result of `listFollowedStates`.
+ */
 export function listOrders(pops: readonly Pop[], forced = NO_STATES): Orders {
   const byForced = known.get(pops) ?? new WeakMap<object, Orders>();
   known.set(pops, byForced);

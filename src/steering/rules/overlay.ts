@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the shares of sites into a plan. For each group, a plan contains the fraction of its
- * weight that counts, in 127ths. The weight of a group is that of its machines. So the fractions
- * are chosen such that weight times fraction is proportional to the shares.
+ * Writes the shares that load sharing has computed into a plan. For each group, a plan contains the
+ * fraction of its weight that counts, in 127ths. The weight of a group is that of its machines. So
+ * the fractions are chosen such that weight times fraction is proportional to the shares. For
+ * example, equal shares for groups of weight 10 and 20 give the fractions 127 and 64.
  */
 import { PLAN_FAMILIES, PLAN_PART_ALL, SPREAD_MAX } from "../../base/layout/limits.ts";
 import type { RegionEntry, RegionPlan } from "./region-plan.ts";
@@ -19,9 +20,9 @@ export interface Sharing {
   readonly missed: readonly number[];
   /** Groups of the plan that must not serve, since their scores are the best and the policy skips them. */
   readonly left: readonly number[];
-  /** By scores: the groups that serve the address families that none of `shares` has. */
+  /** For a scored policy: the groups that serve the address families that none of `shares` has. */
   readonly instead: readonly RegionEntry[];
-  /** By scores: where the plan would send clients is of no importance. */
+  /** Whether scores decide. Then it does not matter where the plan would send the clients. */
   readonly scored: boolean;
   readonly trials?: readonly Trial[];
 }
@@ -33,7 +34,10 @@ export interface Trial {
   readonly bucket: number;
 }
 
-/** A trial ends at once when its POP is in any trouble. It must have the families of the POP that it replaces. */
+/**
+ * Adds the trials to a plan. A trial ends at once when its POP is in any trouble, and the POP must
+ * have the families of the one that it replaces.
+ */
 export function overlayTrials(
   plan: RegionPlan,
   { trials = [] }: Sharing,
@@ -49,12 +53,15 @@ export function overlayTrials(
   return entries.length === 0 ? plan : { ...plan, trials: entries };
 }
 
-/** Those for which a plan has room. */
+/** The largest shares, as many as a plan has room for. */
 export function largestShares(shares: readonly Share[]): readonly Share[] {
   return shares.toSorted((a, b) => b.part - a.part || a.group - b.group).slice(0, SPREAD_MAX);
 }
 
-/** The shares as entries of a plan that serve `families`, as far as each has them. */
+/**
+ * Converts shares to entries of a plan. Each entry serves those of `families` in which its group is
+ * up.
+ */
 export function shareEntries(
   shares: readonly Share[],
   families: number,
@@ -64,17 +71,19 @@ export function shareEntries(
     group,
     ratio: part / Math.max(1, strengths[group]!.weight),
   }));
-  const most = Math.max(...ratios.map(({ ratio }) => ratio));
+
+  const maxRatio = Math.max(...ratios.map(({ ratio }) => ratio));
   return ratios.flatMap(({ group, ratio }) => {
-    const part = Math.round((PLAN_PART_ALL * ratio) / most);
-    const own = strengths[group]!.serves[ways.up]! & families;
-    return part === 0 || own === 0 ? [] : [{ group, families: own, part }];
+    const part = Math.round((PLAN_PART_ALL * ratio) / maxRatio);
+    const upFamilies = strengths[group]!.serves[ways.up]! & families;
+    return part === 0 || upFamilies === 0 ? [] : [{ group, families: upFamilies, part }];
   });
 }
 
 /**
- * The plan with its clients shared in this way. By load only those of the address families of its first
- * entry are shared; the others stay as they are. Its TTL is still that of the plan.
+ * Returns the plan with its clients shared as `sharing` says. Unless scores decide, only the
+ * address families of the plan's first entry are shared; the others stay as they are. The TTL is
+ * still that of the plan.
  */
 export function overlayShares(
   plan: RegionPlan,
@@ -84,21 +93,28 @@ export function overlayShares(
   const { shares, missed, scored } = sharing;
   const families = scored ? ALL_FAMILIES : plan.entries[0]!.families;
   const entries = shareEntries(shares, families, strengths);
-  // A family that none of them has goes on as planned.
-  const left = families & ~familiesOf(entries);
+
+  // A family that none of the shares has is served as planned.
+  const unserved = families & ~familiesOf(entries);
   const planned = plan.entries.flatMap((entry) => {
     if (!scored && entry.families !== families) return [entry];
-    return (entry.families & left) === 0 ? [] : [{ ...entry, families: entry.families & left }];
+    return (entry.families & unserved) === 0
+      ? []
+      : [{ ...entry, families: entry.families & unserved }];
   });
-  const kept = replaceLeft(planned, sharing, left);
+  const kept = replaceLeft(planned, sharing, unserved);
+
   const isPlanned = !scored || kept.some((entry) => planned.includes(entry));
-  const before = isPlanned ? plan.considered : [];
-  const considered = [...before, ...entries.map(({ group }) => group), ...missed];
+  const plannedGroups = isPlanned ? plan.considered : [];
+  const considered = [...plannedGroups, ...entries.map(({ group }) => group), ...missed];
   if (scored) considered.push(...kept.map(({ group }) => group));
   return { ...plan, entries: [...entries, ...kept], considered: [...new Set(considered)] };
 }
 
-/** Entries of a plan; where scores decide, with those that they prefer. */
+/**
+ * Drops the entries that the policy skips. For `families`, the substitutes chosen by score replace
+ * the planned ones.
+ */
 export function replaceLeft(
   planned: readonly RegionEntry[],
   { left, instead }: Sharing,
@@ -109,12 +125,12 @@ export function replaceLeft(
   return [...better, ...only(kept, ~familiesOf(better))];
 }
 
-/** What the entries do for these address families. */
+/** Restricts the entries to these address families, and drops those that have none of them. */
 export function only(entries: readonly RegionEntry[], families: number): readonly RegionEntry[] {
   return entries.flatMap((entry) => {
-    const own = entry.families & families;
-    if (own === 0) return [];
-    return own === entry.families ? [entry] : [{ ...entry, families: own }];
+    const common = entry.families & families;
+    if (common === 0) return [];
+    return common === entry.families ? [entry] : [{ ...entry, families: common }];
   });
 }
 

@@ -34,24 +34,29 @@ export function createPlanners(
   now: number,
   overloadedSince: number | null = null,
 ): (structure: PolicyStructure) => Planner {
-  // By options and line.
+  // The cached plans, by the options of a policy and then by line.
   const plainPlans = new Map<string, Map<string, LinePlans>>();
   const branchPlans: typeof plainPlans = new Map();
 
   const findLinePlans = (structure: PolicyStructure, line: number): LinePlans => {
     const { policy, named, lines, regions } = structure;
-    const isOwn = !isSelfContained(structure);
-    // Plans of branches have a policy in `by`. Any one with the same options does.
+    const isUnshareable = !isSelfContained(structure);
+    // The plans of branches name a policy in `by`, so they are cached apart. Any policy with the
+    // same options will do.
     const byOptions = named === undefined ? plainPlans : branchPlans;
     const byLine = getOrCompute(
       byOptions,
-      isOwn ? policy.id : describeOptions(policy),
+      isUnshareable ? policy.id : describeOptions(policy),
       () => new Map(),
     );
-    return getOrCompute(byLine, isOwn ? `${line}` : describeLine(lines[line]!, strengths), () => ({
-      byRegion: new Array(regions.length),
-      byRank: new Map(),
-    }));
+    return getOrCompute(
+      byLine,
+      isUnshareable ? `${line}` : describeLine(lines[line]!, strengths),
+      () => ({
+        byRegion: new Array(regions.length),
+        byRank: new Map(),
+      }),
+    );
   };
 
   const planByRank = (structure: PolicyStructure, region: number, { byRank }: LinePlans) => {
@@ -64,7 +69,8 @@ export function createPlanners(
     if (known !== undefined) return known;
 
     const plan = planRegion(structure, region, strengths, now, overloadedSince);
-    // A plan that has looked further depends on what else is near.
+    // A plan that considered groups beyond the first rank depends on what else is near, so it
+    // cannot be shared by rank.
     const isOfRank = plan.considered.every(
       (group) => group === section.whole || rank.includes(group),
     );
@@ -97,7 +103,7 @@ export function createPlanners(
   return createFor;
 }
 
-/** The same for one policy. */
+/** Creates the planner of a single policy. */
 export function createPlanner(
   structure: PolicyStructure,
   strengths: readonly Strength[],
@@ -107,7 +113,7 @@ export function createPlanner(
   return createPlanners(strengths, now, overloadedSince)(structure);
 }
 
-/** The part of a line that its plans can reach with these strengths. */
+/** A cache key of the part of a line that its plans can reach with these strengths. */
 function describeLine(
   { own, others, families, beside = [] }: Line,
   strengths: readonly Strength[],

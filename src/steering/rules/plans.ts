@@ -2,12 +2,13 @@
 /**
  * Computes the present plan of a region: which groups serve it, and the TTL of answers.
  *
- * The line of the region is followed until every address family is served: in each pool by
- * endpoints that are up, else by unknown ones. Pools of other rows come after those of the region's
- * own row, and draining endpoints serve a family only if nothing else does. When a group fails, the
- * next call finds its successor, however many have failed before. If no group is live, the plan is
- * marked so and contains the groups that would serve if everything were up; then the policy's
- * all-down rule decides.
+ * The line of the region (its ordered pools, lines.ts) is followed until every address family is
+ * served: in each pool by endpoints that are up, else by unknown ones. These levels of health are
+ * the "ways" of strength.ts. Pools of other rows come after those of the region's own row, and
+ * draining endpoints serve a family only if nothing else does. When a group fails, the next call
+ * finds its successor, however many have failed before. If no group is live, the plan is marked so
+ * and contains the groups that would serve if everything were up; then the policy's all-down rule
+ * decides.
  *
  * **Families.** Each is served by the best group that is live in it, so a problem with IPv6 moves
  * no IPv4 client. With `families: together` both are served by one rank: the nearest with all
@@ -26,8 +27,8 @@
  *
  * Invariants
  *   W1  If any group of the row is live in a family, the plan contains a group that is live in it.
- *   W2  Equal arguments give equal results, and the result stays the same until `nextChangeAt`,
- *       until the strength of a group in `considered` or the ways to live of one in `gates` change,
+ *   W2  Equal arguments give equal results. The result stays valid until `nextChangeAt`, until the
+ *       strength of a group in `considered` changes, until `serves` of a group in `gates` changes,
  *       or until one of its pools becomes thin.
  */
 
@@ -49,7 +50,7 @@ import type { RegionEntry, RegionPlan } from "./region-plan.ts";
 import { type LeftOut, leaveNone, leaveOutRank, openGroups, skipsOf } from "./skips.ts";
 import { type Strength, ways } from "./strength.ts";
 
-/** A plan while it is made. */
+/** The state of the search for one plan. */
 interface Search {
   readonly structure: PolicyStructure;
   readonly region: number;
@@ -57,20 +58,23 @@ interface Search {
   readonly entries: RegionEntry[];
   readonly considered: number[];
   readonly gates: number[];
-  /** endpointFlags that nobody serves yet. */
+  /** The families (endpointFlags) that no group serves yet. */
   wanted: number;
-  /** Pools of which too little is up are passed over (Strength.thin). */
+  /** Whether to skip "thin" pools, of which too little is up (`Strength.thin`). */
   passThin: boolean;
-  /** One was. */
+  /** Whether a thin pool was skipped. */
   passed: boolean;
   readonly left: LeftOut;
   /** Policies whose pools were tried. */
   readonly asked: Set<Policy>;
-  /** Where the first entry comes from. */
+  /** The section that the first entry comes from. */
   first: Section | null;
 }
 
-/** The plan of one region. `strengths` by group. `overloadedSince`: lease.ts. `left`: what is left out already. */
+/**
+ * Computes the plan of one region. `strengths` is by group. `overloadedSince` affects the TTL
+ * (lease.ts). `left` holds the groups that are left out from the start.
+ */
 export function planRegion(
   structure: PolicyStructure,
   region: number,
@@ -94,42 +98,57 @@ export function planRegion(
     asked: new Set(),
     first: null,
   };
-  serve(search, line.own, ways.up, ways.unknown);
+
+  // First the row's own pools. Thin ones get a second chance after all others.
+  serveFromSections(search, line.own, ways.up, ways.unknown);
   if (search.passed) {
     search.passThin = false;
-    serve(search, line.own, ways.up, ways.unknown);
+    serveFromSections(search, line.own, ways.up, ways.unknown);
   }
-  // The row has nothing left: then what others give is taken in every family.
+
+  // Then the pools of other rows. If the row has nothing left, they may serve any family that they
+  // have.
   if (search.entries.length === 0) search.wanted = 2 ** PLAN_FAMILIES - 1;
-  serve(search, line.others, ways.up, ways.unknown);
+  serveFromSections(search, line.others, ways.up, ways.unknown);
+
+  // Then draining endpoints, and finally those that are down.
   search.wanted &= line.families;
   if (search.wanted !== 0) {
-    serve(search, [...line.own, ...line.others], ways.draining, ways.draining);
+    serveFromSections(search, [...line.own, ...line.others], ways.draining, ways.draining);
   }
-  if (search.entries.length === 0) return allDownPlan(search, line);
-  const failed = structure.policy.allDown === "all" ? serveFailed(search, line) : 0;
+  if (search.entries.length === 0) return planAllDown(search, line);
+  const failed = structure.policy.allDown === "all" ? serveFailedFamily(search, line) : 0;
+
   // Clients of a branch that has failed should return soon, so its trouble counts for the TTL here.
   for (const whole of line.beside ?? []) {
     const { steady, thin } = strengths[whole]!;
     (steady === 0 || thin ? search.considered : search.gates).push(whole);
   }
+
   const lease = leaseOfPlan([...search.asked], search, strengths, now, overloadedSince);
-  const plan = { ...lease, ...foundBy(search) };
+  const plan = { ...lease, ...collectSearchResult(search) };
   return failed === 0 ? plan : { ...plan, failed };
 }
 
-/** The all-down rule for a family that is down while the other one lives. Gives the families served. */
-function serveFailed(search: Search, { own }: Line): number {
+/**
+ * Applies the all-down rule to a family that is down while the other one is live. Returns the
+ * families that it could serve.
+ */
+function serveFailedFamily(search: Search, { own }: Line): number {
   const { strengths } = search;
   const missing = search.wanted & (endpointFlags.V4 | endpointFlags.V6);
   if (missing === 0) return 0;
+
+  // First the endpoints that still work in the other family.
   search.wanted = missing;
   search.strengths = onlyPartlyDown(strengths);
-  serve(search, own, ways.down, ways.down);
+  serveFromSections(search, own, ways.down, ways.down);
+
+  // Endpoints that are down in both may serve only IPv4.
   const unserved = search.wanted & endpointFlags.V6;
   search.wanted &= endpointFlags.V4;
   search.strengths = strengths;
-  serve(search, own, ways.down, ways.down);
+  serveFromSections(search, own, ways.down, ways.down);
   return missing & ~unserved & ~search.wanted;
 }
 
@@ -139,68 +158,103 @@ const partlyDownViews = new WeakMap<readonly Strength[], readonly Strength[]>();
 function onlyPartlyDown(strengths: readonly Strength[]): readonly Strength[] {
   const view =
     partlyDownViews.get(strengths) ??
-    strengths.map((one) => ({ ...one, serves: one.serves.with(ways.down, one.partlyDown) }));
+    strengths.map((strength) => ({
+      ...strength,
+      serves: strength.serves.with(ways.down, strength.partlyDown),
+    }));
   partlyDownViews.set(strengths, view);
   return view;
 }
 
-/** What was found on the way. */
-function foundBy({ structure, entries, considered, gates, first, asked, left }: Search) {
+/** The fields of the plan that the search has collected. */
+function collectSearchResult({
+  structure,
+  entries,
+  considered,
+  gates,
+  first,
+  asked,
+  left,
+}: Search) {
   const skip = first === null ? 0 : skipsOf(first);
   const skipped = left.ranks.size === 0 ? {} : { skip, left: left.groups };
-  const found = { entries, considered, gates, ...skipped };
-  if (structure.named === undefined) return found;
-  return { ...found, by: first?.by ?? structure.policy, asked: [...asked] };
+  const result = { entries, considered, gates, ...skipped };
+  if (structure.named === undefined) return result;
+  return { ...result, by: first?.by ?? structure.policy, asked: [...asked] };
 }
 
-/** Follows the sections for what is wanted; in each of them the ways to live from `first` to `last`. */
-function serve(search: Search, sections: readonly Section[], first: number, last: number): void {
+/**
+ * Tries the sections in order for the families that are still wanted. In each it tries the ways
+ * from `bestWay` to `worstWay`.
+ */
+function serveFromSections(
+  search: Search,
+  sections: readonly Section[],
+  bestWay: number,
+  worstWay: number,
+): void {
   for (const section of sections) {
     const policy = section.by ?? search.structure.policy;
     const together = policy.families === "together";
-    if (together && first === ways.up && isPassedForWhole(search, sections, section)) continue;
-    for (let way = first; way <= last; way += 1) {
+    if (together && bestWay === ways.up && yieldsToCompletePool(search, sections, section))
+      continue;
+    for (let way = bestWay; way <= worstWay; way += 1) {
       if (search.wanted === 0) return;
       search.asked.add(policy);
+
       if (search.passThin && way === ways.up && search.strengths[section.whole]!.thin) {
         search.gates.push(section.whole);
         search.considered.push(section.whole);
         search.passed = true;
         break;
       }
-      const all = openGroups(search.left, search.structure, section, [section.whole]);
-      const missing = search.wanted & livesIn(search, all, way);
-      if (missing !== search.wanted) search.gates.push(section.whole);
-      // Of a pool that ought to serve and cannot, the trouble counts, though nobody of it serves.
-      const lost = search.wanted & section.families & ~missing;
+
+      const usableGroups = openGroups(search.left, search.structure, section, [section.whole]);
+      const available = search.wanted & findServedFamilies(search, usableGroups, way);
+      if (available !== search.wanted) search.gates.push(section.whole);
+      // If a pool should serve a family and cannot, its trouble counts for the TTL although none of
+      // its groups serves.
+      const lost = search.wanted & section.families & ~available;
       if (lost !== 0 && way <= ways.unknown) search.considered.push(section.whole);
-      if (missing === 0) continue;
-      if (together) serveTogether(search, section, way, missing);
-      else serveApart(search, section, way, missing);
+
+      if (available === 0) continue;
+      if (together) serveTogether(search, section, way, available);
+      else serveApart(search, section, way, available);
     }
   }
 }
 
-/** `families: together`: the pool has lost one of its families, and a later one has them all. */
-function isPassedForWhole(search: Search, sections: readonly Section[], section: Section): boolean {
+/**
+ * For `families: together`: whether the pool is skipped because it has lost a family, and a later
+ * pool has them all.
+ */
+function yieldsToCompletePool(
+  search: Search,
+  sections: readonly Section[],
+  section: Section,
+): boolean {
   const { strengths, structure, left } = search;
   const wanted = search.wanted & section.families;
   const { serves } = strengths[section.whole]!;
   const living = wanted & (serves[ways.up]! | serves[ways.unknown]!);
   if (living === 0 || living === wanted) return false;
+
   const later = sections.slice(sections.indexOf(section) + 1);
   search.gates.push(...later.map(({ whole }) => whole));
   search.considered.push(section.whole);
   search.asked.add(section.by ?? structure.policy);
-  return later.some((one) => {
-    const groups = openGroups(left, structure, one, [one.whole]);
-    const isAble = one.skipping === undefined && !strengths[one.whole]!.thin;
-    return isAble && (livesIn(search, groups, ways.up) & wanted) === wanted;
+  return later.some((laterSection) => {
+    const groups = openGroups(left, structure, laterSection, [laterSection.whole]);
+    const isEligible = laterSection.skipping === undefined && !strengths[laterSection.whole]!.thin;
+    return isEligible && (findServedFamilies(search, groups, ways.up) & wanted) === wanted;
   });
 }
 
-/** Those of a rank that may serve `wanted` in this way; none if the rank is to be left out. */
-function open(
+/**
+ * Lists the groups of a rank that `skip` does not leave out. The list is empty if the whole rank is
+ * skipped.
+ */
+function listUsableGroups(
   search: Search,
   section: Section,
   rank: readonly number[],
@@ -210,50 +264,56 @@ function open(
   const { left, structure, strengths } = search;
   const groups = openGroups(left, structure, section, rank);
   if (section.skipping === undefined) return groups;
+
   const living = groups.filter((group) => (strengths[group]!.serves[way]! & wanted) !== 0);
   if (living.length === 0) return [];
   const isLiving = (group: number): boolean =>
-    strengths[group]!.serves.some((own, at) => own !== 0 && at <= Math.max(way, ways.unknown));
+    strengths[group]!.serves.some(
+      (flags, flagsWay) => flags !== 0 && flagsWay <= Math.max(way, ways.unknown),
+    );
   if (!leaveOutRank(left, search, section, living, isLiving)) return groups;
-  // Of several that are equally near some may be left.
-  return open(search, section, rank, wanted, way);
+
+  // Of several equally near POPs, some may remain after the skip.
+  return listUsableGroups(search, section, rank, wanted, way);
 }
 
-/** endpointFlags in which any of the groups lives in this way. */
-function livesIn({ strengths }: Search, groups: readonly number[], way: number): number {
+/** The families in which any of the groups serves in this way. */
+function findServedFamilies({ strengths }: Search, groups: readonly number[], way: number): number {
   let flags = 0;
   for (const group of groups) flags |= strengths[group]!.serves[way]!;
   return flags;
 }
 
-/** Each family by the best rank that lives in it. */
-function serveApart(search: Search, section: Section, way: number, missing: number): void {
-  let left = missing;
+/** Serves each of `families` from the best rank that has it in this way. */
+function serveApart(search: Search, section: Section, way: number, families: number): void {
+  let remaining = families;
   const walk = newWalk();
-  while (left !== 0) {
+  while (remaining !== 0) {
     const rank = nextRank(search.structure, search.region, section, walk);
     if (rank === null) return;
+
     search.considered.push(...rank);
-    const groups = open(search, section, rank, left, way);
-    const given = left & livesIn(search, groups, way);
-    if (given === 0) continue;
-    take(search, section, groups, given, way);
-    left &= ~given;
+    const groups = listUsableGroups(search, section, rank, remaining, way);
+    const served = remaining & findServedFamilies(search, groups, way);
+    if (served === 0) continue;
+    takeRank(search, section, groups, served, way);
+    remaining &= ~served;
   }
 }
 
-/** All families by one rank: the best that gives whatever the pool can give, else the best. */
-function serveTogether(search: Search, section: Section, way: number, missing: number): void {
+/** Serves `families` from one rank: the best that has them all, or else the best that has any. */
+function serveTogether(search: Search, section: Section, way: number, families: number): void {
   let chosen: readonly number[] | null = null;
   for (const rank of ranksOf(search.structure, search.region, section)) {
     search.considered.push(...rank);
-    const groups = open(search, section, rank, missing, way);
-    const given = missing & livesIn(search, groups, way);
-    if (given === 0) continue;
-    if (chosen === null || given === missing) chosen = groups;
-    if (given === missing) break;
+    const groups = listUsableGroups(search, section, rank, families, way);
+    const served = families & findServedFamilies(search, groups, way);
+    if (served === 0) continue;
+    if (chosen === null || served === families) chosen = groups;
+    if (served === families) break;
   }
-  if (chosen !== null) takeTogether(search, section, way, chosen, missing);
+
+  if (chosen !== null) takeTogether(search, section, way, chosen, families);
 }
 
 function takeTogether(
@@ -261,19 +321,25 @@ function takeTogether(
   section: Section,
   way: number,
   chosen: readonly number[],
-  missing: number,
+  families: number,
 ): void {
-  take(search, section, chosen, missing & livesIn(search, chosen, way), way);
-  // A family that no probe can reach from here is no reason to give none of it.
-  const unsure = way === ways.up ? search.wanted & livesIn(search, chosen, ways.unknown) : 0;
-  if (unsure !== 0) take(search, section, chosen, unsure, ways.unknown);
-  serveApart(search, section, way, missing & search.wanted);
-  // Clients prefer IPv6: with that of a later pool they would pass by this one, which has none.
+  takeRank(search, section, chosen, families & findServedFamilies(search, chosen, way), way);
+
+  // A family that no probe can reach from here is unknown. The same rank still serves it.
+  const unknownFamilies =
+    way === ways.up ? search.wanted & findServedFamilies(search, chosen, ways.unknown) : 0;
+  if (unknownFamilies !== 0) takeRank(search, section, chosen, unknownFamilies, ways.unknown);
+  serveApart(search, section, way, families & search.wanted);
+
+  // Clients prefer IPv6. If a later pool served it, they would bypass this pool, which has none.
   if ((section.families & endpointFlags.V6) === 0) search.wanted &= ~endpointFlags.V6;
 }
 
-/** Lets the groups of a rank serve `families`. */
-function take(
+/**
+ * Adds the groups of a rank to the plan for `families`, with helpers if the rank is in a slow start
+ * or a drain.
+ */
+function takeRank(
   search: Search,
   section: Section,
   rank: readonly number[],
@@ -282,33 +348,38 @@ function take(
 ): void {
   search.wanted &= ~families;
   search.first ??= section;
+
   const { strengths } = search;
-  const serving = keep(
+  const serving = limitToPlanRoom(
     search,
     rank.filter((group) => (strengths[group]!.serves[way]! & families) !== 0),
   );
-  const peers = way === ways.up ? peersOf(search, section, rank, families) : [];
-  const [own, rest] = peers.length === 0 ? [PLAN_PART_ALL, 0] : partsOf(search, serving, peers);
+  const helpers = way === ways.up ? findHelpers(search, section, rank, families) : [];
+  const [servingPart, helperPart] =
+    helpers.length === 0 ? [PLAN_PART_ALL, 0] : computeRampParts(search, serving, helpers);
+
   const add = (groups: readonly number[], part: number): void => {
     for (const group of groups) {
       const flags = strengths[group]!.serves[way]! & families;
       if (flags !== 0) search.entries.push({ group, families: flags, part });
     }
   };
-  add(serving, own);
-  add(keep(search, peers), rest);
+  add(serving, servingPart);
+  add(limitToPlanRoom(search, helpers), helperPart);
 }
 
 /**
- * As many groups as the plan has room for, beside what other families may need. Of equals those with
- * the smallest hash of region and POP stay, so that other regions keep others.
+ * Cuts the groups down to the room that the plan has, leaving some for the families that are still
+ * wanted. Those with the smallest hash of region and group stay, so that different regions keep
+ * different ones.
  */
-function keep(search: Search, groups: readonly number[]): readonly number[] {
+function limitToPlanRoom(search: Search, groups: readonly number[]): readonly number[] {
   const { structure, region, entries, wanted } = search;
-  const shared = PLAN_ENTRIES_MAX - PLAN_FAMILIES - entries.length;
+  const freeEntries = PLAN_ENTRIES_MAX - PLAN_FAMILIES - entries.length;
   const reserve = 2 * ((wanted & 1) + ((wanted >> 1) & 1) + ((wanted >> 2) & 1));
-  const room = Math.max(1, Math.min(SPREAD_MAX, shared - reserve));
+  const room = Math.max(1, Math.min(SPREAD_MAX, freeEntries - reserve));
   if (groups.length <= room) return groups;
+
   const seed = textHash(structure.regions[region]!.name);
   const hashes = new Map(
     groups.map((group) => [group, mixHash(seed ^ Math.imul(group, 0x9e3779b1))]),
@@ -317,10 +388,11 @@ function keep(search: Search, groups: readonly number[]): readonly number[] {
 }
 
 /**
- * Who carries the rest while all of `rank` starts slowly: the next rank of the pool, if it can. While
- * clients are leaving it may be of the next pools: they will serve in any case.
+ * Finds the groups that take the remaining clients while no group of `rank` is at full strength.
+ * These are the next rank of the pool, if it is steady. During a drain they may come from later
+ * pools, which will serve afterwards anyway.
  */
-function peersOf(
+function findHelpers(
   search: Search,
   section: Section,
   rank: readonly number[],
@@ -330,52 +402,62 @@ function peersOf(
   const isSteady = (groups: readonly number[]): boolean =>
     groups.some((group) => (strengths[group]!.steady & families) !== 0);
   if (isSteady(rank)) return [];
+
   const { own } = structure.lines[structure.lineOf[region]!]!;
   const isLeaving = rank.some((group) => strengths[group]!.leaving);
   const later = isLeaving ? own.slice(own.indexOf(section) + 1) : [];
-  let behind = false;
-  for (const one of [section, ...later]) {
-    for (const all of ranksOf(structure, region, one)) {
-      const next = openGroups(search.left, structure, one, all);
-      if (behind) {
+
+  let isPastRank = false;
+  for (const candidateSection of [section, ...later]) {
+    for (const candidateRank of ranksOf(structure, region, candidateSection)) {
+      const next = openGroups(search.left, structure, candidateSection, candidateRank);
+      if (isPastRank) {
         considered.push(...next);
         const able = next.filter(
           (group) => (strengths[group]!.serves[ways.up]! & families) === families,
         );
         if (isSteady(able)) return able;
-        // Whoever loses its own clients takes no others; whoever recovers will soon be able to.
+        // A rank that is being drained takes no clients, so the search goes on. One that is
+        // recovering ends it.
         if (able.some((group) => !strengths[group]!.leaving)) return [];
       }
-      behind ||= next.length > 0 && next[0] === rank[0];
+      isPastRank ||= next.length > 0 && next[0] === rank[0];
     }
   }
   return [];
 }
 
-/** Parts such that `serving` takes what its slow start allows, and `peers` the rest. */
-function partsOf(
+/**
+ * Computes the parts such that `serving` takes what its slow start allows, and `helpers` the rest.
+ */
+function computeRampParts(
   { strengths }: Search,
   serving: readonly number[],
-  peers: readonly number[],
+  helpers: readonly number[],
 ): readonly [number, number] {
-  const sum = (groups: readonly number[], of: "weight" | "fullWeight"): number =>
-    groups.reduce((total, group) => total + strengths[group]![of], 0);
-  const ratio = (sum(serving, "fullWeight") - sum(serving, "weight")) / sum(peers, "weight");
-  const part = (of: number): number => Math.max(1, Math.round(PLAN_PART_ALL * Math.min(1, of)));
-  return [part(1 / ratio), part(ratio)];
+  const sum = (groups: readonly number[], field: "weight" | "fullWeight"): number =>
+    groups.reduce((total, group) => total + strengths[group]![field], 0);
+  const ratio = (sum(serving, "fullWeight") - sum(serving, "weight")) / sum(helpers, "weight");
+  const toPart = (fraction: number): number =>
+    Math.max(1, Math.round(PLAN_PART_ALL * Math.min(1, fraction)));
+  return [toPart(1 / ratio), toPart(ratio)];
 }
 
-/** What would serve if everything were up, but for what is forced down. */
-function allDownPlan(search: Search, { own, others }: Line): RegionPlan {
-  serve(search, own, ways.down, ways.down);
+/**
+ * The plan if nothing is live: the groups that would serve if all were up, except those that are
+ * forced down.
+ */
+function planAllDown(search: Search, { own, others }: Line): RegionPlan {
+  serveFromSections(search, own, ways.down, ways.down);
   if (search.entries.length === 0) search.wanted = 2 ** PLAN_FAMILIES - 1;
-  if (search.entries.length === 0) serve(search, others, ways.down, ways.down);
-  // Nobody was, if there is nobody.
+  if (search.entries.length === 0) serveFromSections(search, others, ways.down, ways.down);
+
+  // A line without pools has tried no policy.
   const asked = search.asked.size === 0 ? [search.structure.policy] : [...search.asked];
   return {
     ttlSecs: Math.min(...asked.map(degradedTtl)),
     state: planStates.ALL_DOWN,
     nextChangeAt: Number.POSITIVE_INFINITY,
-    ...foundBy(search),
+    ...collectSearchResult(search),
   };
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The preferred sites of each region, as if every site had free capacity: by the plan, which
- * depends on distance, or by the scorer and allocator of the policy.
+ * Computes the preferred sites of each region, as if every site had free capacity. They follow from
+ * the plan, which depends on distance, or from the scorer and allocator of the policy. A site is
+ * one pool at one POP. balance.ts then moves clients away from the sites that are full.
  */
 import { indexById, remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
@@ -16,12 +17,12 @@ import { measureWay } from "./sites.ts";
 import type { Share } from "./spill.ts";
 import { type Strength, ways } from "./strength.ts";
 
-/** Sites that are scored for a region: the nearest so many. */
+/** At most this many of the nearest sites are scored for a region. */
 export const CANDIDATES_MAX = 32;
 
-const NOBODY: readonly Share[] = [];
+const NO_SHARES: readonly Share[] = [];
 
-/** Scored, and not in the order of the plan. */
+/** Whether scores choose the sites of a policy, instead of the order of its plan. */
 export function isScored({ scorer, allocator, strategy }: Policy): boolean {
   return (
     strategy !== undefined ||
@@ -30,12 +31,15 @@ export function isScored({ scorer, allocator, strategy }: Policy): boolean {
   );
 }
 
-/** Its plans may be overridden, with or without load reports. */
+/** Whether load sharing may override the plans of a policy even without load reports. */
 export function isBalanced(policy: Policy): boolean {
   return isScored(policy) || policy.moveMaxRatio !== undefined || policy.learn !== undefined;
 }
 
-/** By policy: whether load or scores concern it. The others are not modelled, and affect nobody. */
+/**
+ * By policy: whether load or scores affect it. The other policies are not modelled, and do not
+ * affect any site.
+ */
 export function concernedOf({
   policies,
   index,
@@ -51,7 +55,7 @@ export function concernedOf({
   );
 }
 
-/** By row: shares by site; empty if load and scores do not concern it. */
+/** By row: the preferred shares by site. Empty if load and scores do not affect the row. */
 export function preferencesOf(
   input: BalanceInput,
   rows: Rows,
@@ -59,18 +63,21 @@ export function preferencesOf(
   concerned = concernedOf(input),
 ): readonly (readonly Share[])[] {
   return input.policies.flatMap(({ plans }, policy) => {
-    if (!concerned[policy]) return plans.map(() => NOBODY);
-    const known = new Map<RegionPlan, readonly Share[]>();
+    if (!concerned[policy]) return plans.map(() => NO_SHARES);
+
+    const sharesByPlan = new Map<RegionPlan, readonly Share[]>();
     return plans.map((plan, region) => {
-      const before = known.get(plan);
-      if (before !== undefined) return before;
+      const cached = sharesByPlan.get(plan);
+      if (cached !== undefined) return cached;
+
       const row = rowAt(input, rows, rows.first[policy]! + region);
-      const planned = isUp(plan, input.strengths) ? plannedShares(input, rows, row) : NOBODY;
-      if (planned.length === 0) return NOBODY;
-      if (isScored(row.by)) return byScore(input, rows, loads, row);
-      const next = byCapacity(planned, loads.capacity);
-      known.set(plan, next);
-      return next;
+      const planned = isUp(plan, input.strengths) ? plannedShares(input, rows, row) : NO_SHARES;
+      if (planned.length === 0) return NO_SHARES;
+      if (isScored(row.by)) return shareByScore(input, rows, loads, row);
+
+      const shares = shareByCapacity(planned, loads.capacity);
+      sharesByPlan.set(plan, shares);
+      return shares;
     });
   });
 }
@@ -89,50 +96,67 @@ function isUp(plan: RegionPlan, strengths: readonly Strength[]): boolean {
   );
 }
 
-/** By site: where the plan alone sends clients, be the sites up or not. Empty if not to its own sites. */
+/**
+ * The shares by site that the plan alone gives, whether the sites are up or not. Empty if it uses a
+ * site that the policy's own rows do not have in service.
+ */
 export function plannedShares(
   { policies, strengths }: BalanceInput,
   { sites, groupAt }: Rows,
   { policy, region, by }: Row,
 ): readonly Share[] {
   // The clients of a row with shares are those of its branches, which have rows of their own.
-  if (by.order !== "nearest" || policies[policy]!.plans[region]!.branches) return NOBODY;
+  if (by.order !== "nearest" || policies[policy]!.plans[region]!.branches) return NO_SHARES;
+
   const shares = leadingEntries(policies[policy]!.plans[region]!).map(({ group, part }) => ({
     group: sites.ofGroup[group]!,
     part: Math.max(1, strengths[group]!.weight) * part,
   }));
-  if (!shares.every(({ group }) => group >= 0 && groupAt[policy]![group]! >= 0)) return NOBODY;
+  if (!shares.every(({ group }) => group >= 0 && groupAt[policy]![group]! >= 0)) return NO_SHARES;
+
   const sum = shares.reduce((total, { part }) => total + part, 0);
   return shares.map(({ group, part }) => ({ group, part: part / sum }));
 }
 
-/** Equally near sites share by what they can take, if that is known of all of them. */
-function byCapacity(shares: readonly Share[], capacity: Float64Array): readonly Share[] {
+/** Equally near sites share in proportion to their capacities, if all of these are known. */
+function shareByCapacity(shares: readonly Share[], capacity: Float64Array): readonly Share[] {
   const sum = shares.reduce((total, { group }) => total + capacity[group]!, 0);
   if (shares.length < 2 || sum === 0 || sum === Number.POSITIVE_INFINITY) return shares;
   return shares.map(({ group }) => ({ group, part: capacity[group]! / sum }));
 }
 
-function byScore(input: BalanceInput, rows: Rows, loads: SiteLoads, row: Row): readonly Share[] {
+function shareByScore(
+  input: BalanceInput,
+  rows: Rows,
+  loads: SiteLoads,
+  row: Row,
+): readonly Share[] {
   const scored = scoreSites(input, rows, loads, row).slice(row.skip);
   const { allocator = "water-fill" } = row.by;
-  const share = allocators[allocator === "water-fill" ? "top1" : allocator];
-  const preferred = share(scored);
-  const takes = (site: number): number => {
+  const allocate = allocators[allocator === "water-fill" ? "top1" : allocator];
+  const preferred = allocate(scored);
+
+  const rampOfSite = (site: number): number => {
     const { steady, weight, fullWeight } = input.strengths[rows.sites.sites[site]!.group]!;
     return steady === 0 ? weight / fullWeight : 1;
   };
-  if (preferred.every(({ group }) => takes(group) === 1)) return preferred;
+  if (preferred.every(({ group }) => rampOfSite(group) === 1)) return preferred;
+
   // Sites that have just come back, or are leaving, take a part; the others take the rest.
-  const others = share(scored.filter(({ site }) => takes(site) === 1));
+  const others = allocate(scored.filter(({ site }) => rampOfSite(site) === 1));
   if (others.length === 0) return preferred;
-  const parts = new Map(preferred.map(({ group, part }) => [group, part * takes(group)]));
-  const left = [...parts.values()].reduce((rest, part) => rest - part, 1);
-  for (const { group, part } of others) parts.set(group, (parts.get(group) ?? 0) + left * part);
+
+  const parts = new Map(preferred.map(({ group, part }) => [group, part * rampOfSite(group)]));
+  const remainder = [...parts.values()].reduce((rest, part) => rest - part, 1);
+  for (const { group, part } of others)
+    parts.set(group, (parts.get(group) ?? 0) + remainder * part);
   return [...parts].map(([group, part]) => ({ group, part }));
 }
 
-/** Whether the policies leave a site out for a row: the best by the plan, or by score. */
+/**
+ * Returns a predicate for the sites that `skip` leaves out of a row: the best by the plan, or by
+ * score.
+ */
 export function createIsLeftOut(
   input: BalanceInput,
   rows: Rows,
@@ -140,19 +164,21 @@ export function createIsLeftOut(
   row: Row,
 ): (site: number) => boolean {
   if (row.skip === 0) return () => false;
+
   const { sites } = rows.sites;
   if (isScored(row.by)) {
     const best = scoreSites(input, rows, loads, row).slice(0, row.skip);
     const pops = new Set(best.map(({ site }) => sites[site]!.pop));
     return (site) => pops.has(sites[site]!.pop);
   }
-  const left = input.policies[row.policy]!.plans[row.region]!.left!;
-  return (site) => left.has(rows.groupAt[row.policy]![site]!);
+
+  const skippedGroups = input.policies[row.policy]!.plans[row.region]!.left!;
+  return (site) => skippedGroups.has(rows.groupAt[row.policy]![site]!);
 }
 
 /**
- * The sites that are scored, pool by pool in the order of the row. Not looked for farther than needed:
- * the order of all POPs takes time (nearest.ts).
+ * Yields, for each pool of the row in order, its nearest CANDIDATES_MAX sites. It is lazy, because
+ * sorting all POPs takes time (nearest.ts).
  */
 export function* nearSitesByPool(
   input: BalanceInput,
@@ -162,12 +188,14 @@ export function* nearSitesByPool(
   const { sites } = rows.sites;
   let pool = "";
   let near: number[] = [];
+
   for (const rank of siteRanks(input, rows, row)) {
     if (sites[rank[0]!]!.pool !== pool) {
       if (near.length > 0 && near.length < CANDIDATES_MAX) yield near;
       pool = sites[rank[0]!]!.pool;
       near = [];
     }
+
     if (near.length >= CANDIDATES_MAX) continue;
     near.push(...rank);
     if (near.length >= CANDIDATES_MAX) yield near.slice(0, CANDIDATES_MAX);
@@ -175,7 +203,7 @@ export function* nearSitesByPool(
   if (near.length > 0 && near.length < CANDIDATES_MAX) yield near;
 }
 
-/** Those of the pool that serves the region. */
+/** The nearest sites of the pool that serves the region. */
 export function nearSites(input: BalanceInput, rows: Rows, row: Row): readonly number[] {
   const [first = []] = nearSitesByPool(input, rows, row);
   return first;
@@ -196,7 +224,10 @@ export function* preferredRanks(
   }
 }
 
-/** Sites of one pool as a region sees them, the nearest first; by default of the pool that serves it. */
+/**
+ * Describes the sites `near` for the scorers, the nearest first. By default they are those of the
+ * pool that serves the region.
+ */
 export function candidatesOf(
   input: BalanceInput,
   rows: Rows,
@@ -224,14 +255,16 @@ export function candidatesOf(
     const { group, pop } = sites[site]!;
     const { shares, serves, fullWeight } = input.strengths[group]!;
     const living = shares.filter(({ answers }) => (answers & serves[ways.up]!) !== 0).length;
-    const known = load[site]! / capacity[site]!;
+    const utilisation = load[site]! / capacity[site]!;
     candidates.push({
       site,
       ...measure(pop),
       ...(references.length > 0 && { references }),
       health: living / shares.length,
       utilisation:
-        Number.isFinite(known) && capacity[site] !== Number.POSITIVE_INFINITY ? known : null,
+        Number.isFinite(utilisation) && capacity[site] !== Number.POSITIVE_INFINITY
+          ? utilisation
+          : null,
       weight: fullWeight,
     });
   }
@@ -239,8 +272,9 @@ export function candidatesOf(
 }
 
 /**
- * The same with their scores, the best first. If a strategy leaves out all sites, the scorer decides,
- * since clients must go somewhere; but a pool that would only take overflow then takes none.
+ * Scores the sites `near`, and returns them with the best first. If a strategy leaves out all
+ * sites, the scorer decides, since clients must go somewhere. But a pool that would only take
+ * overflow then takes none.
  */
 export function scoreSites(
   input: BalanceInput,
@@ -252,11 +286,17 @@ export function scoreSites(
 ): readonly Scored[] {
   const candidates = candidatesOf(input, rows, loads, row, near);
   const policy = row.by;
-  const own = policy.strategy === undefined ? null : ownScores(input, rows, row, candidates);
+
+  const strategyScores =
+    policy.strategy === undefined ? null : findStrategyScores(input, rows, row, candidates);
   const { distanceWeight = 0.4, latencyWeight = 0.6, raw = false } = policy;
   const weights = { distance: distanceWeight, latency: latencyWeight, raw };
-  const isUsable = own !== null && (isOverflow || own.some((score) => score !== null));
-  const scores = isUsable ? own : scorers[policy.scorer ?? "distance"](candidates, weights);
+  const isUsable =
+    strategyScores !== null && (isOverflow || strategyScores.some((score) => score !== null));
+  const scores = isUsable
+    ? strategyScores
+    : scorers[policy.scorer ?? "distance"](candidates, weights);
+
   return candidates
     .flatMap(({ site, utilisation }, i) => {
       const score = scores[i]!;
@@ -265,16 +305,19 @@ export function scoreSites(
     .sort((a, b) => b.score - a.score || a.site - b.site);
 }
 
-/** Of the operator's strategy: null for sites that it leaves out. Null if it has not spoken of all. */
-function ownScores(
+/**
+ * The scores of the operator's strategy, with null for a site that it leaves out. Null if a site
+ * has not been scored yet.
+ */
+function findStrategyScores(
   { scores }: BalanceInput,
   { sites }: Rows,
   { structure, region, by }: Row,
   candidates: readonly Candidate[],
 ): readonly (number | null)[] | null {
-  const own = candidates.map(({ site }) => {
+  const siteScores = candidates.map(({ site }) => {
     const { pool, pop } = sites.sites[site]!;
     return scores?.(by.id, structure.regions[region]!.name, pool, pop.id);
   });
-  return own.every((score) => score !== undefined) ? own : null;
+  return siteScores.every((score) => score !== undefined) ? siteScores : null;
 }

@@ -10,22 +10,31 @@ import { type Routed, route, routeKm } from "../geo/routes.ts";
 import type { Region } from "../geo/types.ts";
 import type { Pop } from "../resource/types.ts";
 
-/** No POP counts as farther: the circumference with a bias of -99, and the highest cost. */
+/**
+ * Upper bound of an effective distance: the earth's circumference with a bias of -99, plus the
+ * highest cost.
+ */
 export const REACH_KM_MAX = 100 * 40_032 + 20_000;
 
-/** The region must have coordinates. */
+/** The effective distance from a region to a POP. The region must have coordinates. */
 export function reachKm(region: Region, pop: Pop): number {
   return wayKm(region, pop) * factorOf(pop) + (pop.costKm ?? 0);
 }
 
-/** Without bias and cost. */
+/**
+ * The distance without bias and cost: along cable routes if the region is routed, else on the great
+ * circle.
+ */
 export function wayKm(region: Region, pop: Pop): number {
   if (!region.isRouted)
     return distanceKm(region.latitude!, region.longitude!, pop.latitude, pop.longitude);
   return routeKm(routeOf(region), routeOf(pop));
 }
 
-/** POPs up to this far count as equal to one at `km`. Of a long way by cable only the last part is a choice. */
+/**
+ * The distance up to which POPs count as equal to one at `km`. On a cable route, the tolerance
+ * applies to at most CHOICE_KM_MAX.
+ */
 export function equalKm({ isRouted }: Region, km: number, toleranceRatio: number): number {
   return isRouted ? km + toleranceRatio * Math.min(km, CHOICE_KM_MAX) : km * (1 + toleranceRatio);
 }
@@ -35,16 +44,16 @@ const CHOICE_KM_MAX = 4000;
 const routes = new WeakMap<Region | Pop, Routed>();
 
 function routeOf(place: Region | Pop): Routed {
-  let found = routes.get(place);
-  if (found === undefined) {
+  let routed = routes.get(place);
+  if (routed === undefined) {
     const country = "id" in place ? place.country : place.location.split("/")[1];
-    found = route({ latitude: place.latitude!, longitude: place.longitude! }, country);
-    routes.set(place, found);
+    routed = route({ latitude: place.latitude!, longitude: place.longitude! }, country);
+    routes.set(place, routed);
   }
-  return found;
+  return routed;
 }
 
-/** What distances to a POP are multiplied by. */
+/** The factor by which the bias of a POP multiplies distances to it. */
 export function factorOf({ bias = 0 }: Pop): number {
   return bias >= 0 ? 1 - bias / 100 : 1 / (1 + bias / 100);
 }

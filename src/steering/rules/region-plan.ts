@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The plan of one region. plans.ts computes it, and absent.ts and overlay.ts adjust it. */
+/**
+ * The type of the plan of one region: the groups that serve it, its TTL, and what it depends on.
+ * plans.ts computes it, and absent.ts and overlay.ts adjust it.
+ */
 import type { Policy } from "../resource/types.ts";
 
 /** A group that serves a region. */
@@ -14,48 +17,65 @@ export interface RegionEntry {
 
 /** A branch of a step with shares, for one region. */
 export interface RegionBranch {
-  /** Of the branch as a policy (src/steering/resource/shares.ts). */
+  /** The id of the branch's derived policy (src/steering/resource/shares.ts). */
   readonly id: string;
   /** Its part of the clients in the configuration, 0..1. */
   readonly share: number;
-  /** What it takes now, 1..BRANCH_WEIGHT_MAX, beside the others that serve the same family. */
+  /** Its present weight among the branches that serve the same family, 1..BRANCH_WEIGHT_MAX. */
   readonly weight: number;
   /** endpointFlags that it serves; 0: it has no clients. */
   readonly families: number;
-  /** How its own pools are. */
+  /** The health of its own pools. */
   readonly state: "up" | "partial" | "ramping" | "thin" | "out" | "empty";
   readonly plan: RegionPlan;
 }
 
 export interface RegionPlan {
   readonly ttlSecs: number;
-  /** The TTL is at most this without any trouble (lease.ts); not given: the policy alone decides. */
+  /**
+   * The limit that host names put on the TTL, even without trouble (lease.ts). Absent if the policy
+   * alone decides.
+   */
   readonly ttlLimitSecs?: number;
   /** One of planStates. */
   readonly state: number;
-  /** The preferred first. */
+  /** The serving groups, the preferred first. */
   readonly entries: readonly RegionEntry[];
   /** Groups that a few clients try. `part` is their bucket (trials.ts). */
   readonly trials?: readonly RegionEntry[];
   /** endpointFlags that some of its clients are denied, while other clients get them (denials.ts). */
   readonly withheld?: number;
-  /** Groups that serve, or would if they could. */
+  /**
+   * The groups that serve, or would if they were healthy. Any change of their strength makes the
+   * plan stale.
+   */
   readonly considered: readonly number[];
-  /** Groups of all POPs of a pool, of which something was missing. */
+  /**
+   * Whole-pool groups that make the plan stale only if the families that they serve change
+   * (plans.ts W2).
+   */
   readonly gates: readonly number[];
-  /** Infinity: forever. */
+  /** When time alone changes the plan. Infinity if it never does. */
   readonly nextChangeAt: number;
-  /** Of a policy that names others: whose options the answer has (Section.by). */
+  /** If the policy refers to others: the one whose options apply to the answer (`Section.by`). */
   readonly by?: Policy;
-  /** Of such a policy: those whose pools were tried. */
+  /** If the policy refers to others: those whose pools were tried. */
   readonly asked?: readonly Policy[];
-  /** How many of the best POPs are left out, and the groups that they have here (skips.ts). */
+  /**
+   * How many of the best POPs are left out, and (`left`) their groups in this region (skips.ts).
+   */
   readonly skip?: number;
   readonly left?: ReadonlySet<number>;
-  /** endpointFlags that it has also from groups that are down for it (absent.ts A2); not given: none. */
+  /**
+   * Families that may be served by groups that are down for this region, for lack of others
+   * (absent.ts A2).
+   */
   readonly despite?: number;
-  /** endpointFlags that groups serve although they are down, while another family lives; not given: none. */
+  /** Families that are served by groups that are down in them, while another family is live. */
   readonly failed?: number;
-  /** If the region's line has shares: they decide, and `entries` are those of all that serve (forks.ts). */
+  /**
+   * Present if the region's line has shares. Then the branches decide, and `entries` lists the
+   * groups of all that serve (forks.ts).
+   */
   readonly branches?: readonly RegionBranch[];
 }

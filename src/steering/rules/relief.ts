@@ -13,15 +13,19 @@ import type { Group } from "./groups.ts";
 import { fullestOf } from "./resources.ts";
 import type { EndpointLoad } from "./sites.ts";
 
-/** A share must be off by so much of a step before it is changed: reports are never quite still. */
+/**
+ * A share changes only if it is off by this part of a step, because reports always fluctuate a
+ * little.
+ */
 const STEP_SLACK = 0.75;
 /** Below this part of its capacity, a resource may be used by other things than clients. */
 const RESOURCE_RATIO_MIN = 0.25;
 
 /**
- * By endpoint index: steps of its weight that it takes, 1..RAMP_STEPS. `before` is the last result. An
- * endpoint in several groups takes the least that one of them asks for. `silent`: the last reports of
- * endpoints that serve and report no more; they count as being as full as the others.
+ * Computes, by endpoint index, how many steps of its weight each takes, 1..RAMP_STEPS. `before` is
+ * the last result. An endpoint in several groups gets the lowest of its values. `silent` holds the
+ * last reports of serving endpoints that have stopped reporting; they count as being as full as the
+ * others.
  */
 export function relieve(
   groups: readonly Group[],
@@ -33,62 +37,80 @@ export function relieve(
   const steps = new Uint8Array(index.endpoints.length).fill(RAMP_STEPS);
   for (const { pool, endpoints } of groups) {
     if (endpoints.length < 2) continue;
+
     const members = endpoints.map((endpoint) => {
-      const { id, endpoint: one } = index.endpoints[endpoint]!;
+      const { id, endpoint: configured } = index.endpoints[endpoint]!;
       const fact = loads.get(id) ?? silent.get(id);
-      const room = roomOf(one.capacity || (fact?.capacity ?? 0), fact);
-      return { endpoint, weight: one.weight, fact, room, isSilent: !loads.has(id) };
+      const room = findUsableCapacity(configured.capacity || (fact?.capacity ?? 0), fact);
+      return { endpoint, weight: configured.weight, fact, room, isSilent: !loads.has(id) };
     });
     const reporting = members.filter(({ fact, weight }) => fact !== undefined && weight > 0);
     if (reporting.length < 2 || reporting.some(({ room }) => room === 0)) continue;
+
     const current = reporting.filter(({ isSilent }) => !isSilent);
     const counted = current.length > 0 ? current : reporting;
-    const sumOf = (all: typeof members): number => all.reduce((sum, one) => sum + one.room, 0);
-    const room = sumOf(reporting);
-    const total = (counted.reduce((sum, { fact }) => sum + fact!.load, 0) * room) / sumOf(counted);
-    const ratio = Math.max(index.pools.get(pool)!.targetRatio, total / room);
+    const sumRoom = (list: typeof members): number =>
+      list.reduce((sum, member) => sum + member.room, 0);
+    const totalRoom = sumRoom(reporting);
+    const totalLoad =
+      (counted.reduce((sum, { fact }) => sum + fact!.load, 0) * totalRoom) / sumRoom(counted);
+    const fillRatio = Math.max(index.pools.get(pool)!.targetRatio, totalLoad / totalRoom);
+
     const parts = fillMembers(
       reporting.map(({ weight }) => weight),
-      reporting.map((one) => (one.room * ratio) / total),
+      reporting.map((member) => (member.room * fillRatio) / totalLoad),
     );
+
     reporting.forEach(({ endpoint }, i) => {
       const wanted = parts[i]! * RAMP_STEPS;
       const old = before?.length === steps.length ? before[endpoint]! : RAMP_STEPS;
-      const near = Math.abs(wanted - old) < STEP_SLACK ? old : Math.round(wanted);
-      steps[endpoint] = Math.min(steps[endpoint]!, Math.max(1, near));
+      const step = Math.abs(wanted - old) < STEP_SLACK ? old : Math.round(wanted);
+      steps[endpoint] = Math.min(steps[endpoint]!, Math.max(1, step));
     });
   }
   return steps;
 }
 
-/** A further resource that is fuller than the load lowers the capacity, unless it is far from its end. */
-function roomOf(capacity: number, fact: EndpointLoad | undefined): number {
+/**
+ * The usable capacity of an endpoint. A further resource that is fuller than the load lowers it,
+ * unless that resource is still nearly unused.
+ */
+function findUsableCapacity(capacity: number, fact: EndpointLoad | undefined): number {
   const fullest = fact?.resources === undefined ? 0 : (fullestOf(fact) ?? 0);
   if (fullest < RESOURCE_RATIO_MIN || fact!.load === 0) return capacity;
   return Math.min(capacity || Number.POSITIVE_INFINITY, fact!.load / fullest);
 }
 
 /**
- * By member: the part of its weight that counts, such that nobody gets more than `most` of the whole.
- * The largest is 1.
+ * Computes the fraction of its weight that each member keeps, so that none gets more than its
+ * `maxShares` of the whole. The largest fraction is 1. For example, equal weights with limits of
+ * 0.2 and 0.9 give shares of 0.2 and 0.8, and so the fractions 0.25 and 1.
  */
 export function fillMembers(
   weights: readonly number[],
-  most: readonly number[],
+  maxShares: readonly number[],
 ): readonly number[] {
   const full = new Set<number>();
   let shares: number[] = [];
+
   // Each round fills at least one member more.
   for (let round = 0; round <= weights.length; round += 1) {
-    const left = [...full].reduce((rest, i) => rest - most[i]!, 1);
-    const open = weights.reduce((sum, weight, i) => (full.has(i) ? sum : sum + weight), 0);
+    const remainder = [...full].reduce((rest, i) => rest - maxShares[i]!, 1);
+    const openWeight = weights.reduce((sum, weight, i) => (full.has(i) ? sum : sum + weight), 0);
     shares = weights.map((weight, i) =>
-      full.has(i) ? most[i]! : open === 0 ? 0 : (weight / open) * Math.max(0, left),
+      full.has(i)
+        ? maxShares[i]!
+        : openWeight === 0
+          ? 0
+          : (weight / openWeight) * Math.max(0, remainder),
     );
-    const over = shares.flatMap((share, i) => (!full.has(i) && share > most[i]! + 1e-9 ? [i] : []));
+    const over = shares.flatMap((share, i) =>
+      !full.has(i) && share > maxShares[i]! + 1e-9 ? [i] : [],
+    );
     if (over.length === 0) break;
     for (const i of over) full.add(i);
   }
+
   const ratios = shares.map((share, i) => share / weights[i]!);
   const largest = Math.max(...ratios);
   return ratios.map((ratio) => ratio / largest);

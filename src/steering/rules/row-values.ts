@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What planning decides for the rows of groups and plans. src/serving/table/groups.ts and src/serving/table/plans.ts store it. */
+/**
+ * The values that planning computes for the group rows and plan rows of the answer table.
+ * src/serving/table/groups.ts and src/serving/table/plans.ts store them.
+ */
 
 /** One endpoint of a group, as configured. */
 export interface GroupMember {

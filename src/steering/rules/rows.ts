@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * All regions of all policies in one list, and the sites that may serve each of them: so that the
- * capacity of sites that policies share is used only once. Numbers of rows and sites belong to one
- * configuration.
+ * Numbers the inputs of load sharing. A "row" is one region of one policy, and a "site" is one pool
+ * at one POP. All policies are in one list of rows, so that the capacity of a site that they share
+ * is used only once. The numbers are valid in one configuration only.
  */
 
 import type { Region } from "../geo/types.ts";
@@ -19,30 +19,36 @@ import { type Strength, ways } from "./strength.ts";
 
 export interface BalanceInput {
   readonly policies: readonly BalancedPolicy[];
-  /** If some of `policies` are stand-ins. */
+  /** Given if some of `policies` are stand-ins for merged lines (merged-lines.ts). */
   readonly merging?: Merging | null;
   readonly index: EndpointIndex;
   readonly groups: readonly Group[];
   readonly strengths: readonly Strength[];
-  /** By `pool/endpoint`. */
+  /** The smoothed load reports, by `pool/endpoint`. */
   readonly loads: ReadonlyMap<string, EndpointLoad>;
-  /** The same for the last report of each endpoint, however old. */
+  /** The last report of each endpoint, however old. */
   readonly lastLoads?: ReadonlyMap<string, EndpointLoad>;
-  /** The same for the latest reports, not smoothed. Without them the smoothed load counts. */
+  /** The latest reports, not smoothed. Without them the smoothed load is used. */
   readonly trends?: ReadonlyMap<string, LoadTrend>;
-  /** Measured between a region of a map and a POP, in milliseconds; null if it is not. */
+  /**
+   * The measured round trip between a region of a map and a POP, in milliseconds. Null if there is
+   * none.
+   */
   readonly latency?: (map: string, region: string, pop: string, parent?: string) => number | null;
   /** The POPs that have such a latency. */
   readonly measuredPops?: (map: string, region: string, parent?: string) => readonly string[];
   /** `round` counts the rounds of trials.ts since 1970. */
   readonly trials?: (WantedTrials & { readonly round: number }) | undefined;
-  /** The same between a name server in the region and the POP. */
+  /** The round trip that a name server in the region has measured to the POP. */
   readonly probed?: (region: Region, pop: string) => number | null;
-  /** How much a region has asked of late, in any unit; null if the policy was not asked. */
+  /** The recent queries of a region, in any unit. Null if the policy had none. */
   readonly asked?: (policy: string, region: number) => number | null;
   /** How many times its usual queries a region has just begun to send; 1 without such a rise. */
   readonly rise?: (policy: string, region: number) => number;
-  /** Of the operator's own strategy; null: left out, undefined: not known. */
+  /**
+   * The score from the operator's strategy. Null if it leaves the site out, undefined if it is not
+   * known.
+   */
   readonly scores?: (
     policy: string,
     region: string,
@@ -55,13 +61,16 @@ export interface Rows {
   readonly merging: Merging | null;
   readonly sites: Sites;
   readonly groups: readonly Group[];
-  /** By policy, in their order: its first row; then the number of rows. */
+  /** By policy: the number of its first row. One more element holds the number of rows. */
   readonly first: Uint32Array;
   /** By row: its policy. */
   readonly policyOf: Uint16Array;
   /** By policy and site: the group of that policy; -1 if it has none. */
   readonly groupAt: readonly Int32Array[];
-  /** By row: what its clients lose at the next rank, regardless of health; NaN until it is needed. */
+  /**
+   * By row: the extra kilometres to its second rank of POPs, regardless of health. NaN until it is
+   * needed.
+   */
   readonly harm: Float64Array;
 }
 
@@ -71,19 +80,21 @@ export function rowsOf({ policies, groups, index, merging = null }: BalanceInput
   policies.forEach(({ plans }, i) => {
     first[i + 1] = first[i]! + plans.length;
   });
+
   const policyOf = new Uint16Array(first[policies.length]!);
   const groupAt = policies.map(({ structure }, i) => {
     policyOf.fill(i, first[i]!, first[i + 1]!);
-    const own = new Int32Array(sites.sites.length).fill(-1);
+    const groupBySite = new Int32Array(sites.sites.length).fill(-1);
     for (const line of structure.lines) {
       const service = line.own.filter(({ standby }) => !standby);
       for (const group of service.flatMap((section) => section.groups)) {
         const site = sites.ofGroup[group]!;
-        if (site >= 0) own[site] = group;
+        if (site >= 0) groupBySite[site] = group;
       }
     }
-    return own;
+    return groupBySite;
   });
+
   const harm = new Float64Array(policyOf.length).fill(Number.NaN);
   return { merging, sites, groups, first, policyOf, groupAt, harm };
 }
@@ -97,7 +108,7 @@ export interface Row {
   readonly policy: number;
   readonly region: number;
   readonly structure: PolicyStructure;
-  /** Whose options hold for it: the policy itself, or the one that it names and that serves. */
+  /** The policy whose options apply: the row's own, or the referenced one that serves it. */
   readonly by: Policy;
   /** How many of the best sites are left out. */
   readonly skip: number;
@@ -121,8 +132,8 @@ export function strengthsAt(
 }
 
 /**
- * The sites that can serve a region in a family that its plan begins with, the nearest first; then
- * those of the next pool of its row.
+ * Yields the ranks of sites that are up in a family of the plan's first entry: the nearest first,
+ * and pool after pool.
  */
 export function* siteRanks(
   input: BalanceInput,
@@ -132,21 +143,24 @@ export function* siteRanks(
   const { policy, region, structure, by } = row;
   const strengths = strengthsAt(input, row);
   const { families, group: served } = input.policies[policy]!.plans[region]!.entries[0]!;
-  // Who has no IPv6 can still take IPv4 clients.
-  const isWhole = by.families === "together";
-  const isAble = (group: number): boolean => {
-    const own = strengths[group]!.serves[ways.up]! & families;
-    return isWhole ? own === families : own !== 0;
+
+  // Unless the families stay together, a site without IPv6 can still take IPv4 clients.
+  const needsAllFamilies = by.families === "together";
+  const canServe = (group: number): boolean => {
+    const upFamilies = strengths[group]!.serves[ways.up]! & families;
+    return needsAllFamilies ? upFamilies === families : upFamilies !== 0;
   };
+
   for (const section of structure.lines[structure.lineOf[region]!]!.own) {
     if (section.standby) continue;
-    // Too little of it is up, and the plan has passed it over.
+    // A thin pool (too little of it is up) counts only if the plan uses it.
     const isThin = strengths[section.whole]!.thin;
     if (isThin && section.pool !== input.groups[served]!.pool) continue;
+
     for (const rank of ranksOf(structure, region, section)) {
-      const able = rank.filter(isAble).map((group) => sites.ofGroup[group]!);
-      const own = able.filter((site) => site >= 0);
-      if (own.length > 0) yield own;
+      const able = rank.filter(canServe).map((group) => sites.ofGroup[group]!);
+      const rankSites = able.filter((site) => site >= 0);
+      if (rankSites.length > 0) yield rankSites;
     }
   }
 }

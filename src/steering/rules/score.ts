@@ -5,9 +5,9 @@
  *
  * Latency is that between the region and the POP. Without measurements it is estimated from the
  * distance: light in fibre needs 1 ms for 100 km and back, and cables are 1.5 times as long as the
- * great circle. A name server in the region knows better. If other POPs are measured, the estimate
- * also has what the region's own networks add to each of them. Otherwise every unknown POP would
- * seem faster than the known ones.
+ * great circle. A probe from a name server in the region replaces that estimate. If other POPs are
+ * measured, the delay that the region's own networks add to them is added to the estimate too.
+ * Otherwise every unknown POP would seem faster than the known ones.
  */
 
 import { CLEAR_GAIN_MS } from "../learn/figure.ts";
@@ -16,13 +16,13 @@ import type { ScorerName } from "../resource/types.ts";
 /** A site as a region sees it. */
 export interface Candidate {
   readonly site: number;
-  /** With the bias and the cost of the POP. */
+  /** The effective distance, with the bias and the cost of the POP. */
   readonly km: number;
-  /** The part of `km` that these two make. */
+  /** The part of `km` that comes from bias and cost. */
   readonly costKm?: number;
   /** On the great circle. */
   readonly directKm?: number;
-  /** Measured; null if it is not. */
+  /** The measured round trip. Null if there is none. */
   readonly rttMs: number | null;
   /** Measured by a name server in the region; null or not given if there is none. */
   readonly probedMs?: number | null;
@@ -32,13 +32,13 @@ export interface Candidate {
   readonly health: number;
   /** Load ÷ capacity; null if one of them is not known. */
   readonly utilisation: number | null;
-  /** Of its endpoints, as configured. */
+  /** The configured weight of its endpoints. */
   readonly weight: number;
 }
 
 export type Way = Pick<Candidate, "km" | "costKm" | "rttMs" | "probedMs">;
 
-/** Of `geo-latency-inverse`. */
+/** The options of the scorer `geo-latency-inverse`. */
 export interface ScoreWeights {
   readonly distance: number;
   readonly latency: number;
@@ -46,23 +46,27 @@ export interface ScoreWeights {
   readonly raw?: boolean;
 }
 
-/** They get the nearest site first. */
+/**
+ * Each scorer gets the sites with the nearest first, and returns their scores in the same order.
+ */
 export const scorers = {
-  distance: (all) => all.map(({ km }) => -km),
-  rtt: (all) =>
-    listCosts(all).map((ms, i) => (i === 0 && all[0]!.rttMs !== null ? CLEAR_GAIN_MS - ms : -ms)),
-  static: (all) => all.map(({ weight }) => weight),
-  "health-latency": (all) => {
-    const ms = listCosts(all);
-    return all.map(({ health }, i) => 0.7 * health + 0.3 * Math.max(0.1, 1 - ms[i]! / 500));
+  distance: (sites) => sites.map(({ km }) => -km),
+  rtt: (sites) =>
+    listCosts(sites).map((ms, i) =>
+      i === 0 && sites[0]!.rttMs !== null ? CLEAR_GAIN_MS - ms : -ms,
+    ),
+  static: (sites) => sites.map(({ weight }) => weight),
+  "health-latency": (sites) => {
+    const ms = listCosts(sites);
+    return sites.map(({ health }, i) => 0.7 * health + 0.3 * Math.max(0.1, 1 - ms[i]! / 500));
   },
-  "geo-latency-inverse": (all, { distance, latency, raw = false }) => {
-    const ms = listCosts(all);
-    if (raw) return all.map(({ km }, i) => distance / (km + TINY) + latency / (ms[i]! + TINY));
-    // Against the best of each: the sum must not depend on kilometres and milliseconds.
-    const nearest = Math.min(...all.map(({ km }) => km)) + NEAR_KM;
+  "geo-latency-inverse": (sites, { distance, latency, raw = false }) => {
+    const ms = listCosts(sites);
+    if (raw) return sites.map(({ km }, i) => distance / (km + TINY) + latency / (ms[i]! + TINY));
+    // Both terms are relative to the best site, so that the sum does not depend on the units.
+    const nearest = Math.min(...sites.map(({ km }) => km)) + NEAR_KM;
     const fastest = Math.min(...ms) + NEAR_MS;
-    return all.map(
+    return sites.map(
       ({ km }, i) =>
         (distance * nearest) / (km + NEAR_KM) + (latency * fastest) / (ms[i]! + NEAR_MS),
     );
@@ -76,7 +80,7 @@ export const scorers = {
 const NEAR_KM = 50;
 const NEAR_MS = 5;
 
-/** The ε of the formula with `raw`: only against a division by zero. */
+/** The ε of the formula with `raw`. It only prevents a division by zero. */
 const TINY = 0.001;
 
 /** Light in fibre, there and back. */
@@ -85,8 +89,8 @@ const KM_PER_MS = 100;
 const REGION_KM = 1000;
 
 /**
- * What light needs for this distance at least. Who measures less has not reached the POP, but something
- * near that answers for it.
+ * The least round trip that light needs for this distance. A lower measurement has not reached the
+ * POP, but something nearby that answers for it.
  */
 export function leastMs(km: number): number {
   return (km - REGION_KM) / KM_PER_MS;
@@ -103,9 +107,15 @@ function listCosts(all: readonly Candidate[]): readonly number[] {
   return latenciesOf(all, true).map((ms) => Math.max(TINY, ms));
 }
 
-/** In milliseconds, in the order of the sites. */
-export function latenciesOf(all: readonly Candidate[], withCosts = false): readonly number[] {
-  const sites = [...all, ...(all[0]?.references ?? [])].map((site) => {
+/**
+ * The latency of each site in milliseconds: measured if possible, otherwise estimated as the head
+ * describes.
+ */
+export function latenciesOf(
+  candidates: readonly Candidate[],
+  withCosts = false,
+): readonly number[] {
+  const sites = [...candidates, ...(candidates[0]?.references ?? [])].map((site) => {
     const { km, costKm = 0, probedMs = null, rttMs } = site;
     const costMs = withCosts ? findCostMs(site) : 0;
     const byDistance = ((withCosts ? km : km - costKm) * CABLE_FACTOR) / KM_PER_MS;
@@ -113,15 +123,16 @@ export function latenciesOf(all: readonly Candidate[], withCosts = false): reado
       probedMs === null ? byDistance : Math.max(probedMs, leastMs(km - costKm)) + costMs;
     return { guess: NEAR_MS + wayMs, ms: rttMs === null ? null : rttMs + costMs };
   });
+
   const measured = sites
     .flatMap(({ guess, ms }) => (ms === null ? [] : { guess, ms }))
     .sort((a, b) => a.ms - b.ms);
   const [nearest] = measured.toSorted((a, b) => a.guess - b.guess);
 
-  return sites.slice(0, all.length).map(({ guess, ms }) => {
+  return sites.slice(0, candidates.length).map(({ guess, ms }) => {
     if (ms !== null || nearest === undefined) return ms ?? guess;
 
-    // A guess never passes a measured POP that should be faster by the same kind of guess.
+    // An estimate never beats a measured POP that should be faster by the same kind of estimate.
     const model = measured.find((other) => other.guess <= guess) ?? nearest;
     return guess + Math.max(0, model.ms - model.guess);
   });

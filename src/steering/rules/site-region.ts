@@ -2,10 +2,10 @@
 /**
  * The region of a server, for policies with `client: site`.
  *
- * Such a policy has one region more than its map. It is the last one, and stands for resolvers that
- * are placed by the server that they have asked. It has its own row of plans, so its POPs are those
- * nearest to the server itself and not to the middle of a country, and the table is the same on all
- * servers: only the plans differ.
+ * Such a policy has one region more than its map. This last region represents resolvers that are
+ * located by the server that they query. It has its own row of plans, so its POPs are those nearest
+ * to the server itself and not to the middle of a country. The table is the same on all servers:
+ * only the plans differ.
  */
 import { SITE_REGION } from "../geo/location.ts";
 import { pointOfPath } from "../geo/regions.ts";
@@ -17,7 +17,10 @@ interface Extended {
   readonly regions: readonly Region[];
 }
 
-/** By the regions of a map. What is cached for a list of regions is found by its identity. */
+/**
+ * The extended list for the regions of each map. It must stay the same object, because other caches
+ * use it as their key.
+ */
 const known = new WeakMap<readonly Region[], Extended>();
 
 /** The regions of a policy: the rows of its plans, in their order. */
@@ -26,9 +29,10 @@ export function regionsOfPolicy(
   regions: readonly Region[],
 ): readonly Region[] {
   if (client !== "site") return regions;
-  const before = known.get(regions);
-  if (before !== undefined && samePlace(before.place, site)) return before.regions;
-  const extended = [...regions, regionAt(site, regions)];
+
+  const cached = known.get(regions);
+  if (cached !== undefined && samePlace(cached.place, site)) return cached.regions;
+  const extended = [...regions, buildServerRegion(site, regions)];
   known.set(regions, { place: site, regions: extended });
   return extended;
 }
@@ -39,8 +43,11 @@ function samePlace(a: ServerPlace, b: ServerPlace): boolean {
   return a.location === b.location && a.latitude === b.latitude && a.longitude === b.longitude;
 }
 
-/** A location path is where the map has it. */
-function regionAt(
+/**
+ * Builds the server's region. Without coordinates, it gets those that the map has for its location
+ * path.
+ */
+function buildServerRegion(
   { location, latitude, longitude }: ServerPlace,
   regions: readonly Region[],
 ): Region {
@@ -53,10 +60,11 @@ function regionAt(
     ...(isRouted && { isRouted }),
   };
   if (latitude !== null && longitude !== null) return { ...region, latitude, longitude };
-  const points = regions.flatMap((one) =>
-    one.latitude === null || one.longitude === null
+
+  const points = regions.flatMap((other) =>
+    other.latitude === null || other.longitude === null
       ? []
-      : [[one.name, { latitude: one.latitude, longitude: one.longitude }] as const],
+      : [[other.name, { latitude: other.latitude, longitude: other.longitude }] as const],
   );
   const point = pointOfPath(location, new Map(points));
   return { ...region, latitude: point?.latitude ?? null, longitude: point?.longitude ?? null };

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How busy each site is, and how much it can take. A site is the part of one pool at one POP.
- * Policies with a different slow start have separate groups there, but the machines are the same.
+ * Sums the load reports and capacities of endpoints for each site. A site is the part of one pool
+ * at one POP. Policies with a different slow start have separate groups there, but the machines are
+ * the same.
  *
  * The load of an endpoint without reports is unknown, never zero. If some endpoints of a site
- * report, the others are assumed to be equally busy in proportion to their weights. A silent endpoint
- * keeps its last capacity, or is as large as its neighbours: an overloaded machine is the one whose
- * agent stalls. The capacities of endpoints count only if every endpoint in service has one.
- * Otherwise the capacity of the POP counts, and its pools share it in proportion to their use.
+ * report, the others are assumed to be equally busy in proportion to their weights. A silent
+ * endpoint keeps its last capacity, or is assumed as large as its neighbours, because it is often
+ * an overloaded machine whose agent stalls. The capacities of endpoints count only if every
+ * endpoint in service has one. Otherwise the capacity of the POP counts, and its pools share it in
+ * proportion to their use.
  */
 
 import { distanceKm } from "../geo/distance.ts";
@@ -27,26 +29,27 @@ export type EndpointLoad = LoadFact;
 export interface PoolAtPop {
   readonly pool: string;
   readonly pop: Pop;
-  /** One of its groups: they differ in the pace of their slow start alone. */
+  /** Any one of its groups. They differ only in the duration of their slow start. */
   readonly group: number;
 }
 
 export interface Sites {
   readonly sites: readonly PoolAtPop[];
-  /** By group; -1 for the endpoints of several POPs, and for those on standby. */
+  /** By group: its site. -1 for a group that spans several POPs or is on standby. */
   readonly ofGroup: Int32Array;
 }
 
 export function sitesOf(groups: readonly Group[], index: EndpointIndex): Sites {
   const sites: PoolAtPop[] = [];
-  const known = new Map<string, number>();
+  const siteByKey = new Map<string, number>();
   const ofGroup = Int32Array.from(groups, ({ pool, pop, endpoints }, group) => {
     const isStandby = index.endpoints[endpoints[0]!]!.endpoint.weight === 0;
     if (pop === null || isStandby) return -1;
+
     const key = JSON.stringify([pool, pop.id]);
-    const before = known.get(key);
-    if (before !== undefined) return before;
-    known.set(key, sites.length);
+    const knownSite = siteByKey.get(key);
+    if (knownSite !== undefined) return knownSite;
+    siteByKey.set(key, sites.length);
     sites.push({ pool, pop, group });
     return sites.length - 1;
   });
@@ -54,19 +57,27 @@ export function sitesOf(groups: readonly Group[], index: EndpointIndex): Sites {
 }
 
 export interface SiteLoads {
-  /** By site; NaN: nobody there reports. */
+  /** By site: the smoothed load. NaN if no endpoint there reports. */
   readonly load: Float64Array;
-  /** By site, of the endpoints that serve now; Infinity: not known, so not limited. */
+  /** By site: the capacity of the endpoints that serve now. Infinity if it is not known. */
   readonly capacity: Float64Array;
-  /** By site, as in `LoadTrend`. A site is still if all its endpoints are that report. */
+  /**
+   * By site: `latest`, `held` and `isStill` of `LoadTrend`. A site is still if all its reporting
+   * endpoints are.
+   */
   readonly latest: Float64Array;
   readonly held: Float64Array;
   readonly still: Uint8Array;
-  /** By site: the resource that sets its capacity (resources.ts); null: the load itself. */
+  /**
+   * By site: the resource that limits its capacity (resources.ts). Null if the load itself does.
+   */
   readonly limitedBy: readonly (string | null)[];
 }
 
-/** `last`: the last report of each endpoint, however old. */
+/**
+ * Computes the load and capacity of each site. `last` has the last report of each endpoint, however
+ * old.
+ */
 export function loadsOf(
   { sites }: Sites,
   groups: readonly Group[],
@@ -80,31 +91,38 @@ export function loadsOf(
     const { group } = sites[site]!;
     const strength = strengths[group]!;
     return groups[group]!.endpoints.flatMap((endpoint, i): readonly Member[] => {
-      const { id, endpoint: one, parent } = index.endpoints[endpoint]!;
+      const { id, endpoint: configured, parent } = index.endpoints[endpoint]!;
       const share = strength.shares[i]!;
       if (parent !== undefined || (servedFlags(share) & strength.serves[ways.up]!) === 0) return [];
+
       const fact = amountOf(loads.get(id), resource);
-      const old = amountOf(last.get(id), resource);
-      const room = capacityOf(one, resource) || ((fact ?? old)?.capacity ?? 0);
-      const whole = fact && trends?.get(id);
-      const trend = resource === null ? whole : whole?.resources?.[resource];
-      const { weight } = one;
-      return [{ weight, ramp: share.ramp, room, load: fact?.load, lastLoad: old?.load, trend }];
+      const lastFact = amountOf(last.get(id), resource);
+      const room = capacityOf(configured, resource) || ((fact ?? lastFact)?.capacity ?? 0);
+      const endpointTrend = fact && trends?.get(id);
+      const trend = resource === null ? endpointTrend : endpointTrend?.resources?.[resource];
+      const { weight } = configured;
+      return [
+        { weight, ramp: share.ramp, room, load: fact?.load, lastLoad: lastFact?.load, trend },
+      ];
     });
   };
+
   const main = sumSites(sites, strengths, membersOf(null), null);
   const limitedBy: (string | null)[] = sites.map(() => null);
+
+  // Each further resource may lower the capacity of a site.
   const names = new Set<string>();
   for (const { resources } of loads.values()) for (const name in resources) names.add(name);
   const pools = sites.map(({ pool }) => pool);
   for (const name of names) {
-    const own = sumSites(sites, strengths, membersOf(name), name);
-    limitsBy(own, main, pools).forEach((limit, site) => {
+    const amounts = sumSites(sites, strengths, membersOf(name), name);
+    limitsBy(amounts, main, pools).forEach((limit, site) => {
       if (limit >= main.capacity[site]!) return;
       main.capacity[site] = limit;
       limitedBy[site] = name;
     });
   }
+
   return { ...main, limitedBy };
 }
 
@@ -112,12 +130,15 @@ function amountOf(fact: EndpointLoad | undefined, resource: string | null) {
   return resource === null ? fact : fact?.resources?.[resource];
 }
 
-/** Of the configuration; 0 if it is not set. `resource` null: of the load itself. */
+/**
+ * The configured capacity of an endpoint or POP for a resource, or for the load itself if that is
+ * null. 0 if it is not set.
+ */
 export function capacityOf(
-  of: Pick<Pop, "capacity" | "capacities">,
+  owner: Pick<Pop, "capacity" | "capacities">,
   resource: string | null,
 ): number {
-  return resource === null ? of.capacity : (of.capacities?.[resource] ?? 0);
+  return resource === null ? owner.capacity : (owner.capacities?.[resource] ?? 0);
 }
 
 function sumSites(
@@ -131,28 +152,37 @@ function sumSites(
   const load = new Float64Array(sites.length);
   const capacity = new Float64Array(sites.length);
   /** The load, or the last one that was known. */
-  const use = new Float64Array(sites.length);
-  const byPop = new Map<Pop, number>();
+  const usage = new Float64Array(sites.length);
+  const usageByPop = new Map<Pop, number>();
+
   sites.forEach(({ pop, group }, site) => {
     const strength = strengths[group]!;
     const members = membersAt(site);
-    load[site] = totalLoad(members, (one) => one.load);
-    latest[site] = totalLoad(members, (one) => one.trend?.latest ?? one.load);
-    held[site] = totalLoad(members, (one) => one.trend?.held ?? one.load);
-    still[site] = +members.every((one) => one.load === undefined || one.trend?.isStill === true);
-    use[site] = Number.isNaN(load[site]) ? totalLoad(members, (one) => one.lastLoad) : load[site];
-    // A site that has just come back takes its clients bit by bit.
+    load[site] = totalLoad(members, (member) => member.load);
+    latest[site] = totalLoad(members, (member) => member.trend?.latest ?? member.load);
+    held[site] = totalLoad(members, (member) => member.trend?.held ?? member.load);
+    still[site] = +members.every(
+      (member) => member.load === undefined || member.trend?.isStill === true,
+    );
+    usage[site] = Number.isNaN(load[site])
+      ? totalLoad(members, (member) => member.lastLoad)
+      : load[site];
+
+    // A site in a slow start offers only a part of its capacity.
     const part = strength.weight / strength.fullWeight;
-    capacity[site] = members.length === 0 ? 0 : totalRoom(members) * part;
-    if (!Number.isNaN(use[site])) byPop.set(pop, (byPop.get(pop) ?? 0) + use[site]);
+    capacity[site] = members.length === 0 ? 0 : sumCapacity(members) * part;
+    if (!Number.isNaN(usage[site])) usageByPop.set(pop, (usageByPop.get(pop) ?? 0) + usage[site]);
   });
+
+  // The pools of a POP share its capacity in proportion to their usage.
   sites.forEach(({ pop }, site) => {
-    const total = byPop.get(pop);
-    const most = capacityOf(pop, resource);
-    if (most === 0 || total === undefined || Number.isNaN(use[site]!)) return;
-    const part = total === 0 ? 1 : use[site]! / total;
-    capacity[site] = Math.min(capacity[site]!, most * part);
+    const total = usageByPop.get(pop);
+    const popCapacity = capacityOf(pop, resource);
+    if (popCapacity === 0 || total === undefined || Number.isNaN(usage[site]!)) return;
+    const part = total === 0 ? 1 : usage[site]! / total;
+    capacity[site] = Math.min(capacity[site]!, popCapacity * part);
   });
+
   return { load, capacity, latest, held, still };
 }
 
@@ -167,35 +197,48 @@ interface Member {
   readonly trend: LoadTrend | undefined;
 }
 
-/** NaN if it is known of none. */
-function totalLoad(members: readonly Member[], of: (one: Member) => number | undefined): number {
-  let [sum, reported, all] = [0, 0, 0];
+/**
+ * Sums a value over the members, and extrapolates by weight for those without one. NaN if none has
+ * one.
+ */
+function totalLoad(
+  members: readonly Member[],
+  readValue: (member: Member) => number | undefined,
+): number {
+  let [sum, reportedWeight, totalWeight] = [0, 0, 0];
   for (const member of members) {
-    const own = member.weight * member.ramp;
-    all += own;
-    const value = of(member);
+    const weight = member.weight * member.ramp;
+    totalWeight += weight;
+    const value = readValue(member);
     if (value === undefined) continue;
-    reported += own;
+    reportedWeight += weight;
     sum += value;
   }
-  return reported === 0 ? Number.NaN : (sum * all) / reported;
+  return reportedWeight === 0 ? Number.NaN : (sum * totalWeight) / reportedWeight;
 }
 
-function totalRoom(members: readonly Member[]): number {
-  let [sum, known, all] = [0, 0, 0];
+/**
+ * Sums the capacities, and extrapolates by weight for silent members without one. Infinity if there
+ * is no limit.
+ */
+function sumCapacity(members: readonly Member[]): number {
+  let [sum, knownWeight, totalWeight] = [0, 0, 0];
   for (const { weight, room, load, lastLoad } of members) {
-    // It reports, and names no limit.
+    // A member that reports a load and no capacity has no limit.
     if (room === 0 && (load ?? lastLoad) !== undefined) return Number.POSITIVE_INFINITY;
-    all += weight;
-    known += room === 0 ? 0 : weight;
+    totalWeight += weight;
+    knownWeight += room === 0 ? 0 : weight;
     sum += room;
   }
+
   // Without any report, an endpoint without a capacity has none on purpose.
   const isSilent = members.every(({ load, lastLoad }) => (load ?? lastLoad) === undefined);
-  return known === 0 || (isSilent && known < all) ? Number.POSITIVE_INFINITY : (sum * all) / known;
+  return knownWeight === 0 || (isSilent && knownWeight < totalWeight)
+    ? Number.POSITIVE_INFINITY
+    : (sum * totalWeight) / knownWeight;
 }
 
-/** How far a POP counts for a region (reach.ts); 0 for a region without coordinates. */
+/** The effective distance of a POP from a region (reach.ts). 0 for a region without coordinates. */
 export function kmTo(region: Region, pop: Pop): number {
   return region.latitude === null || region.longitude === null ? 0 : reachKm(region, pop);
 }

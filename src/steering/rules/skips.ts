@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The POPs that a policy leaves out (`skip`): those that would serve the client if it were 0. They
- * are for a second name, which clients try when the answer for the first one does not work.
+ * Implements the option `skip` of a policy: it leaves out the best POPs, which would otherwise
+ * serve the client. Such a policy is for a second name, which clients try when the answer for the
+ * first one does not work.
  *
  * A policy with `skip` leaves out POPs in all its pools, and in those of the policies that it names.
  *
@@ -30,18 +31,18 @@ export function leaveNone(): LeftOut {
   return { groups: new Set(), ranks: new Map() };
 }
 
-interface Place {
+interface SearchContext {
   readonly structure: PolicyStructure;
   readonly region: number;
   readonly considered: number[];
 }
 
-/** How many of the best ranks of a section are left out. */
+/** How many of the best ranks are left out of a section, by all policies that lead to it. */
 export function skipsOf({ skipping = [] }: Section): number {
   return skipping.reduce((sum, { skip = 0 }) => sum + skip, 0);
 }
 
-/** What is left out for a region if these POPs are its best, by whatever order. */
+/** Builds the `LeftOut` of a region whose best POPs are already known, for example from scores. */
 export function leaveOutPops(
   structure: PolicyStructure,
   region: number,
@@ -53,56 +54,67 @@ export function leaveOutPops(
   for (const policy of sections.flatMap(({ skipping = [] }) => skipping)) {
     left.ranks.set(policy, policy.skip ?? 0);
   }
-  closePops(left, structure, sections, pops);
+
+  excludePops(left, structure, sections, pops);
   return left;
 }
 
-/** Closes the groups of these POPs, and those of all POPs that contain them. */
-function closePops(
+/** Leaves out the groups of these POPs, and the whole-pool groups that contain them. */
+function excludePops(
   left: LeftOut,
   { groups }: PolicyStructure,
   sections: readonly Section[],
   pops: ReadonlySet<Pop | null>,
 ): void {
-  for (const one of sections) {
-    const own = one.groups.filter((group) => pops.has(groups[group]!.pop));
-    if (own.length > 0) for (const group of [...own, one.whole]) left.groups.add(group);
+  for (const section of sections) {
+    const popGroups = section.groups.filter((group) => pops.has(groups[group]!.pop));
+    if (popGroups.length > 0)
+      for (const group of [...popGroups, section.whole]) left.groups.add(group);
   }
 }
 
-/** The groups of a rank that may serve. */
+/**
+ * The groups of a rank that are not left out. An excluded whole-pool group is replaced by those of
+ * its remaining POPs.
+ */
 export function openGroups(
   { groups }: LeftOut,
-  { groups: all }: PolicyStructure,
+  { groups: allGroups }: PolicyStructure,
   section: Section,
   rank: readonly number[],
 ): readonly number[] {
   if (groups.size === 0) return rank;
   return rank.flatMap((group) => {
     if (!groups.has(group)) return [group];
-    if (all[group]!.pop !== null) return [];
-    return section.groups.filter((one) => all[one]!.pop !== null && !groups.has(one));
+    if (allGroups[group]!.pop !== null) return [];
+    return section.groups.filter(
+      (popGroup) => allGroups[popGroup]!.pop !== null && !groups.has(popGroup),
+    );
   });
 }
 
 /**
- * Leaves out the POPs of these groups, the best that are left, if a policy has yet to do that. `considered`
- * gets the groups on which K2 depends.
+ * Leaves out the POPs of `living`, the best remaining groups, if a policy has not yet skipped as
+ * many ranks as it should. Returns whether it did. The groups that decide whether equally near POPs
+ * go together (K2) are added to `considered`.
  */
 export function leaveOutRank(
   left: LeftOut,
-  { structure, region, considered }: Place,
+  { structure, region, considered }: SearchContext,
   section: Section,
   living: readonly number[],
   isLiving: (group: number) => boolean,
 ): boolean {
   const { skipping = [] } = section;
-  const policy = skipping.find((one) => (left.ranks.get(one) ?? 0) < (one.skip ?? 0));
-  if (policy === undefined || !isPlaced(structure, region, section)) return false;
+  const policy = skipping.find((skipper) => (left.ranks.get(skipper) ?? 0) < (skipper.skip ?? 0));
+  if (policy === undefined || !isOrderedByDistance(structure, region, section)) return false;
+
   left.ranks.set(policy, (left.ranks.get(policy) ?? 0) + 1);
   const popOf = (group: number): Pop | null => structure.groups[group]!.pop;
-  const { own: first, others: last } = structure.lines[structure.lineOf[region]!]!;
-  const sections = [...first, ...last].filter(({ skipping }) => skipping?.includes(policy));
+  const { own, others: lastResort } = structure.lines[structure.lineOf[region]!]!;
+  const sections = [...own, ...lastResort].filter(({ skipping }) => skipping?.includes(policy));
+
+  // If no other POP works, only the nearest of equally near ones is left out (K2).
   let pops = new Set(living.map(popOf));
   if (pops.size > 1) {
     const others = sections
@@ -115,12 +127,16 @@ export function leaveOutRank(
       considered.push(...others);
     }
   }
-  closePops(left, structure, sections, pops);
+
+  excludePops(left, structure, sections, pops);
   return true;
 }
 
-/** Whether the POPs of a section have an order for the region, and not their weights alone. */
-function isPlaced(
+/**
+ * Whether the POPs of a section are ordered by distance for the region, and not shared by weight
+ * alone.
+ */
+function isOrderedByDistance(
   { policy, regions }: PolicyStructure,
   region: number,
   { by = policy }: Section,

@@ -3,7 +3,9 @@
  * Decides which groups serve each region when the nearest ones cannot take all clients: every group
  * is filled up to its limit, and the excess goes to the next one with free capacity.
  *
- * The result depends on the demand of clients, not on the present load of groups. A decision
+ * For example, group X has a limit of 100 and is nearest to regions A and B, with a demand of 60
+ * each. If the next group is 100 km farther for A and 900 km for B, then 20 of A move, and all of B
+ * stay. The result depends on the demand of clients, not on the present load of groups. A decision
  * affects the load only when cached answers have expired, so a rule that follows only the load
  * would send all clients to the same idle site, and then to the next.
  *
@@ -23,15 +25,15 @@ export interface Share {
 }
 
 export interface Filling {
-  /** What the clients of each region ask for, in the unit of the limits. */
+  /** By region: its demand, in the unit of the limits. */
   readonly demand: ArrayLike<number>;
-  /** By region: how it is served while there is room. */
+  /** By region: its shares while no group is full. */
   readonly nearest: readonly (readonly Share[])[];
   /** All ranks of a region's groups, the nearest first. */
   readonly ranks: (region: number) => Iterable<readonly number[]>;
-  /** How much a region loses if it is not served by its nearest group but by the next, in any unit. */
+  /** The cost of moving a region from its nearest group to the next, in any unit. */
   readonly harm: (region: number) => number;
-  /** By group; Infinity: not limited. */
+  /** By group: the most demand that it may get. Infinity if there is no limit. */
   readonly limit: Float64Array;
 }
 
@@ -44,9 +46,9 @@ interface Leaving {
 }
 
 export interface Filled {
-  /** Of regions that are not served by their nearest groups alone. */
+  /** The new shares, only for the regions that a full group affects. */
   readonly shares: ReadonlyMap<number, readonly Share[]>;
-  /** What is expected at each group. */
+  /** By group: the demand that it gets. */
   readonly load: Float64Array;
 }
 
@@ -58,16 +60,21 @@ export function fillGroups(filling: Filling): Filled {
       load[group] = load[group]! + demand[region]! * part;
     }
   });
-  const full = load.map((now, group) => (now > limit[group]! ? now - limit[group]! : 0));
+
+  const excessByGroup = load.map((groupLoad, group) =>
+    groupLoad > limit[group]! ? groupLoad - limit[group]! : 0,
+  );
   const shares = new Map<number, readonly Share[]>();
-  if (!full.some((excess) => excess > 0)) return { shares, load };
+  if (!excessByGroup.some((excess) => excess > 0)) return { shares, load };
+
   const served = new Map<number, Map<number, number>>();
-  for (const leaving of chooseLeaving(filling, full)) {
+  for (const leaving of chooseLeaving(filling, excessByGroup)) {
     const { region } = leaving;
-    const of = served.get(region) ?? atNearest(filling, region);
-    served.set(region, of);
-    move(filling, leaving, of, load);
+    const amounts = served.get(region) ?? listNearestAmounts(filling, region);
+    served.set(region, amounts);
+    moveClients(filling, leaving, amounts, load);
   }
+
   for (const [region, groups] of served) {
     const total = demand[region]!;
     const parts = [...groups].map(([group, amount]) => ({ group, part: amount / total }));
@@ -79,57 +86,68 @@ export function fillGroups(filling: Filling): Filled {
   return { shares, load };
 }
 
-function atNearest({ demand, nearest }: Filling, region: number): Map<number, number> {
+function listNearestAmounts({ demand, nearest }: Filling, region: number): Map<number, number> {
   return new Map(nearest[region]!.map(({ group, part }) => [group, part * demand[region]!]));
 }
 
-/** P2: the clients that leave full groups, first those that lose least. */
-function chooseLeaving(filling: Filling, full: Float64Array): readonly Leaving[] {
+/**
+ * Chooses the clients that leave full groups, until the excess is gone. Those that lose least go
+ * first (P2).
+ */
+function chooseLeaving(filling: Filling, excess: Float64Array): readonly Leaving[] {
   const { demand, nearest } = filling;
   const clients: Leaving[] = [];
   nearest.forEach((shares, region) => {
-    if (demand[region] === 0 || !shares.some(({ group }) => full[group]! > 0)) return;
+    if (demand[region] === 0 || !shares.some(({ group }) => excess[group]! > 0)) return;
     const harm = filling.harm(region);
     for (const { group, part } of shares) {
       const amount = demand[region]! * part;
-      if (full[group]! > 0 && amount > 0) clients.push({ region, group, harm, amount });
+      if (excess[group]! > 0 && amount > 0) clients.push({ region, group, harm, amount });
     }
   });
+
   clients.sort((a, b) => a.harm - b.harm || a.region - b.region || a.group - b.group);
-  const left = full.slice();
-  return clients.filter((one) => {
-    one.amount = Math.min(one.amount, left[one.group]!);
-    left[one.group] = left[one.group]! - one.amount;
-    return one.amount > 0;
+  const remainingExcess = excess.slice();
+  return clients.filter((leaving) => {
+    leaving.amount = Math.min(leaving.amount, remainingExcess[leaving.group]!);
+    remainingExcess[leaving.group] = remainingExcess[leaving.group]! - leaving.amount;
+    return leaving.amount > 0;
   });
 }
 
-/** Takes clients to the nearest groups that have room. */
-function move(
+/**
+ * Moves clients to the nearest groups that have room. Groups of one rank share in proportion to
+ * their room.
+ */
+function moveClients(
   { ranks, limit }: Filling,
   { region, group: from, amount }: Leaving,
   served: Map<number, number>,
   load: Float64Array,
 ): void {
-  let left = amount;
+  let unplaced = amount;
   for (const rank of ranks(region)) {
     const room = rank.map((group) => Math.max(0, limit[group]! - load[group]!));
-    const open = room.reduce((sum, one) => sum + one, 0);
-    if (open <= 0) continue;
-    const taken = Math.min(left, open);
+    const totalRoom = room.reduce((sum, groupRoom) => sum + groupRoom, 0);
+    if (totalRoom <= 0) continue;
+
+    const taken = Math.min(unplaced, totalRoom);
     rank.forEach((group, i) => {
       const part =
-        open === Number.POSITIVE_INFINITY
-          ? (room[i] === open ? 1 : 0) / room.filter((one) => one === open).length
-          : room[i]! / open;
+        totalRoom === Number.POSITIVE_INFINITY
+          ? (room[i] === totalRoom ? 1 : 0) /
+            room.filter((groupRoom) => groupRoom === totalRoom).length
+          : room[i]! / totalRoom;
       if (part === 0) return;
       load[group] = load[group]! + taken * part;
       served.set(group, (served.get(group) ?? 0) + taken * part);
     });
-    left -= taken;
-    if (left <= amount * 1e-9) break;
+
+    unplaced -= taken;
+    if (unplaced <= amount * 1e-9) break;
   }
-  const gone = amount - left;
-  load[from] = load[from]! - gone;
-  served.set(from, served.get(from)! - gone);
+
+  const moved = amount - unplaced;
+  load[from] = load[from]! - moved;
+  served.set(from, served.get(from)! - moved);
 }

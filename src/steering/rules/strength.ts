@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The present strength of a group: which members are live in each address family, and with which
- * weight.
+ * Computes the "strength" of a group: which of its endpoints (members) serve each address family
+ * now, and with which weight. Plans are made from strengths, and never look at single endpoints.
  *
  * **Families are independent.** An endpoint whose IPv6 is down still serves IPv4, so a problem in
  * one family moves no clients in the other.
  *
- * **Ways to live.** The best is up, then unknown (no recent probe result), then draining (healthy,
- * but to be avoided). In each family only the members in the best of these states serve, so a group
- * with one confirmed member does not send clients to unconfirmed ones. If no member is live, all
- * count as if they were up, for the all-down rule, except those that an operator forced down. Of
- * these, members that are up in another family go first: the machine runs, so its probe may be wrong.
+ * **Ways.** A "way" is a level of health. The best is up, then unknown (no recent probe result),
+ * then draining (healthy, but to be avoided). In each family only the members at the best of these
+ * levels serve, so a group with one confirmed member does not send clients to unconfirmed ones. If
+ * no member is live, all count as if they were up, for the all-down rule, except those that an
+ * operator forced down. Of these, members that are up in another family go first: the machine runs,
+ * so its probe may be wrong.
  *
  * **Slow start.** An endpoint that returns after serving no clients begins with 1/RAMP_STEPS of its
  * weight, and the others of its group serve the rest. If all of them recover together, they share
@@ -25,39 +26,51 @@ import { divideWeights, type MemberShare, servedFlags } from "./members.ts";
 
 export type { MemberShare };
 
-/** What is known of an endpoint; an EndpointVerdict of src/steering/health fits. Times as in src/steering/health. */
+/**
+ * The health of an endpoint. `EndpointVerdict` of src/steering/health has this shape, and uses the
+ * same clock.
+ */
 export interface EndpointFact {
   readonly status: HealthStatus;
   /** By address family; null if it has none, or is judged as a whole. */
   readonly v4: HealthStatus | null;
   readonly v6: HealthStatus | null;
-  /** When a family of it last came up after having been down; null if none ever did. */
+  /** When one of its families last came up after being down. Null if none ever did. */
   readonly recoveredAt: number | null;
-  /** When it began to serve again after having served nobody; null if it never did. */
+  /** When it began to serve again after having no clients. Null if it never did. */
   readonly returnedAt: number | null;
-  /** Failures have begun that have not turned it yet. */
+  /** Probes have begun to fail, but not often enough to change its status. */
   readonly suspect: boolean;
-  /** Since when it is up; not given: it is not probed. */
+  /** Since when it is up. Absent if it is not probed. */
   readonly upSince?: number;
-  /** When it will be out of service by its schedule; not given: never. */
+  /** When it leaves service by its schedule. Absent if it never does. */
   readonly endsAt?: number;
-  /** It serves less and less from then on, for so long. */
+  /** A gradual drain: its weight falls during `ms`, starting at `from`. */
   readonly leaving?: { readonly from: number; readonly ms: number };
-  /** How long its slow start takes; not given: that of the policy. */
+  /** The duration of its slow start. By default that of the policy. */
   readonly returnMs?: number;
-  /** endpointFlags in which it is down or leaving and has clients yet, as long as its POP has no one better. */
+  /**
+   * Families in which it is down or leaving but keeps its clients, as long as no endpoint of its
+   * group is up.
+   */
   readonly lingers?: number;
-  /** By place: endpointFlags in which it is down there, though it serves others. Not given: nowhere. */
+  /**
+   * By place (a name for regions): the families in which it is down there, although it serves
+   * elsewhere.
+   */
   readonly downFor?: Readonly<Record<string, { readonly families: number }>>;
-  /** It is being added or removed by its source, so it is not missed. */
+  /** Its source is adding or removing it, so `minUpRatio` does not count it as failed. */
   readonly phase?: "starting" | "leaving";
-  /** It has never been up, so `minUpRatio` does not miss it either. */
+  /** It has never been up, so `minUpRatio` does not count it as failed either. */
   readonly isNew?: true;
   /** What an operator has decided instead of the probes. */
   readonly forced: { readonly state: string } | null;
 }
 
-/** Ways to live, the best first; the last is not to live at all, and to answer if nobody does. */
+/**
+ * The level of each status, the best first. Members that are down answer only under the all-down
+ * rule.
+ */
 export const ways = {
   up: 0,
   degraded: 0,
@@ -68,7 +81,7 @@ export const ways = {
 const WAYS = 4;
 /** Between up and unknown: a lingering endpoint serves as if it were up, if none of the group is. */
 const LINGERING = 0.5;
-/** After down: it works in no other family either. */
+/** Worse than down: the endpoint works in no other family either. */
 const DEAD = 3.5;
 
 /** A drained endpoint works, and keeps serving a family that no other endpoint has. */
@@ -79,36 +92,45 @@ function isWorking(status: HealthStatus | null): boolean {
 export interface Strength {
   /** One for each member, in their order. */
   readonly shares: readonly MemberShare[];
-  /** By way to live: endpointFlags that are answered in that way. */
+  /**
+   * By way (see `ways`): the families that the group answers at that level. `serves[ways.up]` are
+   * the healthy ones.
+   */
   readonly serves: readonly number[];
-  /** endpointFlags in which all members are down, though those that answer are up in another family. */
+  /**
+   * Families in which all members are down, although those that answer are up in another family.
+   */
   readonly partlyDown: number;
-  /** endpointFlags in which a member that is up takes all of its weight. */
+  /** Families in which some member is up and not in a slow start or drain. */
   readonly steady: number;
-  /** Weight that members which are up take now, and take when their slow start is over. */
+  /**
+   * The weight of the members that are up: now, and (`fullWeight`) once their slow start is over.
+   */
   readonly weight: number;
   readonly fullWeight: number;
-  /** Clients of a member are leaving. */
+  /** A member is being drained gradually. */
   readonly leaving: boolean;
-  /** Less of it is up than its pool must have to go before the next ones. */
+  /** Less than `minUpRatio` of its weight is up, so its pool is tried after the next ones. */
   readonly thin: boolean;
-  /** A member is not up, or has begun to fail: the TTL is that of trouble. */
+  /**
+   * A member is not up, or has begun to fail. Plans that depend on the group get the degraded TTL.
+   */
   readonly troubled: boolean;
   /** When the last slow start ends or ended; minus infinity if there never was one. */
   readonly recoveredBy: number;
-  /** Since when all members are up; minus infinity: none is probed. */
+  /** Since when all members are up. Minus infinity if none is probed. */
   readonly steadySince: number;
-  /** When the first of them will be out of service by its schedule; infinity: never. */
+  /** When the first member leaves service by its schedule. Infinity if none does. */
   readonly endsAt: number;
-  /** The lowest TTL of the host names whose addresses it answers with; not given: there are none. */
+  /** The lowest TTL of the host names whose addresses it answers with. Absent if there are none. */
   readonly ttlSecs?: number;
-  /** Until then the same facts give the same; infinity: forever. */
+  /** When a slow start or drain takes its next step. Infinity if time alone changes nothing. */
   readonly nextStepAt: number;
-  /** By place: endpointFlags in which it does not serve there (absent.ts). Not given: nowhere. */
+  /** By place: the families in which it does not serve there (absent.ts). */
   readonly absent?: Readonly<Record<string, number>>;
 }
 
-/** `facts` and `relief` (relief.ts) by endpoint index. */
+/** Computes the strength of a group. `facts` and `relief` (relief.ts) are by endpoint index. */
 export function strengthOf(
   group: Group,
   index: EndpointIndex,
@@ -118,116 +140,135 @@ export function strengthOf(
 ): Strength {
   // Whole milliseconds, so that steps begin exactly when nextStepAt says.
   const clock = Math.floor(now);
+
+  // The way of an endpoint in family number `kind` (0 is IPv4, 1 is IPv6). -1 if it must not answer
+  // in it.
   const wayOf = (endpoint: number, kind: number): number => {
-    const { status: whole, v4, v6, forced, leaving, lingers = 0 } = facts[endpoint]!;
-    const status = leaving === undefined ? whole : "up";
-    const has = (familiesOf(index.endpoints[endpoint]!.endpoint) >> kind) & 1;
-    if (has !== 0 && ((lingers >> kind) & 1) !== 0) return LINGERING;
+    const { status: overallStatus, v4, v6, forced, leaving, lingers = 0 } = facts[endpoint]!;
+    const status = leaving === undefined ? overallStatus : "up";
+    const familyBit = (familiesOf(index.endpoints[endpoint]!.endpoint) >> kind) & 1;
+    if (familyBit !== 0 && ((lingers >> kind) & 1) !== 0) return LINGERING;
     const way = ways[(kind === 0 ? v4 : kind === 1 ? v6 : null) ?? status];
-    if (has === 0 || (way === ways.down && forced?.state === "down")) return -1;
+    if (familyBit === 0 || (way === ways.down && forced?.state === "down")) return -1;
     return way === ways.down && !isWorking(v4) && !isWorking(v6) ? DEAD : way;
   };
-  const best = Array.from({ length: PLAN_FAMILIES }, (_, kind) =>
-    group.endpoints.reduce((way, one) => betterWay(way, wayOf(one, kind)), -1),
+
+  // Find the best way in each family.
+  const bestWays = Array.from({ length: PLAN_FAMILIES }, (_, kind) =>
+    group.endpoints.reduce((way, endpoint) => betterWay(way, wayOf(endpoint, kind)), -1),
   );
   const serves = Array.from({ length: WAYS }, (_, way) =>
-    best.reduce((flags, one, kind) => (Math.floor(one) === way ? flags | (1 << kind) : flags), 0),
+    bestWays.reduce(
+      (flags, bestWay, kind) => (Math.floor(bestWay) === way ? flags | (1 << kind) : flags),
+      0,
+    ),
   );
-  const partlyDown = best.reduce(
+  const partlyDown = bestWays.reduce(
     (flags, way, kind) => (way === ways.down ? flags | (1 << kind) : flags),
     0,
   );
+
+  // Each member answers in the families in which it has that best way.
   let steady = 0;
   let nextStepAt = Number.POSITIVE_INFINITY;
   const undivided = group.endpoints.map((endpoint): MemberShare => {
     const fact = facts[endpoint]!;
-    const answers = best.reduce(
+    const answers = bestWays.reduce(
       (flags, way, kind) =>
         way >= 0 && wayOf(endpoint, kind) === way ? flags | (1 << kind) : flags,
       0,
     );
-    const up = answers & serves[ways.up]!;
-    const most = relief?.[index.endpoints[endpoint]!.parent ?? endpoint] ?? RAMP_STEPS;
-    // Only who is up starts slowly: the others serve because nobody else can.
-    const { steps, nextAt } = rampOf(group, fact, clock);
-    const ramp = up === 0 ? RAMP_STEPS : Math.min(steps, most);
-    if (up !== 0) {
-      if (steps === RAMP_STEPS) steady |= up;
+    const upFamilies = answers & serves[ways.up]!;
+    const maxSteps = relief?.[index.endpoints[endpoint]!.parent ?? endpoint] ?? RAMP_STEPS;
+    // Only members that are up start slowly. The others serve only because nothing better is left.
+    const { steps, nextAt } = computeRamp(group, fact, clock);
+    const ramp = upFamilies === 0 ? RAMP_STEPS : Math.min(steps, maxSteps);
+    if (upFamilies !== 0) {
+      if (steps === RAMP_STEPS) steady |= upFamilies;
       nextStepAt = Math.min(nextStepAt, nextAt);
     }
     return { ramp, answers };
   });
+
   const shares = divideWeights(group.endpoints, index, undivided);
-  const weights = weightsOf(group, index, facts, shares, serves[ways.up]!, relief);
-  const totals = { ...weights, nextStepAt, ...outlookOf(group, index, facts, clock) };
-  const absent = absentOf(group, index, facts, shares);
-  const ttl = hostTtlOf(group, index, shares);
+  const weights = sumWeights(group, index, facts, shares, serves[ways.up]!, relief);
+  const totals = { ...weights, nextStepAt, ...summarizeOutlook(group, index, facts, clock) };
+  const absent = findAbsentFamilies(group, index, facts, shares);
+  const ttl = findLowestHostTtl(group, index, shares);
   return { shares, serves, partlyDown, steady, ...totals, ...ttl, ...(absent && { absent }) };
 }
 
-function hostTtlOf(
+function findLowestHostTtl(
   group: Group,
   index: EndpointIndex,
   shares: readonly MemberShare[],
 ): Pick<Strength, "ttlSecs"> {
-  const ttls = group.endpoints.flatMap((at, i) =>
-    shares[i]!.answers === 0 ? [] : (index.endpoints[at]!.endpoint.ttlSecs ?? []),
+  const ttls = group.endpoints.flatMap((endpoint, i) =>
+    shares[i]!.answers === 0 ? [] : (index.endpoints[endpoint]!.endpoint.ttlSecs ?? []),
   );
   return ttls.length === 0 ? {} : { ttlSecs: ttls.reduce((a, b) => Math.min(a, b)) };
 }
 
-/** `up`: endpointFlags that are answered by members that are up. A host endpoint counts once. */
-function weightsOf(
+/**
+ * Sums the weights of the members that are up in `upFamilies`. A host endpoint counts once, without
+ * its addresses.
+ */
+function sumWeights(
   group: Group,
   index: EndpointIndex,
   facts: readonly EndpointFact[],
   shares: readonly MemberShare[],
-  up: number,
+  upFamilies: number,
   relief: Uint8Array | null,
 ): Pick<Strength, "thin" | "weight" | "fullWeight"> {
   let [upWeight, allWeight, weight, fullWeight] = [0, 0, 0, 0];
-  group.endpoints.forEach((at, i) => {
-    const { endpoint, parent } = index.endpoints[at]!;
+  group.endpoints.forEach((endpointIndex, i) => {
+    const { endpoint, parent } = index.endpoints[endpointIndex]!;
     if (parent !== undefined) return;
-    const own = Math.max(1, endpoint.weight);
-    const isUp = (servedFlags(shares[i]!) & up) !== 0;
-    const { phase, isNew } = facts[at]!;
-    const isMissed = phase === undefined && !isNew && !endpoint.isHeld;
-    if (isUp || isMissed) allWeight += own;
+
+    const configuredWeight = Math.max(1, endpoint.weight);
+    const isUp = (servedFlags(shares[i]!) & upFamilies) !== 0;
+    const { phase, isNew } = facts[endpointIndex]!;
+    const isExpected = phase === undefined && !isNew && !endpoint.isHeld;
+    if (isUp || isExpected) allWeight += configuredWeight;
     if (!isUp) return;
-    upWeight += own;
-    weight += own * shares[i]!.ramp;
-    fullWeight += own * (relief?.[at] ?? RAMP_STEPS);
+
+    upWeight += configuredWeight;
+    weight += configuredWeight * shares[i]!.ramp;
+    fullWeight += configuredWeight * (relief?.[endpointIndex] ?? RAMP_STEPS);
   });
+
   const thin = upWeight < allWeight * (index.pools.get(group.pool)?.minUpRatio ?? 0);
   return { thin, weight, fullWeight };
 }
 
 /**
- * Families that more than half of a POP's endpoints cannot serve in a place, by their weight. Of a group of
- * all POPs these are none, because its other POPs go on; that it is divided is said all the same.
+ * Finds, for each place, the families in which more than half of the group's weight is down there.
+ * A whole-pool group has no such families, because its other POPs still serve, but it lists the
+ * places all the same.
  */
-function absentOf(
+function findAbsentFamilies(
   { pop, endpoints }: Group,
   index: EndpointIndex,
   facts: readonly EndpointFact[],
   shares: readonly MemberShare[],
 ): Strength["absent"] {
-  const places = endpoints.flatMap((one) => Object.keys(facts[one]!.downFor ?? {}));
+  const places = endpoints.flatMap((endpoint) => Object.keys(facts[endpoint]!.downFor ?? {}));
   if (places.length === 0) return undefined;
+
   return Object.fromEntries(
     [...new Set(places)].sort().map((place) => {
       let families = 0;
       for (let flag = 1; pop !== null && flag < 2 ** PLAN_FAMILIES; flag *= 2) {
-        let balance = 0;
-        endpoints.forEach((one, i) => {
+        let downMinusUp = 0;
+        endpoints.forEach((endpoint, i) => {
           if ((shares[i]!.answers & flag) === 0) return;
-          const isDown = ((facts[one]!.downFor?.[place]?.families ?? 0) & flag) !== 0;
+          const isDown = ((facts[endpoint]!.downFor?.[place]?.families ?? 0) & flag) !== 0;
           const { part = 0, ramp } = shares[i]!;
-          const weight = part / ramp || Math.max(1, index.endpoints[one]!.endpoint.weight);
-          balance += isDown ? weight : -weight;
+          const weight = part / ramp || Math.max(1, index.endpoints[endpoint]!.endpoint.weight);
+          downMinusUp += isDown ? weight : -weight;
         });
-        if (balance > 0) families |= flag;
+        if (downMinusUp > 0) families |= flag;
       }
       return [place, families];
     }),
@@ -236,8 +277,10 @@ function absentOf(
 
 type Outlook = Pick<Strength, "troubled" | "leaving" | "recoveredBy" | "steadySince" | "endsAt">;
 
-/** What its members have been through, and what is known to come. */
-function outlookOf(
+/**
+ * Summarizes the recent trouble and the scheduled changes of the members, which determine the TTL.
+ */
+function summarizeOutlook(
   { endpoints, slowStartMs }: Group,
   index: EndpointIndex,
   facts: readonly EndpointFact[],
@@ -248,55 +291,69 @@ function outlookOf(
   let recoveredBy = Number.NEGATIVE_INFINITY;
   let steadySince = Number.NEGATIVE_INFINITY;
   let endsAt = Number.POSITIVE_INFINITY;
+
   for (const endpoint of endpoints) {
     const fact = facts[endpoint]!;
     const { status, returnMs = slowStartMs } = fact;
     // A new endpoint from outside is no trouble, nor is one of a family that this server cannot probe.
     if (status === "unknown" && index.endpoints[endpoint]!.endpoint.from) continue;
     if (fact.phase === "starting") continue;
-    troubled ||= (status !== "up" && status !== "draining" && !isDivided(fact)) || fact.suspect;
+
+    troubled ||=
+      (status !== "up" && status !== "draining" && !isDownOnlyRegionally(fact)) || fact.suspect;
     leaving ||= fact.leaving !== undefined;
     recoveredBy = Math.max(recoveredBy, rampEndsAt(fact.recoveredAt, now, returnMs));
     steadySince = Math.max(steadySince, fact.upSince ?? steadySince);
     endsAt = Math.min(endsAt, fact.endsAt ?? endsAt);
   }
+
   return { troubled, leaving, recoveredBy, steadySince, endsAt };
 }
 
-/** Only some regions are in trouble: the plans of the others need not know. */
-function isDivided({ status, v4, v6, downFor }: EndpointFact): boolean {
+/**
+ * Whether it is degraded only because some regions cannot reach it. That does not affect the plans
+ * of other regions.
+ */
+function isDownOnlyRegionally({ status, v4, v6, downFor }: EndpointFact): boolean {
   return downFor !== undefined && status === "degraded" && v4 !== "down" && v6 !== "down";
 }
 
+/** -1 stands for no way at all. */
 function betterWay(a: number, b: number): number {
-  return b < 0 ? a : a < 0 ? b : Math.min(a, b);
+  if (b < 0) return a;
+  if (a < 0) return b;
+  return Math.min(a, b);
 }
 
-/** The fact may be newer than the tick that asks; then it counts as of now. */
+/**
+ * When a slow start ends. A start that is later than `now`, from a fact newer than the tick, counts
+ * as now.
+ */
 function rampEndsAt(from: number | null, now: number, ms: number): number {
   if (from === null) return Number.NEGATIVE_INFINITY;
   return Math.min(now, Math.floor(from)) + ms;
 }
 
 interface Ramp {
-  /** Of its weight, 1..RAMP_STEPS. */
+  /** The part of its weight that it takes, 1..RAMP_STEPS. */
   readonly steps: number;
-  /** When that changes; infinity: not by itself. */
+  /** When that changes. Infinity if time alone does not change it. */
   readonly nextAt: number;
 }
 
-/** How much of its weight a member takes while its clients come back, or leave. */
-function rampOf(group: Group, fact: EndpointFact, now: number): Ramp {
+/** How much of its weight a member takes during a slow start or a gradual drain. */
+function computeRamp(group: Group, fact: EndpointFact, now: number): Ramp {
   const { leaving, returnedAt, returnMs: ms = group.slowStartMs } = fact;
   if (leaving !== undefined) {
-    const gone = Math.floor(((now - leaving.from) * RAMP_STEPS) / leaving.ms);
-    const steps = Math.max(1, RAMP_STEPS - Math.max(0, gone));
+    const stepsGone = Math.floor(((now - leaving.from) * RAMP_STEPS) / leaving.ms);
+    const steps = Math.max(1, RAMP_STEPS - Math.max(0, stepsGone));
     const nextAt = leaving.from + ((RAMP_STEPS + 1 - steps) * leaving.ms) / RAMP_STEPS;
     return { steps, nextAt: Math.ceil(nextAt) };
   }
+
   const endsAt = rampEndsAt(returnedAt, now, ms);
-  const left = now >= endsAt ? 1 : Math.ceil(((endsAt - now) * RAMP_STEPS) / ms);
-  if (left === 1) return { steps: RAMP_STEPS, nextAt: Number.POSITIVE_INFINITY };
-  const steps = RAMP_STEPS + 1 - left;
+  const stepsLeft = now >= endsAt ? 1 : Math.ceil(((endsAt - now) * RAMP_STEPS) / ms);
+  if (stepsLeft === 1) return { steps: RAMP_STEPS, nextAt: Number.POSITIVE_INFINITY };
+  const steps = RAMP_STEPS + 1 - stepsLeft;
   return { steps, nextAt: endsAt - Math.floor(((RAMP_STEPS - steps) * ms) / RAMP_STEPS) };
 }

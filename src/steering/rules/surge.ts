@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Notices a crowd before the smoothed reports show it.
+ * Detects a sudden rise of load before the smoothed reports show it, and raises the estimate early.
  *
- * **By reports.** Smoothing keeps noise from moving clients, and hides a real overload for most of a
- * minute. If the latest reports all show a site as full, and the clients that were sent there do not
- * explain it, the estimate goes on as if the smoothing had already arrived. That lead fades at the
- * pace of the smoothing, so it is counted once.
+ * **By reports.** Smoothing keeps noise from moving clients, but hides a real overload for most of
+ * a minute. If the latest reports all show a site as full, and the clients that were sent there do
+ * not explain it, an amount is added to its smoothed load. This "lead" fades at the pace of the
+ * smoothing, so the surge is counted once. For example, if 100 is expected and smoothed, and the
+ * latest reports are 140, the load is assumed to be 150 (by MARGIN), and the lead is 50.
  *
- * **The rest of an overload.** The crowd may be blamed on the wrong regions, so that too few clients
- * leave. The smoothed reports are then still those of the peak, and hide that for minutes. So a site that
- * stays above its capacity, and above what the recent answers explain, gets a further lead.
+ * **A lasting overload.** The surge may be blamed on the wrong regions, so that too few clients
+ * leave. The smoothed reports are then still those of the peak, and hide that for minutes. So a
+ * site that stays above its capacity, and above what the recent answers explain, gets a further
+ * lead.
  *
- * **By queries.** A region that suddenly asks much more is expected to bring as much more load. Anybody
- * can send queries, so this lasts only while the rise is new, and only reports change the estimate.
+ * **By queries.** A region that suddenly sends many more queries is expected to bring
+ * proportionally more load. Anybody can send queries, so this lasts only while the rise is new, and
+ * only reports change the estimate.
  */
 import { type Demand, expectedLoad } from "./demand.ts";
 import type { SiteLoads } from "./sites.ts";
@@ -22,17 +25,26 @@ import type { Share } from "./spill.ts";
 const URGENT_RATIO = 0.9;
 /** Reported ÷ expected from which a difference is no noise. */
 const SURGE_RATIO = 1.1;
-/** The crowd may be in the region that leaves last, so more clients go than its size alone asks for. */
+/** The excess is multiplied by this, because the surge may be in the region that is moved last. */
 const MARGIN = 1.25;
-/** The same for the rest of an overload, of which only a part reaches the regions that are split. */
+/**
+ * The margin for a lasting overload, of which only a part reaches the regions that are split. It
+ * adds at most REST_MAX.
+ */
 const REST_MARGIN = 3;
 const REST_MAX = 0.5;
-/** Of the smoothed load: long connections keep a site full whatever is answered. */
+/**
+ * A lasting overload is assumed to be at most this many times the smoothed load: long connections
+ * keep a site full whatever is answered.
+ */
 const ASSUMED_MAX = 2;
 /** The time constant of src/steering/health/load.ts. Milliseconds. */
 const SMOOTHING_MS = 31_000;
 
-/** `rise` by region: how many times its usual queries it sends; 1 for no sudden rise. */
+/**
+ * Predicts the demand of regions whose queries rise. `rise` is by region: the multiple of its usual
+ * queries, or 1.
+ */
 export function anticipate({ asked, ahead, onset }: Demand, rise: readonly number[]): void {
   rise.forEach((factor, region) => {
     onset[region] = factor > 1 ? onset[region]! || asked[region]! : 0;
@@ -40,51 +52,84 @@ export function anticipate({ asked, ahead, onset }: Demand, rise: readonly numbe
   });
 }
 
-/** The demand for which clients are shared. */
+/** The demand that sites are filled with: the estimate, or the prediction where that is higher. */
 export function withAnticipated(demand: Demand): Demand {
   const { asked, ahead } = demand;
-  if (ahead.every((one) => one === 0)) return demand;
-  return { ...demand, asked: asked.map((one, region) => Math.max(one, ahead[region]!)) };
+  if (ahead.every((predicted) => predicted === 0)) return demand;
+  return {
+    ...demand,
+    asked: asked.map((estimated, region) => Math.max(estimated, ahead[region]!)),
+  };
 }
 
-/** Brings the leads up to date, and gives the loads with them. `shares`: those in force. */
+/** Updates `demand.lead`, and returns the loads with the leads added. `shares` are those in force. */
 export function leadLoads(
   demand: Demand,
-  { load, held, capacity }: SiteLoads,
+  loads: SiteLoads,
   shares: readonly (readonly Share[])[],
   stepMs: number,
 ): Float64Array {
-  const { lead, asked, ahead, present } = demand;
+  const { lead } = demand;
+  const { load, held } = loads;
+
+  // A lead fades as the smoothed load catches up, and is dropped when it is negligible.
   const kept = Math.exp(-stepMs / SMOOTHING_MS);
-  lead.forEach((one, site) => {
-    lead[site] = one * kept > load[site]! / 1000 ? one * kept : 0;
+  lead.forEach((amount, site) => {
+    lead[site] = amount * kept > load[site]! / 1000 ? amount * kept : 0;
   });
-  const isUrgent = (site: number): boolean => held[site]! > URGENT_RATIO * capacity[site]!;
-  if (held.some((_, site) => isUrgent(site))) {
-    // Clients on their way may be at either end, and some keep an answer beyond its TTL.
-    const [seen, ...sooner] = [present, demand.settling, shares].map((own) =>
-      expectedLoad({ ...demand, present: [...own] }),
-    );
-    const isSurging = Array.from(seen!, (expected, site) => {
-      if (!isUrgent(site) || expected === 0) return false;
-      const soon = Math.max(...sooner.map((one) => one[site]!));
-      const ratio = held[site]! / Math.max(expected, soon);
-      const isSurge = ratio >= SURGE_RATIO;
-      const haveLeft = soon < SURGE_RATIO * sooner[1]![site]!;
-      const isRest = haveLeft && held[site]! > Math.max(soon, capacity[site]!);
-      if (!isSurge && !isRest) return false;
-      const rest = Math.min(REST_MAX, (held[site]! / soon - 1) * REST_MARGIN);
-      const assumed = isSurge
-        ? expected * (1 + (ratio - 1) * MARGIN)
-        : Math.min(expected * (1 + rest), ASSUMED_MAX * load[site]!);
-      lead[site] = Math.max(lead[site]!, assumed - load[site]!);
-      return isSurge;
-    });
-    // The queries tell which of the regions of a site has grown.
-    ahead.forEach((one, region) => {
-      if (one > asked[region]! && present[region]!.some(({ group }) => isSurging[group]))
-        asked[region] = one;
-    });
+
+  if (held.some((_, site) => isUrgent(loads, site))) {
+    const isSurging = raiseLeads(demand, loads, shares);
+    confirmPredictions(demand, isSurging);
   }
-  return load.map((one, site) => one + lead[site]!);
+  return load.map((smoothed, site) => smoothed + lead[site]!);
+}
+
+function isUrgent({ held, capacity }: SiteLoads, site: number): boolean {
+  return held[site]! > URGENT_RATIO * capacity[site]!;
+}
+
+/** Raises the lead of each site with a surge or a lasting overload. Returns, by site, whether it has a surge. */
+function raiseLeads(
+  demand: Demand,
+  loads: SiteLoads,
+  shares: readonly (readonly Share[])[],
+): readonly boolean[] {
+  const { lead } = demand;
+  const { load, held, capacity } = loads;
+
+  // Clients that are being moved may be at either site, and some keep an answer beyond its TTL.
+  const expectWith = (present: typeof shares) => expectedLoad({ ...demand, present: [...present] });
+  const byReports = expectWith(demand.present);
+  const bySettling = expectWith(demand.settling);
+  const byPlan = expectWith(shares);
+
+  return Array.from(byReports, (expected, site) => {
+    if (!isUrgent(loads, site) || expected === 0) return false;
+
+    const soon = Math.max(bySettling[site]!, byPlan[site]!);
+    const ratio = held[site]! / Math.max(expected, soon);
+    const isSurge = ratio >= SURGE_RATIO;
+    const haveClientsLeft = soon < SURGE_RATIO * byPlan[site]!;
+    const isLasting = haveClientsLeft && held[site]! > Math.max(soon, capacity[site]!);
+    if (!isSurge && !isLasting) return false;
+
+    const rest = Math.min(REST_MAX, (held[site]! / soon - 1) * REST_MARGIN);
+    const assumed = isSurge
+      ? expected * (1 + (ratio - 1) * MARGIN)
+      : Math.min(expected * (1 + rest), ASSUMED_MAX * load[site]!);
+    lead[site] = Math.max(lead[site]!, assumed - load[site]!);
+    return isSurge;
+  });
+}
+
+/** The queries show which region of a surging site has grown, so its predicted demand becomes the estimate. */
+function confirmPredictions(
+  { asked, ahead, present }: Demand,
+  isSurging: readonly boolean[],
+): void {
+  ahead.forEach((predicted, region) => {
+    if (predicted > asked[region]! && present[region]!.some(({ group }) => isSurging[group]))
+      asked[region] = predicted;
+  });
 }

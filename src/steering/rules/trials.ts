@@ -14,12 +14,15 @@ import { type Candidate, findCostMs, leastMs } from "./score.ts";
 import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 
-/** Longer than the usual TTL, and than a few reports of an agent. */
+/** A round lasts longer than the usual TTL, and than a few reports of an agent. */
 export const TRIAL_ROUND_MS = 600_000;
 
-/** The fastest POP is mostly among so many nearest ones. */
+/** The fastest POP is usually among this many nearest ones. */
 const NEAR_POPS = 4;
-/** Farther ones win only where the routes to the near ones are bad, so they must promise more. */
+/**
+ * Farther POPs win only where the routes to the near ones are bad, so a trial needs this larger
+ * possible gain.
+ */
 const FAR_GAIN_MS = 20;
 
 const NO_TRIALS: readonly Trial[] = [];

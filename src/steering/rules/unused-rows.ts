@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds rows for states and cities that the database of their map does not have, or writes otherwise. */
+/**
+ * Warns of policy rules for states and cities that the database of their map lacks or spells
+ * differently.
+ */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { listText } from "../../base/common/list-text.ts";
 import { matchNames } from "../geo/location.ts";
@@ -13,24 +16,33 @@ const depthOf = (path: string): number => path.split("/").length;
 
 const NAMED_MAX = 20;
 
-/** `known`: the places of the map in that country. */
-function remedyFor(location: string, known: readonly string[], regions: readonly Region[]): string {
+/** Suggests how to correct a location. `known` lists the places of the map in its country. */
+function suggestRemedy(
+  location: string,
+  known: readonly string[],
+  regions: readonly Region[],
+): string {
   const [continent, country, state = ""] = location.split("/");
   if (known.length === 0) {
     return `; its database has no states in ${country}: write ${continent}/${country}, or use a database of cities`;
   }
-  const states = known.map((one) => one.split("/")[2]!);
+
+  const states = known.map((path) => path.split("/")[2]!);
   const uncoded = regions.flatMap(({ name, alias, parent }) => {
-    const [, inCountry, own = ""] = (parent ?? name).split("/");
-    return inCountry === country && alias === undefined && /[a-z]/.test(own) ? own : [];
+    const [, inCountry, stateName = ""] = (parent ?? name).split("/");
+    return inCountry === country && alias === undefined && /[a-z]/.test(stateName) ? stateName : [];
   });
   const names = [...new Set(uncoded)];
+
   if (/[a-z]/.test(state) || states.includes(state) || names.length === 0)
     return suggestionText(location, known);
   return `; if you mean one of these states, whose codes are not known, write its name: ${listText(names.sort(), NAMED_MAX)}`;
 }
 
-/** Rows that are finer than all regions are left to the check of the configuration. */
+/**
+ * Warnings STEER_ROW_UNUSED. Rules that are finer than all regions of the map are left to the check
+ * of the configuration.
+ */
 export function unusedRowFaults(
   policies: readonly Policy[],
   regions: ReadonlyMap<string, readonly Region[]>,
@@ -41,23 +53,27 @@ export function unusedRowFaults(
     const names = byMap.get(map)?.names ?? new Set(regions.get(map)?.flatMap(matchNames));
     const depth =
       byMap.get(map)?.depth ??
-      names.values().reduce((most, one) => Math.max(most, depthOf(one)), 0);
+      names.values().reduce((deepest, path) => Math.max(deepest, depthOf(path)), 0);
     byMap.set(map, { names, depth });
     return { names, depth };
   };
+
   return policies.flatMap(({ id, map, match }) =>
     match.flatMap(({ location }) => {
       if (depthOf(location) < 3) return [];
       const { names, depth } = placesOf(map);
       if (names.has(location) || depthOf(location) > depth) return [];
+
       const [continent, country, state] = location.split("/");
       const coded = `${continent}/${country}/${stateCode(country!, state!)}`;
-      const near = names.values().filter((one) => one.startsWith(`${continent}/${country}/`));
-      const meant =
+      const inCountry = names
+        .values()
+        .filter((path) => path.startsWith(`${continent}/${country}/`));
+      const hint =
         depthOf(location) === 3 && names.has(coded)
           ? `; did you mean ${coded}?`
-          : remedyFor(location, [...near], regions.get(map)!);
-      const detail = `policy ${id}: no network of map ${map} is in ${location}${meant}`;
+          : suggestRemedy(location, [...inCountry], regions.get(map)!);
+      const detail = `policy ${id}: no network of map ${map} is in ${location}${hint}`;
       return fault("STEER_ROW_UNUSED", placeOf(["policies", id, "match", location], "key"), detail);
     }),
   );
