@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Counts the recent queries of each region, by policy. This shows better than the number of
- * addresses where clients are, since a country with many addresses may have no clients. A resolver
- * sends one query for many clients, so the counts only compare regions. The amount of load comes
- * from load reports. In a cluster the queries of all servers count.
+ * Counts the recent queries of each region, by policy, and detects sudden rises. Queries show
+ * better than the number of addresses where clients are, since a country with many addresses may
+ * have no clients. A resolver sends one query for many clients, so the counts only compare regions.
+ * The amount of load comes from load reports. In a cluster the queries of all servers count.
+ * Adjacent regions may share one counter, called a "part".
  */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -16,22 +17,29 @@ import type { AnswerCounts, SteeringCore } from "./state.ts";
 /** What is left of a count after one step. The last minute counts for most. */
 const DECAY = 0.92;
 
-/** From one count to the next. Milliseconds. */
+/** The interval between two counts. */
 const STEP_MS = 5000;
-/** For so many steps a rise is news. By then the reports have confirmed it, or it was no load. */
+/**
+ * A rise counts for this many steps. By then the reports have confirmed it, or it brought no load.
+ */
 const RISE_STEPS = 4;
-/** Steps that must be known before, since the peak is learned from them. */
+/**
+ * This many steps must be known before a rise counts, since the usual peak is learned from them.
+ */
 const WARM_STEPS = 12;
-/** Resolvers ask in waves of one TTL, so a rise is measured from a peak that is slow to fade. */
+/** Resolvers query in waves of one TTL, so a rise is measured against a peak that fades slowly. */
 const PEAK_DECAY = 0.995;
 const RISE_MIN = 1.5;
 const RISE_MAX = 3;
-/** Queries in a step: below them a rise may be chance. */
+/** With a peak of fewer queries in a step, a rise may be chance. */
 const PEAK_MIN = 20;
 /** Standard deviations of a count by which it must have grown. */
 const RISE_SIGMAS = 5;
 
-/** `answers`: totals of this server. Those of the other servers are added. */
+/**
+ * Takes one step of counting. `answers` are this server's totals by policy. The counts of the other
+ * servers are added.
+ */
 export function countAnswers(
   core: SteeringCore,
   answers: ReadonlyMap<string, Float64Array>,
@@ -40,33 +48,49 @@ export function countAnswers(
   const { servers = 0, answers: others } = core.gathered ?? {};
   return new Map(
     [...answers].map(([policy, totals]) => {
-      const found = core.answered.get(policy);
-      const before = found?.recent.length === totals.length ? found : undefined;
-      // Words of a new configuration begin at 0.
-      const own = totals.map((total, part) =>
+      const previous = core.answered.get(policy);
+      const before = previous?.recent.length === totals.length ? previous : undefined;
+
+      // The counters of a new configuration begin at 0.
+      const localQueries = totals.map((total, part) =>
         before ? Math.max(0, total - (before.totals?.[part] ?? total)) : total,
       );
+
       // A server with another configuration may have other regions.
-      const theirs = others?.get(policy)?.length === totals.length ? others.get(policy) : undefined;
-      const recent = own.map(
-        (more, part) => (before?.recent[part] ?? 0) * DECAY + more + (theirs?.[part] ?? 0),
+      const remoteQueries =
+        others?.get(policy)?.length === totals.length ? others.get(policy) : undefined;
+      const recent = localQueries.map(
+        (queries, part) =>
+          (before?.recent[part] ?? 0) * DECAY + queries + (remoteQueries?.[part] ?? 0),
       );
+
       // After a pause of this thread, a count is that of several steps.
       const scale = before?.flow ? STEP_MS / Math.max(STEP_MS, now - before.flow.at) : 0;
-      const last = own.map((more) => more * scale);
-      const all = last.map((more, part) => more + (theirs?.[part] ?? 0));
-      const flow = { at: now, own: last, servers, ...withStep(before?.flow, all, servers) };
-      return [policy, { totals, recent, isAsked: recent.some((one) => one > 0), flow }];
+      const localStep = localQueries.map((queries) => queries * scale);
+      const clusterStep = localStep.map((queries, part) => queries + (remoteQueries?.[part] ?? 0));
+      const flow = {
+        at: now,
+        own: localStep,
+        servers,
+        ...appendStep(before?.flow, clusterStep, servers),
+      };
+      return [policy, { totals, recent, isAsked: recent.some((count) => count > 0), flow }];
     }),
   );
 }
 
-function withStep(before: AnswerCounts["flow"], counts: Float64Array, servers: number) {
+/**
+ * Adds a step to the window. Only steps that leave the window feed the peak, so a rise does not
+ * hide itself.
+ */
+function appendStep(before: AnswerCounts["flow"], counts: Float64Array, servers: number) {
   if (before === undefined) return { steps: [counts], peak: counts, known: 0 };
   const steps = [...before.steps, counts];
   const oldest = steps.length > RISE_STEPS ? steps.shift() : undefined;
-  const peak = before.peak.map((one, part) => Math.max(one * PEAK_DECAY, oldest?.[part] ?? 0));
-  // The queries of a server that has just joined are new only to the count.
+  const peak = before.peak.map((peakCount, part) =>
+    Math.max(peakCount * PEAK_DECAY, oldest?.[part] ?? 0),
+  );
+  // The queries of a server that has just joined are no rise, so learning starts again.
   return { steps, peak, known: servers > before.servers ? 0 : before.known + 1 };
 }
 
@@ -84,7 +108,7 @@ function measureRise(count: number, peak: number): number {
   return isRise && peak >= PEAK_MIN ? Math.min(RISE_MAX, count / peak) : 1;
 }
 
-/** What a region of a policy has asked of late; null while nothing is known of the policy. */
+/** The recent queries of a region of a policy. Null while the policy has had none. */
 export function askedBy(core: SteeringCore, policy: string, region: number): number | null {
   const counts = core.answered.get(policy);
   const regions = core.policies.get(policy)?.structure.regions;
@@ -97,7 +121,10 @@ export function askedBy(core: SteeringCore, policy: string, region: number): num
 
 const findWeights = remembered((_: readonly Region[]) => new Map<number, Float64Array>());
 
-/** By region: its part of the neighbours that it is counted with, by their addresses. */
+/**
+ * By region: its fraction of the counter that it shares with its neighbours, by their numbers of
+ * addresses.
+ */
 function weighRegions(regions: readonly Region[], parts: number): Float64Array {
   return getOrCompute(findWeights(regions), parts, () => {
     if (parts === regions.length) return new Float64Array(parts).fill(1);
@@ -131,7 +158,7 @@ export function createQueryCounts(
   };
 }
 
-/** By region. */
+/** Sums the counts of all members of a merged line, by region. */
 function sumMembers({ answered }: SteeringCore, { lines, sources }: Merging, id: string) {
   const {
     members,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Load balancing among sites as a part of planning: when it is computed, and what it changes. */
+/**
+ * Connects load sharing (src/steering/rules/balance.ts) to the state of planning: decides when the
+ * balance is computed again, collects its inputs, and reads it for `azimuth explain`.
+ */
 import { RAMP_STEPS } from "../../base/layout/limits.ts";
 import type { ScorerName } from "../resource/types.ts";
 import { type Balance, balanceClients, balanceStepMs } from "../rules/balance.ts";
@@ -19,8 +22,8 @@ import { allProbeLatencies, probedMs } from "./probe-latencies.ts";
 import type { PlannedWith, PolicyRecord, SteeringCore } from "./state.ts";
 
 /**
- * The balance by the plans of `records`. It is looked at when reports are due, and at once when other
- * plans or strengths give it another reason.
+ * Returns the balance for the plans of `records`. It is computed again when reports are due, and at
+ * once when plans or strengths have changed.
  */
 export function balanceOf(
   core: SteeringCore,
@@ -28,18 +31,20 @@ export function balanceOf(
   records: readonly PolicyRecord[],
   now: number,
 ): Balance | null {
-  // Before the first plans, a balance without rows would take the place of the earlier one.
+  // Before the first plans, an empty balance would replace the one saved before the restart.
   if (records.length === 0) return null;
+
   const { planned } = core;
   const before = planned.balance;
   if (before !== null && isCurrent(core, before, next, records, now)) return before;
+
   if (before !== null) core.earlierBalance = null;
   const concerned = concernedOf({ policies: records, index: next.endpoints, loads: core.loads });
   if (core.loads.size === 0 && !concerned.includes(true)) return null;
 
   const merging = mergeLines(records, concerned, before?.rows.merging);
   const input = inputOf(core, next, records, merging);
-  return balanceClients(input, before, now, earlierBalanceOf(core, now), sharedOf(core));
+  return balanceClients(input, before, now, earlierBalanceOf(core, now), findSharedBalance(core));
 }
 
 /** Whether `balanceOf` would keep this balance for the plans in force. */
@@ -47,18 +52,24 @@ export function isBalanced(core: SteeringCore, balance: Balance, now: number): b
   return core.planned.strengths === balance.strengths && !isDue(core, balance, now);
 }
 
-function sharedOf({ sharedEstimate }: SteeringCore): Balance["shared"] {
+function findSharedBalance({ sharedEstimate }: SteeringCore): Balance["shared"] {
   return sharedEstimate?.balance ?? null;
 }
 
-/** Changes of health and of endpoints make a new balance at any time, and must not put off the reports. */
+/**
+ * Whether reports are due. Changes of health and endpoints make a new balance at any time, and must
+ * not postpone them.
+ */
 function isDue(core: SteeringCore, balance: Balance, now: number): boolean {
   const { shared, movedAt, observedAt, rowCount } = balance;
   const since = shared === null ? observedAt : movedAt;
-  return shared !== sharedOf(core) || now - since >= balanceStepMs(rowCount);
+  return shared !== findSharedBalance(core) || now - since >= balanceStepMs(rowCount);
 }
 
-/** Rows that are shared anew at each change of health; of more only when reports are due. */
+/**
+ * Up to this many rows, each change of health computes the balance again. With more, that waits
+ * until reports are due.
+ */
 const QUICK_ROWS_MAX = 20_000;
 
 function isCurrent(
@@ -71,15 +82,16 @@ function isCurrent(
   const { rowCount } = before;
   const structures = before.rows.merging?.sources ?? before.structures;
   if (isDue(core, before, now) || records.length !== structures.length) return false;
-  const isSame = records.every(({ structure }, i) => structure === structures[i]);
-  if (rowCount > QUICK_ROWS_MAX && isSame) return true;
+
+  const hasSameStructures = records.every(({ structure }, i) => structure === structures[i]);
+  if (rowCount > QUICK_ROWS_MAX && hasSameStructures) return true;
   return (
     strengths === before.strengths &&
     records.every(({ structure, plans }) => core.policies.get(structure.policy.id)?.plans === plans)
   );
 }
 
-/** Everything that the balance follows from. */
+/** Collects the inputs of load sharing. */
 export function inputOf(
   core: SteeringCore,
   { endpoints: index, groups, strengths, balance }: PlannedWith,
@@ -96,6 +108,7 @@ export function inputOf(
     servers.length === 0 ? null : probedMs(servers, location, pop);
   const scores: BalanceInput["scores"] = (...names) => core.scores.get(scoreKey(...names));
   const demand = { loads, lastLoads, trends, ...createQueryCounts(core, merging) };
+
   return {
     policies,
     merging,
@@ -112,9 +125,9 @@ export function inputOf(
 }
 
 /** Scorers that compare latencies. */
-const TIMED = new Set<ScorerName>(["rtt", "health-latency", "geo-latency-inverse"]);
+const LATENCY_SCORERS = new Set<ScorerName>(["rtt", "health-latency", "geo-latency-inverse"]);
 
-/** By POP: the latencies that a policy compares for a region, and who has measured them. */
+/** By POP: the latencies that a policy compares for a region, and the source of each. */
 export function comparedLatencies(
   core: SteeringCore,
   policy: string,
@@ -124,18 +137,25 @@ export function comparedLatencies(
   const record = core.policies.get(policy);
   if (balance === null || record === undefined) return new Map();
   const { scorer, strategy } = record.plans[region]?.by ?? record.structure.policy;
-  if (strategy !== undefined || !TIMED.has(scorer ?? "distance")) return new Map();
+  if (strategy !== undefined || !LATENCY_SCORERS.has(scorer ?? "distance")) return new Map();
+
   const { rows } = balance;
   const input = inputOf(core, core.planned, [...core.policies.values()]);
   const loads = siteLoads(input, rows);
   const owner = findBalancedId(rows.merging, policy, record.structure.lineOf[region]!);
-  const place = input.policies.findIndex(({ structure }) => structure.policy.id === owner);
-  if (place < 0) return new Map();
-  const all = candidatesOf(input, rows, loads, rowAt(input, rows, rows.first[place]! + region));
-  const latencies = latenciesOf(all);
+  const policyIndex = input.policies.findIndex(({ structure }) => structure.policy.id === owner);
+  if (policyIndex < 0) return new Map();
+
+  const candidates = candidatesOf(
+    input,
+    rows,
+    loads,
+    rowAt(input, rows, rows.first[policyIndex]! + region),
+  );
+  const latencies = latenciesOf(candidates);
   const { name, parent } = record.structure.regions[region]!;
   return new Map(
-    all.map(({ site, probedMs: byProbes = null }, i) => {
+    candidates.map(({ site, probedMs: byProbes = null }, i) => {
       const { id } = rows.sites.sites[site]!.pop;
       const estimate = byProbes === null ? "distance" : "probes";
       const latencyBy =
@@ -145,10 +165,11 @@ export function comparedLatencies(
   );
 }
 
-/** Gives how full the site of a group is, for `azimuth explain`. */
+/** Returns a function that describes how full the site of a group is, for `azimuth explain`. */
 export function createFullness(core: SteeringCore) {
   const { balance } = core.planned;
   if (balance === null) return () => ({});
+
   const { rows, demand } = balance;
   const input = inputOf(core, core.planned, [...core.policies.values()]);
   const { load, capacity, limitedBy } = withDoubts(siteLoads(input, rows), demand.trust);
@@ -156,13 +177,17 @@ export function createFullness(core: SteeringCore) {
     const site = rows.sites.ofGroup[group]!;
     const [ratio, resource] = [load[site]! / capacity[site]!, limitedBy[site]];
     if (!Number.isFinite(ratio) || !Number.isFinite(capacity[site])) return {};
+
     const doubted = demand.trust[site]!.cause !== null;
     const fullRatio = Math.round(100 * ratio) / 100;
     return { fullRatio, ...(resource && { resource }), ...(doubted && { doubted }) };
   };
 }
 
-/** What each machine's load allows; looked at together with the reports of all. */
+/**
+ * By endpoint: the steps of its weight that its load allows (relief.ts). It is computed again when
+ * reports are due.
+ */
 export function reliefOf(core: SteeringCore, now: number): Uint8Array | null {
   const { loads, planned } = core;
   if (loads.size === 0) return null;
@@ -172,7 +197,7 @@ export function reliefOf(core: SteeringCore, now: number): Uint8Array | null {
   return shared ?? relieve(groups, endpoints, loads, relief, silentLoads(core, planned));
 }
 
-/** That of the server which estimates for the cluster; null without one. */
+/** The relief from the server that estimates for the cluster. Null if there is none. */
 export function sharedRelief(
   core: SteeringCore,
   { endpoints, at }: EndpointIndex,
@@ -183,7 +208,7 @@ export function sharedRelief(
   return relief;
 }
 
-/** The last reports of endpoints that serve, and whose load is not known any more. */
+/** The last reports of endpoints that still serve but whose load is no longer known. */
 export function silentLoads(
   { loads, loadTable }: SteeringCore,
   { endpoints, verdicts }: Pick<PlannedWith, "endpoints" | "verdicts">,

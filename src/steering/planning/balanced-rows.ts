@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Puts what load or scores have moved on top of the plans of policies. */
+/**
+ * Applies the result of load sharing to the plans of policies. The outcome is `PolicyRecord.rows`:
+ * the plans that the table gets.
+ */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { describeRules } from "../resource/equal-policies.ts";
@@ -14,13 +17,14 @@ import { type Strength, ways } from "../rules/strength.ts";
 import type { PlannedWith, PolicyRecord } from "./state.ts";
 
 /**
- * The sharer gives `before` back if nothing is different. `isTurned`: the strengths are, on which the parts of
- * a share depend.
+ * Returns a function that gives a policy's record with its rows. That returns `before` if nothing
+ * differs. `strengthsChanged` forces shared rows to be made again, since their parts depend on the
+ * weights.
  */
 export function createRowSharer(
   { balance, strengths, overloadedSince }: PlannedWith,
   now: number,
-  isTurned = true,
+  strengthsChanged = true,
 ): (record: PolicyRecord, before?: PolicyRecord) => PolicyRecord {
   const bySharing = new Map<Sharing, Map<RegionPlan, RegionPlan>>();
   const byRules = new Map<string, Pick<PolicyRecord, "rows" | "nextChangeAt">>();
@@ -62,7 +66,8 @@ export function createRowSharer(
     const isMovedAlike =
       moved?.every((regions, line) => regions === before?.moved?.[line]) ?? !before?.moved;
     const isAlike = before?.plans === record.plans && isMovedAlike;
-    if (isAlike && before.nextChangeAt > now && (moved === null || !isTurned)) return before;
+    if (isAlike && before.nextChangeAt > now && (moved === null || !strengthsChanged))
+      return before;
     if (moved === null) return { ...record, rows: record.plans, moved };
 
     const { policy } = record.structure;
@@ -71,6 +76,7 @@ export function createRowSharer(
   };
 }
 
+/** By line of the policy: the regions that load sharing has moved. Null if there are none. */
 function findMoved({ moved, rows }: Balance, { policy, lines }: PolicyStructure) {
   const byLine = lines.map((_, line) => moved.get(findBalancedId(rows.merging, policy.id, line)));
   return byLine.some(Boolean) ? byLine : null;
@@ -78,10 +84,11 @@ function findMoved({ moved, rows }: Balance, { policy, lines }: PolicyStructure)
 
 function shareRow(plan: RegionPlan, sharing: Sharing, strengths: readonly Strength[]): RegionPlan {
   const groups = sharing.shares.map(({ group }) => group);
-  const isAble = (group: number): boolean =>
+  const canServe = (group: number): boolean =>
     strengths[group]!.serves[ways.up] !== 0 && (sharing.scored || plan.left?.has(group) !== true);
-  if (groups.every(isAble)) return overlayShares(plan, sharing, strengths);
-  // Who died since the shares were made is not waited for, and who is left out since then gets nobody.
+  if (groups.every(canServe)) return overlayShares(plan, sharing, strengths);
+  // A group has failed or been skipped since the shares were computed. The plain plan applies until
+  // the next balance.
   const entries = replaceLeft(plan.entries, sharing);
   const considered = [...new Set([...plan.considered, ...groups, ...sharing.missed])];
   return { ...plan, entries, considered };

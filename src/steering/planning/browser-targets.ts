@@ -9,13 +9,17 @@ import { clientLatency } from "./client-latency.ts";
 import type { SteeringCore } from "./state.ts";
 
 const TARGETS_MAX = 4;
-/** One in so many networks ignores which POPs lack a figure. A POP that never answers would block the others. */
+/**
+ * One in this many networks ignores which POPs are unmeasured. Otherwise a POP that never answers
+ * would block the others.
+ */
 const ROTATING_EVERY = 4;
 
 /**
- * The POP that serves, the nearest one and the fastest other one. These stay in the list if browsers cannot reach
- * them, so that their return is noticed. The other places go to POPs that could be faster: first to those that were
- * not compared yet, the nearest first, and then to all in turn. `tag` is a checksum of the browser's network.
+ * Returns up to TARGETS_MAX POPs. The serving POP, the nearest one and the fastest other one are
+ * always included, even if browsers cannot reach them, so that their return is noticed. The
+ * remaining slots go to POPs that could be faster: first to unmeasured ones, the nearest first, and
+ * then to all in turn. `tag` is a checksum of the browser's network.
  */
 export function chooseBrowserTargets(
   core: Pick<SteeringCore, "policies" | "measured" | "mapFacts">,
@@ -31,8 +35,8 @@ export function chooseBrowserTargets(
 
   const place = regions[region]!;
   const findMs = (pop: string): number | null => {
-    const found = clientLatency(core, structure.policy.map, place.name, pop);
-    return found?.by === "browsers" ? found.ms : null;
+    const latency = clientLatency(core, structure.policy.map, place.name, pop);
+    return latency?.by === "browsers" ? latency.ms : null;
   };
   const servedMs = served.pop ? findMs(served.pop.id) : null;
   const near = ranksOf(structure, region, section)

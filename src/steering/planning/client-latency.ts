@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Chooses whose measurements count for a region. Browsers, agents and files measure different things, and are not mixed. */
+/**
+ * Looks up the latency that clients have measured between a region and a POP. The sources
+ * (browsers, a list in a file, agents) measure different things, so each region uses only one of
+ * them.
+ */
 import { remembered } from "../../base/common/remembered.ts";
 import type { SteeringCore } from "./state.ts";
 
@@ -10,7 +14,10 @@ const SOURCES = ["browsers", "list", "agents"] as const;
 type Source = (typeof SOURCES)[number];
 type Facts = Pick<SteeringCore, "measured" | "mapFacts">;
 
-/** By region. The name of a city may have spaces. */
+/**
+ * Groups the keys by region. They are split at the last space, because the name of a city may
+ * contain spaces.
+ */
 const groupPops = remembered((pairs: Pairs) =>
   Map.groupBy(pairs.keys(), (key) => key.slice(0, key.lastIndexOf(" "))),
 );
@@ -19,7 +26,7 @@ function findPairs({ measured, mapFacts }: Facts, by: Source, map: string): Pair
   return by === "list" ? mapFacts.get(map)?.latencies : measured[by].get(map);
 }
 
-/** The first source that knows at least so many POPs. */
+/** The first source that has measured at least `popsMin` POPs for the region. */
 export function findSource(
   core: Facts,
   map: string,
@@ -32,7 +39,10 @@ export function findSource(
   });
 }
 
-/** A provider follows its `parent` until it has compared two POPs itself. */
+/**
+ * Chooses the source and region whose measurements apply. The region of a provider uses its
+ * `parent` until it has compared two POPs itself.
+ */
 function findMeasured(core: Facts, map: string, region: string, parent?: string) {
   const comparing = findSource(core, map, region, 2);
   const ofParent = comparing || parent === undefined ? undefined : findSource(core, map, parent, 2);
@@ -48,9 +58,9 @@ export function clientLatency(
   pop: string,
   parent?: string,
 ): { readonly by: Source; readonly ms: number } | null {
-  const found = findMeasured(core, map, region, parent);
-  const ms = found?.pairs.get(`${found.region} ${pop}`);
-  return found === undefined || ms === undefined ? null : { by: found.by, ms };
+  const measured = findMeasured(core, map, region, parent);
+  const ms = measured?.pairs.get(`${measured.region} ${pop}`);
+  return measured === undefined || ms === undefined ? null : { by: measured.by, ms };
 }
 
 export function listMeasuredPops(
@@ -59,7 +69,7 @@ export function listMeasuredPops(
   region: string,
   parent?: string,
 ): readonly string[] {
-  const found = findMeasured(core, map, region, parent);
-  const keys = found ? groupPops(found.pairs).get(found.region)! : [];
+  const measured = findMeasured(core, map, region, parent);
+  const keys = measured ? groupPops(measured.pairs).get(measured.region)! : [];
   return keys.map((key) => key.slice(key.lastIndexOf(" ") + 1));
 }

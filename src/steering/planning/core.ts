@@ -189,8 +189,9 @@ function onWanted(core: SteeringCore, event: Wanted): readonly SteeringEffect[] 
 }
 
 /**
- * probe-what-serves: stores the new configuration, and keeps the one in service in `core.serving` if the
- * steering differs. Returns the tracks that new targets inherit from their predecessors.
+ * Stores the new configuration. If its steering differs, the one in service is kept in
+ * `core.serving`, so that it is still probed (probe-what-serves). Returns the tracks that new
+ * targets inherit from their predecessors.
  */
 function takeWanted(
   core: SteeringCore,
@@ -229,7 +230,10 @@ function takeWanted(
   return new Map([...replacingDown(core, core.tracks, now), ...inherited]);
 }
 
-/** probe-what-serves: probes the targets of both configurations, and drops the tracks of all others. */
+/**
+ * Probes the targets of both the new and the serving configuration (probe-what-serves), and drops
+ * the tracks of all others.
+ */
 function updateTargets(
   core: SteeringCore,
   now: number,
@@ -356,14 +360,19 @@ function followCluster(core: SteeringCore, now: number): readonly SteeringEffect
   return effects;
 }
 
-/** saved-table-follows: returns all groups and rows of the saved table, once; else null. */
+/**
+ * Plans the saved table once, after the first round, and returns all its groups and rows
+ * (saved-table-follows). Otherwise null.
+ */
 function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> | null {
   const { saved } = core;
   if (saved === null || isFirstRound(core, now) || awaitsCluster(core)) return null;
   const { policies, planned } = planAll(core, now, served(core), (map) => saved.regions.get(map)!);
+
   core.saved = null;
   core.policies = policies;
   core.planned = planned;
+
   return {
     groups: planned.strengths.map(({ shares }, group) => ({ group, shares })),
     rows: [...policies].map(([policy, { rows }]) => ({ policy, regions: [...rows.keys()], rows })),

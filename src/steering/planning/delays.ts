@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The delays of pools (src/steering/health/delay.ts), for all endpoints of a configuration.
+ * Applies the failover and failback delays of pools (src/steering/health/delay.ts) to all endpoints
+ * of a configuration.
  *
  * The saved state of endpoints is an immutable map. It stays the same object until an endpoint
  * changes, so the code that saves it sees at once that there is nothing to write
@@ -15,7 +16,10 @@ import type { Judged } from "./state.ts";
 
 export type Delays = Judged["delays"];
 
-/** The verdicts that forced states are laid over, by endpoint index. */
+/**
+ * Applies the delays to the verdicts of the probes, by endpoint index. Forced states are applied to
+ * the result later.
+ */
 export function delayVerdicts(
   { endpoints, pools }: EndpointIndex,
   byProbes: readonly EndpointVerdict[],
@@ -24,52 +28,74 @@ export function delayVerdicts(
   now: number,
 ): { readonly judged: readonly EndpointVerdict[]; readonly delays: Delays } {
   if (endpoints.length === 0) return { judged: byProbes, delays: before };
-  // This is asked four times a second, and most configurations have no delays.
+  // This runs four times a second, and most configurations have no delays.
   if ([...pools.values()].every(({ delay }) => delay === null)) {
     return { judged: byProbes, delays: before.size === 0 ? before : new Map() };
   }
+
   const delays = new Map<string, EndpointDelays>();
   let isSame = true;
-  const judged = endpoints.map((one, i) => {
-    const rule = pools.get(one.pool)!.delay;
+  const judged = endpoints.map((endpoint, i) => {
+    const rule = pools.get(endpoint.pool)!.delay;
     if (rule === null) return byProbes[i]!;
-    const old = before.get(one.id);
-    const state = forcedFor(forced, one)?.state ?? null;
-    const next = delayVerdict(byProbes[i]!, old ?? delaysOfHost(one, before), rule, state, now);
+
+    const old = before.get(endpoint.id);
+    const state = forcedFor(forced, endpoint)?.state ?? null;
+    const next = delayVerdict(
+      byProbes[i]!,
+      old ?? inheritHostDelay(endpoint, before),
+      rule,
+      state,
+      now,
+    );
     isSame &&= next.delays === old;
-    delays.set(one.id, next.delays);
+    delays.set(endpoint.id, next.delays);
     return next.verdict;
   });
-  // Who has left the configuration is forgotten.
+
+  // Endpoints that have left the configuration are forgotten.
   return { judged, delays: isSame && delays.size === before.size ? before : delays };
 }
 
-/** A new address of a host endpoint that is out must not bring its clients back early. */
-function delaysOfHost(one: IndexedEndpoint, before: Delays): EndpointDelays | undefined {
-  const delay = one.parent === undefined ? undefined : before.get(writtenId(one))?.all;
+/**
+ * A new address of a host endpoint inherits the host's outage, so that it does not bring the
+ * clients back early.
+ */
+function inheritHostDelay(member: IndexedEndpoint, before: Delays): EndpointDelays | undefined {
+  const delay = member.parent === undefined ? undefined : before.get(writtenId(member))?.all;
   if (delay?.phase !== "out" && delay?.phase !== "waiting") return undefined;
-  return { [one.endpoint.v4 === null ? "v6" : "v4"]: delay };
+  return { [member.endpoint.v4 === null ? "v6" : "v4"]: delay };
 }
 
-/** Endpoints of the subject that are healthy and wait for their clients. */
+/**
+ * Lists the endpoints of a command's subject that are healthy again but still wait for their
+ * failback.
+ */
 export function waitingOf(
   { endpoints, delays }: Pick<Judged, "endpoints" | "delays">,
   { scope, id }: ForcedSubject,
 ): readonly string[] {
-  // A command for an endpoint or a pool also holds for what a staged revision makes of it.
-  const own = endpoints.endpoints.filter((one) => {
-    const found = { endpoint: one.id, pool: one.pool, pop: one.pop.id, server: "" }[scope];
-    const names = scope === "endpoint" ? [found, writtenId(one)] : [found];
+  // A command for an endpoint or a pool also applies to its copy in a staged revision.
+  const matching = endpoints.endpoints.filter((endpoint) => {
+    const subjectId = {
+      endpoint: endpoint.id,
+      pool: endpoint.pool,
+      pop: endpoint.pop.id,
+      server: "",
+    }[scope];
+    const names = scope === "endpoint" ? [subjectId, writtenId(endpoint)] : [subjectId];
     return names.some((name) => id === name || id === plainId(name));
   });
-  const waits = ({ id: endpoint }: (typeof own)[number]): boolean =>
+
+  const isWaiting = ({ id: endpoint }: (typeof matching)[number]): boolean =>
     Object.values(delays.get(endpoint) ?? {}).some(({ phase }) => phase === "waiting");
-  return own.filter(waits).map((one) => one.id);
+  return matching.filter(isWaiting).map((endpoint) => endpoint.id);
 }
 
 /**
- * What is known of endpoints, by id, for those of another configuration: an endpoint of a staged revision
- * goes on as the one in force, and that as the staged one when the revision comes into force.
+ * Carries a state by endpoint id over to another configuration. An endpoint of a staged revision
+ * inherits the state of its twin in force, and the other way round when the revision comes into
+ * force.
  */
 export function inheritStates<T>(
   before: ReadonlyMap<string, T>,
@@ -83,7 +109,7 @@ export function inheritStates<T>(
   return added.length === 0 ? before : new Map([...before, ...added]);
 }
 
-/** The same, but for `endpoints`, which wait no longer. */
+/** Returns the delays with the wait of these endpoints ended. */
 export function resumeEndpoints(delays: Delays, endpoints: readonly string[], now: number): Delays {
   const resumed = new Map(delays);
   for (const id of endpoints) resumed.set(id, resumeDelays(delays.get(id) ?? {}, now));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Where the clients of each region go now, and why: the plans in force, read back for people.
+ * Describes for operators where the clients of each region go now, and why. It reads this from the
+ * plans in force.
  *
  * Regions with the same POPs and the same reason are one destination, so a policy of two hundred
  * countries usually needs only a few lines. Most regions share one plan object (createPlanner), and
@@ -38,82 +39,108 @@ interface Clause {
 }
 type Cause = NonNullable<Destination["causes"]>[number];
 
-/** Regions that all destinations name together: a map of cities may have sixty thousand. */
+/**
+ * The most regions that all destinations list together. A map of cities may have sixty thousand.
+ */
 const REGIONS_MAX = 5000;
 
 /** The destinations of a policy without their traffic. They stay the same as long as its plans do. */
 export interface RegionGroups {
   readonly regions: readonly Region[];
-  /** `of`: the numbers of its regions, the largest first. */
+  /** One entry for each destination. `of` has the numbers of its regions, the largest first. */
   readonly groups: readonly (Pick<Destination, "pops"> & Reason & { readonly of: number[] })[];
 }
 
-/** Destinations of a policy in force, that of most regions first; null if there is no such policy. */
+/**
+ * Lists the destinations of a policy in force, that with the most regions first. Null if there is
+ * no such policy.
+ */
 export function destinationsOf(core: SteeringCore, policy: string): readonly Destination[] | null {
-  const found = groupRegions(core, policy);
-  return found && withTraffic(found, null);
+  const grouped = groupRegions(core, policy);
+  return grouped && withTraffic(grouped, null);
 }
 
-/** `rates`: queries per second by region. */
+/**
+ * Turns grouped regions into destinations, with the busiest regions first. `rates` are queries per
+ * second by region.
+ */
 export function withTraffic(
   { regions, groups }: RegionGroups,
   rates: Float64Array | null,
 ): readonly Destination[] {
   const { length } = regions;
-  const most = length <= REGIONS_MAX ? length : Math.ceil(REGIONS_MAX / groups.length);
+  const maxListed = length <= REGIONS_MAX ? length : Math.ceil(REGIONS_MAX / groups.length);
   const rateOf = (region: number): number => rates?.[region] ?? 0;
-  return groups.map(({ of, ...to }) => {
-    const asking = of.filter((one) => rateOf(one) > 0).sort((a, b) => rateOf(b) - rateOf(a));
-    const silent = of.filter((one) => rateOf(one) === 0);
-    const named = [...asking, ...silent].slice(0, most).map((one) => {
-      const { name, latitude, longitude } = regions[one]!;
-      const queriesPerSecond = rates && roundRate(rateOf(one));
+
+  return groups.map(({ of, ...destination }) => {
+    const active = of.filter((region) => rateOf(region) > 0).sort((a, b) => rateOf(b) - rateOf(a));
+    const silent = of.filter((region) => rateOf(region) === 0);
+    const named = [...active, ...silent].slice(0, maxListed).map((region) => {
+      const { name, latitude, longitude } = regions[region]!;
+      const queriesPerSecond = rates && roundRate(rateOf(region));
       return { region: name, latitude, longitude, queriesPerSecond };
     });
-    const all = rates && roundRate(asking.reduce((sum, one) => sum + rateOf(one), 0));
-    return { ...to, count: of.length, regions: named, queriesPerSecond: all };
+
+    const totalRate = rates && roundRate(active.reduce((sum, region) => sum + rateOf(region), 0));
+    return { ...destination, count: of.length, regions: named, queriesPerSecond: totalRate };
   });
 }
 
+/** Groups the regions of a policy by their destination. Null if there is no such policy. */
 export function groupRegions(core: SteeringCore, policy: string): RegionGroups | null {
   const record = core.policies.get(policy);
   if (record === undefined || isBranch(policy)) return null;
-  const partsOf = createParts(core);
+
+  const partsOf = createPopPartsFinder(core);
   const isFull = createIsFull(core);
-  const known = new Map<RegionPlan, string>();
-  const found = new Map<string, RegionGroups["groups"][number]>();
+  const keyByRow = new Map<RegionPlan, string>();
+  const destinations = new Map<string, RegionGroups["groups"][number]>();
   const { structure, plans } = record;
   const rows = rowsInForce(core.policies, record);
-  /** By what a destination follows from: thousands of plans are few different ones. */
-  const alike = new Map<string, string>();
-  const keyOf = (region: number): string => {
+  /**
+   * By the facts that a destination follows from. Thousands of plans have only a few different
+   * ones.
+   */
+  const keyBySignature = new Map<string, string>();
+
+  const findDestinationKey = (region: number): string => {
     const row = rows[region]!;
     const isShared = row !== plans[region];
-    const of = `${structure.lineOf[region]} ${structure.regions[region]!.latitude === null}`;
-    const like = `${of} ${isShared ? textOf(plans[region]!) : ""} ${textOf(row)}`;
-    const before = alike.get(like);
-    if (before !== undefined) return before;
-    const to = describe(core, record, region, row, partsOf, isFull);
-    const key = JSON.stringify(to);
-    alike.set(like, key);
-    if (!found.has(key)) found.set(key, { ...to, of: [] });
+    const context = `${structure.lineOf[region]} ${structure.regions[region]!.latitude === null}`;
+    const signature = `${context} ${isShared ? textOf(plans[region]!) : ""} ${textOf(row)}`;
+    const cached = keyBySignature.get(signature);
+    if (cached !== undefined) return cached;
+
+    const destination = describeDestination(core, record, region, row, partsOf, isFull);
+    const key = JSON.stringify(destination);
+    keyBySignature.set(signature, key);
+    if (!destinations.has(key)) destinations.set(key, { ...destination, of: [] });
     return key;
   };
+
   rows.forEach((row, region) => {
-    const key = known.get(row) ?? keyOf(region);
-    known.set(row, key);
-    found.get(key)!.of.push(region);
+    const key = keyByRow.get(row) ?? findDestinationKey(region);
+    keyByRow.set(row, key);
+    destinations.get(key)!.of.push(region);
   });
+
   const { regions } = structure;
   const sizeOf = (region: number): number => regions[region]!.addresses ?? 0;
-  for (const { of } of found.values()) of.sort((a, b) => sizeOf(b) - sizeOf(a));
-  return { regions, groups: [...found.values()].sort((a, b) => b.of.length - a.of.length) };
+  for (const { of } of destinations.values()) of.sort((a, b) => sizeOf(b) - sizeOf(a));
+  return { regions, groups: [...destinations.values()].sort((a, b) => b.of.length - a.of.length) };
 }
 
 /** The destination of one region, also within a branch. */
 export function destinationAt(core: SteeringCore, record: PolicyRecord, region: number) {
   const row = rowsInForce(core.policies, record)[region]!;
-  return describe(core, record, region, row, createParts(core), createIsFull(core));
+  return describeDestination(
+    core,
+    record,
+    region,
+    row,
+    createPopPartsFinder(core),
+    createIsFull(core),
+  );
 }
 
 type IsFull = (pop: string) => boolean;
@@ -127,31 +154,37 @@ function createIsFull(core: SteeringCore): IsFull {
   };
 }
 
-function describe(
+function describeDestination(
   core: SteeringCore,
   record: PolicyRecord,
   region: number,
   row: RegionPlan,
-  partsOf: ReturnType<typeof createParts>,
+  partsOf: ReturnType<typeof createPopPartsFinder>,
   isFull: IsFull,
 ): Pick<Destination, "pops"> & Reason {
   const { policy } = record.structure;
   const plan = record.plans[region]!;
   const pops = partsOf(policy, row);
-  const calm = row === plan ? pops : partsOf(policy, plan);
-  const full = (): readonly Clause[] => describeFullPops(pops, calm, isFull);
+  const unloadedPops = row === plan ? pops : partsOf(policy, plan);
+
+  const describeFull = (): readonly Clause[] => describeFullPops(pops, unloadedPops, isFull);
   const reason =
     row.branches === undefined || row.state === planStates.ALL_DOWN
-      ? reasonOf(core, record, region, pops, full)
-      : reasonOfShares(row.branches, full);
+      ? findReason(core, record, region, pops, describeFull)
+      : findReasonForShares(row.branches, describeFull);
   return { pops, ...reason };
 }
 
-/** Equal for plans that are equal for clients, and for the reasons that are shown. */
+/**
+ * A cache key that is equal for plans which give clients the same answers and operators the same
+ * reasons.
+ */
 export function textOf({ state, entries, considered, gates, branches }: RegionPlan): string {
   if (branches !== undefined) {
     return branches
-      .map((one) => `${one.state}.${one.families}.${one.weight}(${textOf(one.plan)})`)
+      .map(
+        (branch) => `${branch.state}.${branch.families}.${branch.weight}(${textOf(branch.plan)})`,
+      )
       .join();
   }
   const parts = entries.map(({ group, families, part }) => `${group}.${families}.${part}`);
@@ -164,96 +197,116 @@ const FAMILIES = [
 ] as const;
 
 /**
- * Gives the weights of POPs in a plan, for answers of the endpointFlags `flag`. What a group gives to each
- * POP is summed up once.
+ * Returns a function that gives the weight of each POP in a plan, for answers of one family. The
+ * sums of each group are cached.
  */
 export function createPopWeights(core: Pick<SteeringCore, "planned">) {
   return createWeights(core, ({ pop }) => pop.id);
 }
 
-/** The same for other sets of endpoints than POPs. */
+/**
+ * Like `createPopWeights`, for any partition of the endpoints. `setOf` names the set of an
+ * endpoint.
+ */
 export function createWeights(
   { planned }: Pick<SteeringCore, "planned">,
   setOf: (endpoint: IndexedEndpoint) => string,
 ) {
   const { endpoints, groups, strengths } = planned;
   const sums = new Map<string, ReadonlyMap<string, number>>();
-  const weightsOf = (group: number, flags: number): ReadonlyMap<string, number> => {
+
+  const weighGroup = (group: number, flags: number): ReadonlyMap<string, number> => {
     const key = `${group} ${flags}`;
-    const before = sums.get(key);
-    if (before !== undefined) return before;
+    const cached = sums.get(key);
+    if (cached !== undefined) return cached;
+
     const weights = new Map<string, number>();
-    groups[group]!.endpoints.forEach((one, i) => {
+    groups[group]!.endpoints.forEach((endpoint, i) => {
       const { ramp, answers, part } = strengths[group]!.shares[i]!;
       if ((answers & flags) === 0) return;
-      const own = endpoints.endpoints[one]!;
-      const weight = part ?? Math.max(1, own.endpoint.weight) * ramp;
-      weights.set(setOf(own), (weights.get(setOf(own)) ?? 0) + weight);
+      const indexed = endpoints.endpoints[endpoint]!;
+      const weight = part ?? Math.max(1, indexed.endpoint.weight) * ramp;
+      weights.set(setOf(indexed), (weights.get(setOf(indexed)) ?? 0) + weight);
     });
     sums.set(key, weights);
     return weights;
   };
-  const weightsIn = (
+
+  const weighPlan = (
     { entries, branches }: RegionPlan,
     flag: number,
   ): ReadonlyMap<string, number> => {
     const parts = new Map<string, number>();
     if (branches !== undefined) {
       partsOfBranches(branches, flag).forEach((part, i) => {
-        const own = part === 0 ? [] : [...weightsIn(branches[i]!.plan, flag)];
-        const sum = own.reduce((total, [, weight]) => total + weight, 0);
-        for (const [pop, weight] of own)
+        const branchWeights = part === 0 ? [] : [...weighPlan(branches[i]!.plan, flag)];
+        const sum = branchWeights.reduce((total, [, weight]) => total + weight, 0);
+        for (const [pop, weight] of branchWeights)
           parts.set(pop, (parts.get(pop) ?? 0) + (part * weight) / sum);
       });
       return parts;
     }
+
     for (const { group, families, part } of entries) {
-      for (const [pop, weight] of weightsOf(group, families & flag)) {
+      for (const [pop, weight] of weighGroup(group, families & flag)) {
         parts.set(pop, (parts.get(pop) ?? 0) + weight * part);
       }
     }
     return parts;
   };
-  return weightsIn;
+
+  return weighPlan;
 }
 
-/** The rows of a policy; its branches have their own rows as plans, with all that load has changed. */
+/**
+ * The rows of a policy, in which each branch has its own rows as its plan, and so includes what
+ * load sharing has changed.
+ */
 export function rowsInForce(
   policies: ReadonlyMap<string, PolicyRecord>,
   { structure, rows }: PolicyRecord,
 ): readonly RegionPlan[] {
   if (structure.branches === undefined) return rows;
+
   const ids = [...structure.branches.keys()];
   const inner = new Map(ids.map((id) => [id, rowsInForce(policies, policies.get(id)!)]));
   if (ids.every((id) => inner.get(id) === policies.get(id)!.plans)) return rows;
+
   return rows.map((row, region) => {
-    const branches = row.branches?.map((one) => ({ ...one, plan: inner.get(one.id)![region]! }));
+    const branches = row.branches?.map((branch) => ({
+      ...branch,
+      plan: inner.get(branch.id)![region]!,
+    }));
     return branches === undefined ? row : { ...row, branches };
   });
 }
 
-/** Gives the parts of POPs in a plan. */
-function createParts(core: SteeringCore) {
+/**
+ * Returns a function that gives the part of each POP in a plan, by family if IPv4 and IPv6 differ.
+ */
+function createPopPartsFinder(core: SteeringCore) {
   const weightsOf = createPopWeights(core);
   return ({ allDown }: Policy, plan: RegionPlan): Destination["pops"] => {
     if (plan.state === planStates.ALL_DOWN && allDown !== "all") return [];
-    const partsOf = (flag: number): Destination["pops"] => sharesOf(weightsOf(plan, flag));
+
+    const partsOf = (flag: number): Destination["pops"] => weightsToParts(weightsOf(plan, flag));
     const [v4, v6] = FAMILIES.map(({ flag }) => partsOf(flag));
-    // Names and records alone.
+    // The endpoints have only CNAME targets or other records.
     if (v4!.length + v6!.length === 0) return partsOf(endpointFlags.OTHER);
+
     const isAlike = v4!.length === 0 || v6!.length === 0 || sameParts(v4!, v6!);
     if (isAlike) return [...v4!, ...(v4!.length === 0 ? v6! : [])];
     return [v4!, v6!].flatMap((parts, i) =>
-      parts.map((one) => ({ ...one, family: FAMILIES[i]!.name })),
+      parts.map((popPart) => ({ ...popPart, family: FAMILIES[i]!.name })),
     );
   };
 }
 
-/** Parts of 1 with two digits, the largest first. */
-function sharesOf(parts: ReadonlyMap<string, number>): Destination["pops"] {
-  const total = [...parts.values()].reduce((sum, one) => sum + one, 0);
+/** Normalizes weights to parts of 1 with two digits, the largest first. */
+function weightsToParts(parts: ReadonlyMap<string, number>): Destination["pops"] {
+  const total = [...parts.values()].reduce((sum, weight) => sum + weight, 0);
   return [...parts]
-    .map(([pop, one]) => ({ pop, part: Math.round((100 * one) / total) / 100, family: null }))
+    .map(([pop, weight]) => ({ pop, part: Math.round((100 * weight) / total) / 100, family: null }))
     .sort((a, b) => b.part - a.part || (a.pop < b.pop ? -1 : 1));
 }
 
@@ -263,7 +316,11 @@ function sameParts(a: Destination["pops"], b: Destination["pops"]): boolean {
   );
 }
 
-function reasonOf(
+/**
+ * Finds the main reason for the destination of a region without shares. The checks are in their
+ * order of precedence.
+ */
+function findReason(
   { planned }: SteeringCore,
   { structure, plans, rows }: PolicyRecord,
   region: number,
@@ -279,19 +336,23 @@ function reasonOf(
     const rule = allDown === "all" && row.entries.length === 0 ? "none" : allDown;
     return { why: "all-down", detail: isUnknown ? PENDING : ALL_DOWN[rule] };
   }
+
   const policy = row.by ?? structure.policy;
   const isShared = row.entries !== plans[region]!.entries;
   if (isShared && sharedBy(policy) !== "load") return { why: "wish", detail: sharedBy(policy) };
+
   const absent = absentAt(regions[region]!, planned.strengths, row.despite);
   const seen = { ...planned, strengths: seenStrengths(planned.strengths, absent) };
   const passed = [
-    ...passedOver(structure, region, seen, plans[region]!, absent),
+    ...describePassedOver(structure, region, seen, plans[region]!, absent),
     ...describeDrained(plans[region]!, planned),
   ];
   const full = isShared ? describeFull() : [];
   if (full.length > 0) return joinClauses("load", [...passed, ...full]);
   if (passed.length > 0) return joinClauses("failover", passed);
-  // A drain and its end change no state of the plan, since they are no trouble.
+
+  // The state of the plan does not show a drain or its end, since these are no trouble. The weights
+  // do.
   const partial = row.entries.filter(({ group }) => {
     const { weight, fullWeight } = planned.strengths[group]!;
     return weight < fullWeight;
@@ -302,8 +363,9 @@ function reasonOf(
     const text = `${pop?.id ?? `pool ${pool}`} is being drained`;
     return joinClauses("failover", [{ text, cause: createCause(pop, pool, "draining") }]);
   }
-  // Not by the state of the plan, which is RECOVERING for as long as the short TTL is held.
+  // The state of the plan cannot show this: it is RECOVERING for as long as the short TTL is held.
   if (partial.length > 0 && pops.length > 1) return { why: "recovering", detail: "" };
+
   const byWeight = policy.order === "weight" || regions[region]!.latitude === null;
   // With rules by region, a nearer POP may be in a pool that these clients do not get.
   const first = policy.match.length > 1 ? row.entries[0] : undefined;
@@ -331,17 +393,21 @@ function createCause(
   return pop === null ? { kind: "pool", id: pool, state } : { kind: "pop", id: pop.id, state };
 }
 
-/** `calm`: where the region would go if there were room everywhere. */
+/**
+ * Names the POPs that have passed clients on. `unloadedPops` is where the region would go if there
+ * were room everywhere.
+ */
 function describeFullPops(
   pops: Destination["pops"],
-  calm: Destination["pops"],
+  unloadedPops: Destination["pops"],
   isFull: IsFull,
 ): readonly Clause[] {
   // POPs that are equally near share by capacity, full or not. Only full ones send clients farther.
-  if (pops.every(({ pop }) => calm.some((one) => one.pop === pop))) return [];
+  if (pops.every(({ pop }) => unloadedPops.some((unloaded) => unloaded.pop === pop))) return [];
+
   const parts = new Map(pops.map(({ pop, part }) => [pop, part]));
-  const full = calm.filter(({ pop, part }) => (parts.get(pop) ?? 0) < part);
-  // After a crowd the clients return in steps, while the POP has room again.
+  const full = unloadedPops.filter(({ pop, part }) => (parts.get(pop) ?? 0) < part);
+  // After a surge the clients return in steps, although the POP already has room again.
   return full.map(({ pop: id }) =>
     isFull(id)
       ? { text: `${id} is full`, cause: { kind: "pop", id, state: "full" } }
@@ -349,7 +415,7 @@ function describeFullPops(
   );
 }
 
-/** For people: what is the matter with a branch. */
+/** The words that describe each state of a branch to an operator. */
 export const BRANCH_WORDS: Readonly<Record<RegionBranch["state"], string>> = {
   up: "is up",
   partial: "has lost an address family",
@@ -359,7 +425,7 @@ export const BRANCH_WORDS: Readonly<Record<RegionBranch["state"], string>> = {
   empty: "has no endpoints in service",
 };
 
-function reasonOfShares(
+function findReasonForShares(
   branches: readonly RegionBranch[],
   describeFull: () => readonly Clause[],
 ): Reason {
@@ -370,11 +436,13 @@ function reasonOfShares(
     const isReturning = troubled.every(({ state }) => state === "ramping");
     return { why: isReturning ? "recovering" : "failover", detail: words.join("; ") };
   }
+
   const isByLoad = shared.every(
     ({ plan }) => plan.by === undefined || sharedBy(plan.by) === "load",
   );
   const full = isByLoad ? describeFull() : [];
   if (full.length > 0) return joinClauses("load", full);
+
   const parts = shared.map(
     ({ id, share }) => `${wayOfBranch(id)} ${Number((100 * share).toFixed(2))} %`,
   );
@@ -389,7 +457,10 @@ export const ALL_DOWN: Readonly<Record<Policy["allDown"], string>> = {
   servfail: "no endpoint is healthy, so the answer is SERVFAIL",
 };
 
-/** How clients are shared among POPs if that is not by the order of these alone. */
+/**
+ * Names what decides how a policy shares clients among POPs, beyond their order: load, a scorer or
+ * a strategy.
+ */
 export function sharedBy({ strategy, scorer, allocator }: Policy): string {
   const [score, share] = [scorer ?? "distance", allocator ?? "water-fill"];
   if (strategy !== undefined) return `strategy ${strategy}`;
@@ -399,14 +470,14 @@ export function sharedBy({ strategy, scorer, allocator }: Policy): string {
   return score === "distance" ? "load" : word;
 }
 
-/** Places that a reason names. */
+/** The most places that a reason names. */
 const NAMED_MAX = 3;
 
 /**
- * POPs that would come before those that serve, and what is the matter with them. The plan has kept
- * which groups were looked at on the way.
+ * Describes the POPs and pools that would be preferred to the serving ones, and why they do not
+ * serve. It follows `plan.considered`, the groups in the order in which they were tried.
  */
-function passedOver(
+function describePassedOver(
   structure: PolicyStructure,
   region: number,
   planned: PlannedWith,
@@ -415,32 +486,37 @@ function passedOver(
 ): readonly Clause[] {
   const { groups, strengths } = planned;
   const { entries, considered } = plan;
-  let open = structure.lines[structure.lineOf[region]!]!.families;
+  let unserved = structure.lines[structure.lineOf[region]!]!.families;
   /** By text, because two pools may have the same POP. */
   const passed = new Map<string, Cause>();
+
   const thin = listPassedPools(plan, planned);
   for (const group of thin) {
     const cause = createCause(null, groups[group]!.pool, "passed-over");
     passed.set(describePassedPool(planned, group), cause);
   }
+
   for (const group of considered) {
-    if (open === 0) break;
+    if (unserved === 0) break;
     if (thin.includes(group)) continue;
+
     const { pop, pool, families } = groups[group]!;
-    // A pool as a whole is looked at beside its POPs, and serves if one of these does.
-    const serving = entries.filter((one) =>
-      pop === null ? groups[one.group]!.pool === pool : one.group === group,
+    // A whole-pool group is considered beside its POPs, and counts as serving if one of these does.
+    const serving = entries.filter((entry) =>
+      pop === null ? groups[entry.group]!.pool === pool : entry.group === group,
     );
-    const served = serving.reduce((flags, one) => flags | one.families, 0);
-    const missing = open & families & ~served;
-    if (pop !== null || served === 0) open &= ~served;
+    const served = serving.reduce((flags, entry) => flags | entry.families, 0);
+    const missing = unserved & families & ~served;
+    if (pop !== null || served === 0) unserved &= ~served;
     if (missing === 0) continue;
+
     const family = missing === families ? "" : `${familyOf(missing)} of `;
     const here = absent?.has(group) === true ? " for these clients" : "";
-    const state = stateOf(strengths[group]!, missing) + here;
+    const state = describeGroupState(strengths[group]!, missing) + here;
     const text = `${family}${pop?.id ?? `pool ${pool}`} is ${state}`;
     passed.set(text, createCause(pop, pool, "passed-over"));
   }
+
   const clauses = Array.from(passed, ([text, cause]) => ({ text, cause }));
   if (clauses.length <= NAMED_MAX) return clauses;
   return [...clauses.slice(0, NAMED_MAX), { text: "and others" }];
@@ -450,9 +526,11 @@ function familyOf(flags: number): string {
   return (flags & endpointFlags.V4) !== 0 ? "IPv4" : "IPv6";
 }
 
-/** By way to live (strength.ts). What is up and does not serve is too weak, or skipped on purpose. */
+/**
+ * By way (strength.ts). A group that is up and does not serve is too weak, or skipped on purpose.
+ */
 const WAY_WORDS = ["left out", "not confirmed", "draining", "down"];
 
-function stateOf({ serves }: Strength, flags: number): string {
-  return WAY_WORDS[serves.findIndex((one) => (one & flags) !== 0)] ?? "down";
+function describeGroupState({ serves }: Strength, flags: number): string {
+  return WAY_WORDS[serves.findIndex((families) => (families & flags) !== 0)] ?? "down";
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What health and plans ask for after an event. */
+/**
+ * The effects that `stepSteering` (core.ts) returns: targets to probe, plans to write into the
+ * table, and notes to log.
+ */
 
 import type { ProbeTarget } from "../health/types.ts";
 import type { Policy } from "../resource/types.ts";
@@ -14,9 +17,9 @@ export interface RowContent {
   readonly entries: readonly RegionEntry[];
   readonly trials?: readonly RegionEntry[];
   readonly withheld?: number;
-  /** The policy whose picker and number of answers hold; not given: the one that the row is of. */
+  /** The policy whose picker and number of answers apply. By default the policy of the row. */
   readonly by?: Policy;
-  /** Of a row with shares: they stand in the place of its entries. */
+  /** For a row with shares: its branches, which replace its entries. */
   readonly branches?: readonly Pick<RegionBranch, "id" | "families" | "weight">[];
 }
 
@@ -52,7 +55,7 @@ export interface GroupChange {
   readonly shares: readonly MemberShare[];
 }
 
-/** All plans that are to be in force, and the groups that they name by their numbers. */
+/** All plans to be put in force, and the groups that they refer to by number. */
 export interface PlansChange {
   readonly groups: readonly GroupContent[];
   readonly policies: readonly PolicyPlans[];
@@ -88,7 +91,7 @@ export type SteeringEffect =
 export interface NoteEffect {
   readonly kind: "note";
   readonly notes: readonly TransitionNote[];
-  /** When it happened, by the clock of events. Not given: just now. */
+  /** When it happened, on the clock of events. By default now. */
   readonly at?: number;
 }
 

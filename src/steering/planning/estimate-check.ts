@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks an estimate of demand that comes from a file or from another server (src/steering/rules/learned.ts). */
+/**
+ * The schemas that validate an estimate of demand from a file or from another server
+ * (src/steering/rules/learned.ts).
+ */
 import * as z from "zod";
 import { RAMP_STEPS } from "../../base/layout/limits.ts";
 import { doubtCauses } from "../rules/demand.ts";

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The estimate of demand as others see it: the servers of the cluster, and operators. */
+/**
+ * Exports the estimate of demand: to the other servers of the cluster, and as warnings about
+ * doubted load reports to operators.
+ */
 import { RAMP_STEPS } from "../../base/layout/limits.ts";
 import type { Balance } from "../rules/balance.ts";
 import type { Trust } from "../rules/demand.ts";
@@ -8,7 +11,10 @@ import type { PolicyStructure } from "../rules/lines.ts";
 import { SHARED_ROWS_MAX } from "../rules/merged-lines.ts";
 import type { SharedEstimate, SteeringCore } from "./state.ts";
 
-/** The last region of a policy with `client: site` is another place on each server. */
+/**
+ * Whether other servers can use this balance. They cannot if it covers the last region of a policy
+ * with `client: site`, which is a different place on each server.
+ */
 function canShare({ rowCount, structures, shares, rows }: Balance): boolean {
   const isBySite = ({ policy }: PolicyStructure, i: number): boolean =>
     policy.client === "site" && shares[rows.first[i + 1]! - 1]!.length > 0;
@@ -20,10 +26,11 @@ function canShare({ rowCount, structures, shares, rows }: Balance): boolean {
   return rowCount <= SHARED_ROWS_MAX && !structures.some(isBySite) && !structures.some(isMerged);
 }
 
-/** For the other servers; null if there is none to share. */
+/** The estimate to send to the other servers. Null if there is none to share. */
 export function estimateOf(core: SteeringCore, server: string): SharedEstimate | null {
   const { balance, relief, endpoints } = core.planned;
   if (balance === null || core.loads.size === 0 || !canShare(balance)) return null;
+
   const relieved = [...(relief ?? [])].flatMap((steps, i) =>
     steps < RAMP_STEPS ? [[endpoints.endpoints[i]!.id, steps] as const] : [],
   );
@@ -31,21 +38,25 @@ export function estimateOf(core: SteeringCore, server: string): SharedEstimate |
   return { server, servers, balance: learnedOf(balance), relief: relieved };
 }
 
-/** By policy with load: the answers of this server in the last step, by run of regions. */
+/**
+ * By policy with load sharing: the answers of this server in the last step, for each counter of
+ * adjacent regions.
+ */
 export function ownAnswers({ answered, planned }: SteeringCore): ReadonlyMap<string, Float32Array> {
-  const found = new Map<string, Float32Array>();
+  const byPolicy = new Map<string, Float32Array>();
   const { balance } = planned;
   balance?.structures.forEach(({ policy }, i) => {
-    const own = answered.get(policy.id)?.flow?.own;
-    if (own === undefined || !own.some((count) => count > 0)) return;
+    const localCounts = answered.get(policy.id)?.flow?.own;
+    if (localCounts === undefined || !localCounts.some((count) => count > 0)) return;
     const rows = balance.shares.slice(balance.rows.first[i], balance.rows.first[i + 1]);
     if (rows.every((shares) => shares.length === 0)) return;
-    const counts = Float32Array.from(own);
+
+    const counts = Float32Array.from(localCounts);
     // The last region is the place of this server, and another place on the others.
     if (policy.client === "site") counts[counts.length - 1] = 0;
-    found.set(policy.id, counts);
+    byPolicy.set(policy.id, counts);
   });
-  return found;
+  return byPolicy;
 }
 
 /** The endpoints of a pool at a POP, whose reports contradict the answers (src/steering/rules/doubt.ts). */
@@ -57,17 +68,17 @@ export interface DoubtedSite {
   readonly estimate: number;
 }
 
-/** By `pool@pop`. */
+/** Lists the sites whose reports are doubted, by `pool@pop`. */
 export function doubtedSites({
   planned: { balance },
 }: SteeringCore): ReadonlyMap<string, DoubtedSite> {
-  const found = new Map<string, DoubtedSite>();
+  const doubted = new Map<string, DoubtedSite>();
   balance?.demand.trust.forEach(({ cause, estimate }, site) => {
     if (cause === null) return;
     const { pool, pop } = balance.rows.sites.sites[site]!;
-    found.set(`${pool}@${pop.id}`, { pool, pop: pop.id, cause, estimate });
+    doubted.set(`${pool}@${pop.id}`, { pool, pop: pop.id, cause, estimate });
   });
-  return found;
+  return doubted;
 }
 
 export function doubtText({ pop, cause, estimate }: DoubtedSite): string {

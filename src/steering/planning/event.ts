@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What can happen to health and plans. Every event carries the time; the core has no clock. */
+/**
+ * The events that `stepSteering` (core.ts) takes. Every event carries the time, because the core
+ * has no clock.
+ */
 
 import type { EndpointDelays } from "../health/delay.ts";
 import type { LoadReading, Outcome, Vantages } from "../health/types.ts";
@@ -17,32 +20,38 @@ import type {
 } from "./state.ts";
 import type { Unreached } from "./unreached.ts";
 
-/** What a start knows from the server before it. Only the first state takes it. */
+/** The state that the previous server process has saved. Only the first `wanted` event uses it. */
 export interface Restored {
-  /** What the table in force steers by, if its rows may be planned in place. */
+  /** The configuration and regions of the saved table, if its rows may be planned in place. */
   readonly saved?: SavedSteering | null;
-  /** What that server has remembered of targets. */
+  /** The saved health of probe targets. */
   readonly earlier?: readonly EarlierTarget[];
-  /** What it has learned. */
+  /** The saved statuses, loads, shares and scores. */
   readonly recalled?: Recalled | null;
 }
 
-/** These endpoints are to be probed and judged. Their plans come with `prepare`. */
+/**
+ * A new configuration, whose endpoints are to be probed and judged. Its plans are made at
+ * `prepare`.
+ */
 export interface Wanted extends Restored {
   readonly kind: "wanted";
   readonly now: number;
   readonly state: DesiredState;
   /** By endpoint: when it goes out of service by its schedule (plannedEnds of src/steering/resource/periods.ts). */
   readonly ends: ReadonlyMap<string, number>;
-  /** `structure`: it needs a publication. Otherwise the policies that only have other TTLs. */
+  /**
+   * `structure` if the change needs a new table. Otherwise the policies in which only TTLs have
+   * changed.
+   */
   readonly change: "structure" | readonly Policy[];
 }
 
-/** Makes the plans of what is wanted, beside those in force. */
+/** Makes the plans of the wanted configuration, while the old ones stay in force. */
 export interface Prepare {
   readonly kind: "prepare";
   readonly now: number;
-  /** Those that differ from `mapFacts`. */
+  /** The maps that differ from `core.mapFacts`. */
   readonly maps: ReadonlyMap<string, MapFacts>;
 }
 
@@ -52,39 +61,47 @@ export interface PreparedEnded {
   readonly now: number;
 }
 
-/** What operators force by verbs: the whole list, each subject once. */
+/** The states that operators have forced by commands: the whole list, with each subject once. */
 export interface Forced {
   readonly kind: "forced";
   readonly now: number;
   readonly states: readonly ForcedState[];
-  /** UNIX time at `now`: without it no gradual drain would ever begin. */
+  /** UNIX time at `now`. Gradual drains are scheduled in UNIX time, so they need it to begin. */
   readonly unixMs: number;
-  /** Why states that are gone have ended; null if nothing is to be noted: the clock was set. */
+  /**
+   * The reason to log for states that have ended. Null logs nothing, as when only the clock was
+   * set.
+   */
   readonly why: string | null;
 }
 
-/** What is remembered of endpoints of pools with delays: kept by a server before, or changed by a verb. */
+/**
+ * The failover and failback delays of endpoints were restored after a restart, or changed by a
+ * command.
+ */
 export interface DelaysChanged {
   readonly kind: "delays";
   readonly now: number;
   readonly delays: ReadonlyMap<string, EndpointDelays>;
 }
 
-/** What the other servers of the cluster believe of endpoints; null: this one judges alone. */
+/** The probe results of the other servers of the cluster. Null if this server judges alone. */
 export interface VantagesReported {
   readonly kind: "vantages";
   readonly now: number;
   readonly vantages: Vantages | null;
 }
 
-/** An update from the cluster that this server follows; null: it has begun to follow one. */
+/**
+ * An update from the cluster that this server follows. Null when it has just begun to follow one.
+ */
 export interface FollowedUpdate {
   readonly kind: "followed";
   readonly now: number;
   readonly followed: Followed | null;
 }
 
-/** All that the browsers of single regions cannot reach. */
+/** The complete list of what browsers in single regions cannot reach. */
 export interface UnreachedChanged {
   readonly kind: "unreached";
   readonly now: number;
@@ -104,42 +121,45 @@ export interface LoadReported {
   readonly readings: readonly LoadReading[];
 }
 
-/** Answers since the policy's words were taken, by run of neighbouring regions; every few seconds. */
+/**
+ * Sent every few seconds: the total answers of each policy since its counters were allocated, by
+ * run of adjacent regions.
+ */
 export interface AnswersCounted {
   readonly kind: "answers-counted";
   readonly now: number;
   readonly answers: ReadonlyMap<string, Float64Array>;
 }
 
-/** What the other servers of the cluster have answered; null: nothing is known. */
+/** The answer counts of the other servers of the cluster. Null if none are known. */
 export interface AnswersGathered {
   readonly kind: "answers-gathered";
   readonly now: number;
   readonly gathered: GatheredAnswers | null;
 }
 
-/** Another server has estimated the demand; null: this one goes on by itself. */
+/** Another server has estimated the demand. Null if this server should estimate by itself. */
 export interface EstimateShared {
   readonly kind: "estimate-shared";
   readonly now: number;
   readonly estimate: SharedEstimate | null;
 }
 
-/** The operator's own strategies have scored all regions: by scoreKey. */
+/** The operator's strategies have scored all regions. The keys are those of `scoreKey`. */
 export interface RegionsScored {
   readonly kind: "scored";
   readonly now: number;
   readonly scores: ReadonlyMap<string, number | null>;
 }
 
-/** Latencies that were measured: all of them, by source. */
+/** The complete set of measured latencies, by source. */
 export interface LatenciesMeasured {
   readonly kind: "latencies-measured";
   readonly now: number;
   readonly latencies: MeasuredLatencies;
 }
 
-/** The server gets more queries than it can answer since then, or no longer (null). */
+/** The server has had more queries than it can answer since `since`. Null when that has ended. */
 export interface Overloaded {
   readonly kind: "overloaded";
   readonly now: number;

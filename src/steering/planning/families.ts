@@ -19,45 +19,55 @@ const areAllProbed = remembered((verdicts: readonly EndpointVerdict[]) =>
   verdicts.every(({ unprobed }) => unprobed === undefined),
 );
 
-/** `verdicts` by endpoint index; the same list if everything can be probed. */
+/**
+ * Gives each unprobed family the status of the endpoint's other family. `verdicts` are by endpoint
+ * index. Returns the same list if everything can be probed.
+ */
 export function followOtherFamily(
   { endpoints }: EndpointIndex,
   verdicts: readonly EndpointVerdict[],
 ): readonly EndpointVerdict[] {
   if (areAllProbed(verdicts)) return verdicts;
+
   const members = Map.groupBy(verdicts, (_, i) => endpoints[i]!.parent);
-  return verdicts.map((own, i) => {
-    if (own.unprobed === undefined) return own;
-    const [to, from] = own.unprobed === IPV4.flag ? [IPV4, IPV6] : [IPV6, IPV4];
-    // An operator has decided.
-    if (own.forced !== null && own[to.key] !== "unknown") return own;
+  return verdicts.map((verdict, i) => {
+    if (verdict.unprobed === undefined) return verdict;
+    const [to, from] = verdict.unprobed === IPV4.flag ? [IPV4, IPV6] : [IPV6, IPV4];
+    // A state that an operator has forced is kept.
+    if (verdict.forced !== null && verdict[to.key] !== "unknown") return verdict;
+
     const { parent } = endpoints[i]!;
     // A member of a host has one address, and the host works as long as one of the others does.
-    const model = bestIn(from, parent === undefined ? [own] : members.get(parent)!);
-    if (model === undefined) return own;
-    const isMember = model !== own;
-    const copy = (flags: number): number =>
+    const model = findBestVerdict(from, parent === undefined ? [verdict] : members.get(parent)!);
+    if (model === undefined) return verdict;
+
+    const isMember = model !== verdict;
+    const copyFamilyBit = (flags: number): number =>
       (isMember ? 0 : flags & ~to.flag) | ((flags & from.flag) === 0 ? 0 : to.flag);
     const { lingers, downFor, [from.key]: status } = model;
     const places = Object.entries(downFor ?? {}).map(
-      ([place, one]) => [place, { ...one, families: copy(one.families) }] as const,
+      ([place, outage]) =>
+        [place, { ...outage, families: copyFamilyBit(outage.families) }] as const,
     );
+
     return {
       ...model,
-      ...(own.leaving !== undefined && { leaving: own.leaving }),
-      [from.key]: own[from.key],
+      ...(verdict.leaving !== undefined && { leaving: verdict.leaving }),
+      [from.key]: verdict[from.key],
       [to.key]: status,
       ...(status === "down" && { status }),
-      ...(lingers !== undefined && { lingers: copy(lingers) }),
+      ...(lingers !== undefined && { lingers: copyFamilyBit(lingers) }),
       ...(downFor !== undefined && { downFor: Object.fromEntries(places) }),
     };
   });
 }
 
-/** Undefined if that family is not judged either. */
-function bestIn({ key, flag }: Family, all: readonly EndpointVerdict[]) {
+/** The verdict with the best status in a family. Undefined if that family is unknown too. */
+function findBestVerdict({ key, flag }: Family, verdicts: readonly EndpointVerdict[]) {
   const rank = ({ [key]: status, lingers = 0 }: EndpointVerdict): number =>
     (lingers & flag) === 0 ? ways[status!] : ways.unknown;
-  const [best] = all.filter((one) => one[key] !== null).sort((a, b) => rank(a) - rank(b));
+  const [best] = verdicts
+    .filter((verdict) => verdict[key] !== null)
+    .sort((a, b) => rank(a) - rank(b));
   return best?.[key] === "unknown" ? undefined : best;
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Parses commands about forced states, and applies them to the list of these states.
+ * Parses commands about forced states, such as `azimuth drain`, and applies them to the list of
+ * these states. An "order" is one such command, and its "subject" is the POP, pool or endpoint that
+ * it names.
  *
  * Ambiguous or unknown ids are errors. An id that a POP and a pool share must be written `pop:fra`
  * or `pool:fra`. For an unknown id the most similar one is suggested, but not used.
@@ -21,28 +23,37 @@ import { findEndpointsAt } from "./machines.ts";
 export const forcedActions = ["drain", "undrain", "resume", "down", "up", "auto"] as const;
 export type ForcedAction = (typeof forcedActions)[number];
 
-/** Characters of a reason and of an author: a line of a log, and the longest name of a user. */
+/** The most characters of a reason (a line of a log) and of an author (the longest user name). */
 export const REASON_MAX = 200;
 export const AUTHOR_MAX = 64;
-/** For more, force a pool or a POP. Each state has about 300 octets in the file. */
+/**
+ * The most forced states. For more, force a pool or a POP. Each state takes about 300 octets in the
+ * file.
+ */
 export const FORCED_MAX = 4096;
-/** A year: what is out of service for longer belongs into the configuration. */
+/**
+ * The longest duration, a year. Anything that is out of service for longer belongs in the
+ * configuration.
+ */
 export const FORCED_MS_MAX = 366 * 86_400_000;
 
 export interface ForcedOrder {
   readonly action: ForcedAction;
-  /** As typed; null for all that commands have forced, which only `auto` can end. */
+  /** The subject as typed. Null means all that commands have forced, which only `auto` can end. */
   readonly subject: string | null;
-  /** Null: without end, or with the end that the same state has already. */
+  /** The duration. Null keeps the end of an equal present state, and otherwise means no end. */
   readonly forMs: number | null;
-  /** Of a drain: how long it takes until all clients have left. Not given: they leave at once. */
+  /** For a drain: how long it takes until all clients have left. By default they leave at once. */
   readonly leaveMs?: number;
-  /** "": none, or the one that the same state has already. */
+  /** An empty reason keeps that of an equal present state. */
   readonly reason: string;
   readonly author: string;
   /** UNIX time of the end, in place of `forMs`. Milliseconds. */
   readonly untilMs?: number;
-  /** With `leaveMs`: the drain is so far that the last clients leave at this UNIX time. Milliseconds. */
+  /**
+   * With `leaveMs`: the drain starts so far advanced that the last clients leave at this UNIX time.
+   * Milliseconds.
+   */
   readonly emptyAtMs?: number;
   /** The end and the reason of the present state are not kept. */
   readonly replaces?: boolean;
@@ -50,16 +61,16 @@ export interface ForcedOrder {
 
 /** An order to force something, or to end that. */
 export interface ForcedRequest extends ForcedOrder {
-  /** Also if clients get worse endpoints then, or none (Preview). */
+  /** Carry it out even if clients then get worse endpoints, or none (preview.ts). */
   readonly force: boolean;
-  /** Tell what would come of it, and change nothing. */
+  /** Only report the consequences, and change nothing. */
   readonly dryRun: boolean;
-  /** Whose queries the prediction of a dry run counts; not given: those of this server. */
+  /** Whether a dry run predicts from the queries of this server (the default) or of the cluster. */
   readonly scope?: "server" | "cluster";
 }
 
 export interface ForcedDecision {
-  /** Null: all. Of an address: the first of `machine.ordered`. */
+  /** Null for all subjects. For an address, the first of `machine.ordered`. */
   readonly subject: ForcedSubject | null;
   /** Given if the order names an address. */
   readonly machine?: {
@@ -73,15 +84,15 @@ export interface ForcedDecision {
   readonly states: readonly ForcedState[];
 }
 
-/** Why an order is not carried out. `unknown`: nothing has the name. */
+/** Why an order is not carried out. `unknown` is set if no subject has the name. */
 export interface ForcedRefusal {
   readonly refusal: string;
   readonly unknown: boolean;
 }
 
 /**
- * Text that stays one line and in its order wherever it is shown: no control characters, no line ends,
- * none of the marks that turn the direction of what follows.
+ * Whether a text stays on one line and in its order wherever it is shown. It must have no control
+ * characters, line ends or bidirectional marks.
  */
 export function isPlainText(text: string): boolean {
   return !/[\p{Cc}\p{Zl}\p{Zp}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/u.test(text);
@@ -121,15 +132,17 @@ const MEMBER = "[A-Za-z0-9][A-Za-z0-9._:@-]{0,254}";
 const SUBJECT = new RegExp(`^(?:(?:(pop|pool):)?(${ID})|(?:endpoint:)?(${ID}/${MEMBER}))$`);
 
 /**
- * What the word itself says; `scope` is null if it can be a POP or a pool. Null if it is no subject. A
- * name of a staged revision means what it will be called: a command applies to both versions (forced.ts).
+ * Parses the name of a subject; null if it is malformed. `scope` is null if it can be a POP or a
+ * pool. A name from a staged revision is reduced to its final name, because a command applies to
+ * both versions (forced.ts).
  */
 export function parseSubject(
   text: string,
 ): { readonly scope: ForcedSubject["scope"] | null; readonly id: string } | null {
-  const found = SUBJECT.exec(plainId(text));
-  if (found === null) return null;
-  const [, scope, id, endpoint] = found;
+  const match = SUBJECT.exec(plainId(text));
+  if (match === null) return null;
+
+  const [, scope, id, endpoint] = match;
   if (endpoint !== undefined) return { scope: "endpoint", id: endpoint };
   return { scope: (scope as "pop" | "pool" | undefined) ?? null, id: id! };
 }
@@ -139,23 +152,25 @@ export function isSubjectOrAddress(text: string): boolean {
   return parseSubject(text) !== null || normaliseAddress(text) !== null;
 }
 
-/** The one of `known` that is meant. */
+/** Finds the subject among `known` that a text names, or refuses with a suggestion. */
 export function findSubject(
   text: string,
   known: readonly ForcedSubject[],
 ): ForcedSubject | ForcedRefusal {
-  const asked = parseSubject(text);
+  const parsed = parseSubject(text);
   const named = known.filter(
-    ({ scope, id }) => id === asked?.id && (asked.scope === null || asked.scope === scope),
+    ({ scope, id }) => id === parsed?.id && (parsed.scope === null || parsed.scope === scope),
   );
-  // A POP or pool may have the name, too, and had it first.
-  const found = named.length > 1 ? named.filter((one) => one !== SERVER) : named;
-  if (found.length === 1) return found[0]!;
-  if (found.length > 1) {
-    const names = found.map(subjectText).join(" or ");
+  // A POP or pool that is named `server` takes precedence over the server itself.
+  const matches = named.length > 1 ? named.filter((subject) => subject !== SERVER) : named;
+
+  if (matches.length === 1) return matches[0]!;
+  if (matches.length > 1) {
+    const names = matches.map(subjectText).join(" or ");
     return { refusal: `${text} is ambiguous: write ${names}`, unknown: false };
   }
-  // People know their machines by the last part of the name.
+
+  // Operators often type only the last part of an endpoint's name.
   const machines = known.filter(({ scope, id }) => scope === "endpoint" && id.endsWith(`/${text}`));
   const names = machines.map(subjectText).slice(0, MACHINES_NAMED);
   const hint =
@@ -165,15 +180,18 @@ export function findSubject(
   return { refusal: `there is no POP, pool or endpoint ${text}${hint}`, unknown: true };
 }
 
-/** Of endpoints with the same last part so many are suggested. */
+/** At most this many endpoints with the same last part are suggested. */
 const MACHINES_NAMED = 5;
 
-/** Those of a staged revision too, by the names that they will have. */
+/**
+ * Lists all subjects that can be forced. Those of a staged revision are included under their final
+ * names.
+ */
 export function configuredSubjects({
   pops,
   pools,
 }: Pick<DesiredState, "pops" | "pools">): readonly ForcedSubject[] {
-  const all = [
+  const subjects = [
     ...pops.map(({ id }): ForcedSubject => ({ scope: "pop", id })),
     ...pools.map(({ id }): ForcedSubject => ({ scope: "pool", id })),
     ...pools.flatMap((pool) =>
@@ -183,13 +201,19 @@ export function configuredSubjects({
     ),
     SERVER,
   ].filter(({ id }) => !isHidden(id));
-  if (!pools.some(({ id }) => isStagedId(id))) return all;
-  const plain = all.map((one) => (one === SERVER ? one : { ...one, id: plainId(one.id) }));
-  return [...new Map(plain.map((one) => [subjectText(one), one])).values()];
+
+  if (!pools.some(({ id }) => isStagedId(id))) return subjects;
+  const plain = subjects.map((subject) =>
+    subject === SERVER ? subject : { ...subject, id: plainId(subject.id) },
+  );
+  return [...new Map(plain.map((subject) => [subjectText(subject), subject])).values()];
 }
 
-/** A running drain continues from its position: a new rate must not bring clients back. */
-function leavingOf(
+/**
+ * Schedules a gradual drain. A running one continues from its position, because a new rate must not
+ * bring clients back.
+ */
+function scheduleLeaving(
   { leaveMs, emptyAtMs }: ForcedOrder,
   old: ForcedState | undefined,
   unixMs: number,
@@ -198,12 +222,13 @@ function leavingOf(
   if (emptyAtMs !== undefined) return { from: Math.min(unixMs, emptyAtMs - leaveMs), ms: leaveMs };
   if (old === undefined || old.state === "up") return { from: unixMs, ms: leaveMs };
   if (old.leaving === undefined) return undefined;
-  const gone = Math.min(1, Math.max(0, (unixMs - old.leaving.from) / old.leaving.ms));
-  return { from: Math.round(unixMs - gone * leaveMs), ms: leaveMs };
+
+  const progress = Math.min(1, Math.max(0, (unixMs - old.leaving.from) / old.leaving.ms));
+  return { from: Math.round(unixMs - progress * leaveMs), ms: leaveMs };
 }
 
 /** A repeated order keeps the parts of the earlier one that it does not set. */
-function inheritedOf(
+function mergeWithEarlierOrder(
   { forMs, untilMs, reason }: ForcedOrder,
   old: ForcedState | undefined,
   unixMs: number,
@@ -217,8 +242,8 @@ function inheritedOf(
 const STATE_OF = { drain: "draining", down: "down", up: "up" } as const;
 
 /**
- * What an order makes of `states` (forced.ts X1); `unixMs` is the present time. `drains`: endpoints whose
- * agents want no new clients.
+ * Applies an order to `states`, and returns the new list or a refusal. `unixMs` is the present
+ * time. `drains` are the endpoints whose agents want no new clients.
  */
 export function decideForced(
   desired: DesiredState,
@@ -236,14 +261,16 @@ export function decideForced(
       };
     return { subject: null, states: states.length === 0 ? states : [] };
   }
-  const ends = action === "undrain" || action === "auto";
+
+  const isEnding = action === "undrain" || action === "auto";
   const configured = configuredSubjects(desired);
   const names = new Set(configured.map(subjectText));
-  // What has left the configuration can still be let go (forced.ts X2).
-  const gone = states.filter((one) => !names.has(subjectText(one)));
-  const subject = findSubject(order.subject, ends ? [...configured, ...gone] : configured);
-  const decideFor: Decide = (own, before) =>
-    decideSubject(desired, before, { order, subject: own, unixMs, drains });
+  // The state of a subject that has left the configuration can still be ended (forced.ts X2).
+  const orphaned = states.filter((state) => !names.has(subjectText(state)));
+  const subject = findSubject(order.subject, isEnding ? [...configured, ...orphaned] : configured);
+
+  const decideFor: Decide = (target, before) =>
+    decideSubject(desired, before, { order, subject: target, unixMs, drains });
   if (!("refusal" in subject)) return decideFor(subject, states);
 
   // An IPv4 address is also a valid id, and a POP or pool with that id comes first.
@@ -261,12 +288,12 @@ export function listSubjects({ subject, machine }: ForcedDecision): readonly For
   return machine?.ordered ?? (subject === null ? [] : [subject]);
 }
 
-/** As results name it. */
+/** The name of a decision's subject in results. */
 export function nameDecided({ subject, machine }: ForcedDecision): string {
   return machine?.address ?? (subject === null ? "all" : subjectText(subject));
 }
 
-/** One refusal refuses the whole order. */
+/** Applies an order to the endpoints with an address. One refusal refuses the whole order. */
 function decideMachine(
   desired: DesiredState,
   states: readonly ForcedState[],
@@ -274,13 +301,16 @@ function decideMachine(
   address: string,
   decideFor: Decide,
 ): ForcedDecision | ForcedRefusal {
-  const all = findEndpointsAt(desired, address).map((id) => ({ scope: "endpoint", id }) as const);
-  if (all.length === 0) return { refusal: `no endpoint has the address ${address}`, unknown: true };
+  const endpoints = findEndpointsAt(desired, address).map(
+    (id) => ({ scope: "endpoint", id }) as const,
+  );
+  if (endpoints.length === 0)
+    return { refusal: `no endpoint has the address ${address}`, unknown: true };
 
   const stateByName = new Map(states.map((state) => [subjectText(state), state.state]));
-  const concerned = all.filter(({ id }) => isConcerned(action, stateByName.get(id)));
-  // If it concerns none of them, the reply for a single endpoint says why.
-  const ordered = concerned.length > 0 ? concerned : all;
+  const concerned = endpoints.filter(({ id }) => isConcerned(action, stateByName.get(id)));
+  // If the action applies to none of them, the reply for a single endpoint explains why.
+  const ordered = concerned.length > 0 ? concerned : endpoints;
 
   let next = states;
   for (const subject of ordered) {
@@ -289,11 +319,14 @@ function decideMachine(
     next = decided.states;
   }
 
-  const skipped = all.filter((subject) => !ordered.includes(subject));
+  const skipped = endpoints.filter((subject) => !ordered.includes(subject));
   return { subject: ordered[0]!, machine: { address, ordered, skipped }, states: next };
 }
 
-/** An endpoint that is forced down stays so, since the end of the drain would bring it back. */
+/**
+ * Whether an action applies to an endpoint in this state. A drain skips one that is forced down,
+ * since its end would bring it back.
+ */
 function isConcerned(action: ForcedAction, state: ForcedState["state"] | undefined): boolean {
   if (action === "drain") return state !== "down";
   if (action === "undrain") return state === "draining";
@@ -313,36 +346,43 @@ function decideSubject(
   { order, subject, unixMs, drains }: SubjectOrder,
 ): ForcedDecision | ForcedRefusal {
   const { action } = order;
-  const ends = action === "undrain" || action === "auto";
   const { scope, id } = subject;
-  const name = subjectText(subject);
-  const old = states.find((one) => subjectText(one) === name);
   if (action === "resume") return { subject: { scope, id }, states };
-  const others = states.filter((one) => one !== old);
+
+  const name = subjectText(subject);
+  const old = states.find((state) => subjectText(state) === name);
+  const others = states.filter((state) => state !== old);
   const refuse = (refusal: string): ForcedRefusal => ({ refusal, unknown: false });
-  if (!ends) {
+
+  // A new state replaces the old one of the subject (forced.ts X1).
+  const isEnding = action === "undrain" || action === "auto";
+  if (!isEnding) {
     if (others.length >= FORCED_MAX) {
       return refuse(
         `there are already ${FORCED_MAX} forced states: force a pool or a POP instead of single endpoints`,
       );
     }
-    const next = orderedState(order, subject, STATE_OF[action], old, unixMs);
+    const next = buildForcedState(order, subject, STATE_OF[action], old, unixMs);
     if (typeof next === "string") return refuse(next);
     return { subject: { scope, id }, states: [...others, next] };
   }
+
   if (action === "undrain" && old !== undefined && old.state !== "draining") {
     return refuse(
       `${name} is not drained but forced ${old.state}. To end that, run \`azimuth force auto ${name}\``,
     );
   }
+  if (old !== undefined) return { subject: { scope, id }, states: others };
+
+  // No command has forced the subject, and a drain from another source cannot be ended here.
   const isByAgent = scope === "endpoint" && drains.has(id);
-  const other = old === undefined ? otherDrain(desired, name, isByAgent) : null;
-  if (other !== null) return refuse(`${name} is drained by ${other}`);
-  return { subject: { scope, id }, states: old === undefined ? states : others };
+  const drainer = describeOtherDrain(desired, name, isByAgent);
+  if (drainer !== null) return refuse(`${name} is drained by ${drainer}`);
+  return { subject: { scope, id }, states };
 }
 
-/** The state that an order makes of `old`; a text if it is refused. */
-function orderedState(
+/** Builds the state that replaces `old`. Returns a message instead if the order is refused. */
+function buildForcedState(
   order: ForcedOrder,
   { scope, id }: ForcedSubject,
   state: ForcedState["state"],
@@ -350,12 +390,13 @@ function orderedState(
   unixMs: number,
 ): ForcedState | string {
   const isRepeated = old?.state === state && order.replaces !== true;
-  const { until, reason } = inheritedOf(order, isRepeated ? old : undefined, unixMs);
-  const leaving = leavingOf(order, old, unixMs);
+  const { until, reason } = mergeWithEarlierOrder(order, isRepeated ? old : undefined, unixMs);
+  const leaving = scheduleLeaving(order, old, unixMs);
   if (leaving !== undefined && until !== null && leaving.from + leaving.ms > until) {
     const minutes = Math.ceil(leaving.ms / UNIT_MS.m);
     return `at this rate clients need ${minutes} min to leave, but the drain ends sooner: raise the rate or the duration`;
   }
+
   return {
     scope,
     id,
@@ -369,12 +410,19 @@ function orderedState(
   };
 }
 
-/** What drains a subject that no command has drained, and what ends that; null if nothing does. */
-function otherDrain(desired: DesiredState, name: string, isByAgent: boolean): string | null {
-  const given = configuredDrains(desired).find((one) => subjectText(one) === name);
+/**
+ * Names the source other than a command that drains a subject, and how to end that. Null if there
+ * is none.
+ */
+function describeOtherDrain(
+  desired: DesiredState,
+  name: string,
+  isByAgent: boolean,
+): string | null {
+  const configured = configuredDrains(desired).find((drain) => subjectText(drain) === name);
   const forceUp = `run \`azimuth force up ${name}\``;
-  if (given?.source === "discovery") return `its source. To overrule that, ${forceUp}`;
-  if (given !== undefined) return "the configuration. To end that, remove `drain: true` there";
+  if (configured?.source === "discovery") return `its source. To overrule that, ${forceUp}`;
+  if (configured !== undefined) return "the configuration. To end that, remove `drain: true` there";
   if (!isByAgent) return null;
   return `its agent. To end that, remove the drain file on that machine, or ${forceUp}`;
 }

@@ -6,7 +6,8 @@
  * down or up, in both address families. Draining is healthy, but takes no new clients.
  *
  * **Precedence.** One state decides for an endpoint: its own comes first, then that of its pool,
- * then that of its POP. A member of a host endpoint has that endpoint's after its own. For each of these, a command comes before `drain: true` in the
+ * then that of its POP. For a member of a host endpoint, the state of the host comes right after
+ * its own. For each of these, a command (source `verb`) comes before `drain: true` in the
  * configuration, and that before a drain that the agent of the endpoint reports. Without any state
  * the probes decide. So `force up` of an endpoint wins over a drain of its POP. Only `force down`
  * overrides narrower drains that come from the configuration or an agent: an endpoint that is cut
@@ -41,7 +42,10 @@ export type ForcedSubject = Pick<ForcedState, "scope" | "id">;
 /** Forced states by the text of their subject. */
 export type ForcedTable = ReadonlyMap<string, ForcedState>;
 
-/** This server itself: no endpoint goes by it, but its anycast prefixes do (src/features/anycast/decide.ts). */
+/**
+ * This server itself. Its state affects no endpoint, but its anycast prefixes
+ * (src/features/anycast/decide.ts).
+ */
 export const SERVER: ForcedSubject = { scope: "server", id: "server" };
 
 /** A forced state that counts on one server alone. */
@@ -50,58 +54,70 @@ export interface LocalForced {
   readonly state: "draining" | "down" | "up";
 }
 
-/** `edge/fra1`, `pool:edge`, `pop:fra`, `server`: unambiguous, and understood by every verb. */
+/**
+ * The unambiguous name of a subject, which every command accepts: `edge/fra1`, `pool:edge`,
+ * `pop:fra` or `server`.
+ */
 export function subjectText({ scope, id }: ForcedSubject): string {
   return scope === "endpoint" || scope === "server" ? id : `${scope}:${id}`;
 }
 
 /**
- * The states in force: of agents, of the configuration in their place, and those by verb in the place of
- * both. `drains`: endpoints whose agents want no new clients.
+ * Builds the table of the states in force. For one subject, a command (`states`) wins over the
+ * configuration, and that over an agent. `drains` are the endpoints whose agents want no new
+ * clients.
  */
 export function forcedTable(
   desired: DesiredState,
   states: readonly ForcedState[],
   drains: Iterable<string> = [],
 ): ForcedTable {
-  const reported = [...drains].map((id) => drainOf("endpoint", id, "agent"));
+  const reported = [...drains].map((id) => createDrain("endpoint", id, "agent"));
   const all = [...reported, ...configuredDrains(desired), ...states];
   return new Map(all.map((state) => [subjectText(state), state]));
 }
 
-/** The state that decides for an endpoint; null if the probes do. The precedence of the head. */
-export function forcedFor(table: ForcedTable, one: IndexedEndpoint) {
-  const { id, pool, pop, parent } = one;
-  const ofHost = parent === undefined ? undefined : stateOf(table, writtenId(one));
-  const ofPool = stateOf(table, subjectText({ scope: "pool", id: pool }));
+/**
+ * The state that decides for an endpoint, by the precedence in the head. Null if the probes decide.
+ */
+export function forcedFor(table: ForcedTable, endpoint: IndexedEndpoint) {
+  const { id, pool, pop, parent } = endpoint;
+  const ofHost = parent === undefined ? undefined : lookUpState(table, writtenId(endpoint));
+  const ofPool = lookUpState(table, subjectText({ scope: "pool", id: pool }));
   const ofPop = table.get(subjectText({ scope: "pop", id: pop.id }));
-  const first = stateOf(table, id) ?? ofHost ?? ofPool ?? ofPop ?? null;
-  if (first === null || first.state !== "draining" || first.source === "verb") return first;
-  return [ofPool, ofPop].find((wider) => wider?.state === "down") ?? first;
+
+  const narrowest = lookUpState(table, id) ?? ofHost ?? ofPool ?? ofPop ?? null;
+  if (narrowest === null || narrowest.state !== "draining" || narrowest.source === "verb")
+    return narrowest;
+  return [ofPool, ofPop].find((wider) => wider?.state === "down") ?? narrowest;
 }
 
-/** A command for an endpoint or a pool also holds for what a staged revision makes of it. */
-function stateOf(table: ForcedTable, subject: string): ForcedState | undefined {
-  const own = table.get(subject);
+/**
+ * Looks up a subject. A command for an endpoint or a pool also applies to its copy in a staged
+ * revision.
+ */
+function lookUpState(table: ForcedTable, subject: string): ForcedState | undefined {
+  const exact = table.get(subject);
   const plain = isStagedId(subject) ? table.get(plainId(subject)) : undefined;
-  return plain === undefined || plain.source === "configuration" ? own : plain;
+  return plain === undefined || plain.source === "configuration" ? exact : plain;
 }
 
-/** What `drain: true` stands for, by subject. */
+/** The forced states that `drain: true` in the configuration or from discovery implies. */
 export const configuredDrains = remembered(
   ({ pops, pools }: DesiredState): readonly ForcedState[] => {
-    const drain = (scope: ForcedState["scope"], id: string) => drainOf(scope, id, "configuration");
+    const drain = (scope: ForcedState["scope"], id: string) =>
+      createDrain(scope, id, "configuration");
     return [
       ...pops.flatMap((pop) => (pop.drain === true ? [drain("pop", pop.id)] : [])),
       ...pools.flatMap((pool) => [
         ...(pool.drain === true ? [drain("pool", pool.id)] : []),
-        ...pool.endpoints.flatMap((one) =>
-          one.drain === true
+        ...pool.endpoints.flatMap((endpoint) =>
+          endpoint.drain === true
             ? [
-                drainOf(
+                createDrain(
                   "endpoint",
-                  `${pool.id}/${one.id}`,
-                  one.from ? "discovery" : "configuration",
+                  `${pool.id}/${endpoint.id}`,
+                  endpoint.from ? "discovery" : "configuration",
                 ),
               ]
             : [],
@@ -111,7 +127,7 @@ export const configuredDrains = remembered(
   },
 );
 
-function drainOf(
+function createDrain(
   scope: ForcedState["scope"],
   id: string,
   source: ForcedState["source"],
@@ -121,8 +137,8 @@ function drainOf(
 }
 
 /**
- * Verdicts by endpoint index: those of the probes, with the forced states on top. `clock`: null for what
- * comes of gradual drains in the end.
+ * Applies the forced states to the verdicts, by endpoint index. With a null `clock`, gradual drains
+ * count as complete.
  */
 export function overlayForced(
   index: EndpointIndex,
@@ -131,26 +147,33 @@ export function overlayForced(
   clock: ForcedClock | null,
 ): readonly EndpointVerdict[] {
   if (table.size === 0) return judged;
+
   const isNamed = findNamed(index, table);
   return judged.map((verdict, i) => {
-    const one = index.endpoints[i]!;
-    const forced = isNamed[i] ? forcedFor(table, one) : null;
+    const endpoint = index.endpoints[i]!;
+    const forced = isNamed[i] ? forcedFor(table, endpoint) : null;
     if (forced === null) return verdict;
-    const { phase } = one.endpoint;
-    if (phase !== undefined && forced.state === "draining") return inPhase(verdict, forced, phase);
-    const leaving = clock === null ? null : leavingNow(table, one, forced, verdict, clock);
+
+    const { phase } = endpoint.endpoint;
+    if (phase !== undefined && forced.state === "draining")
+      return applySourcePhase(verdict, forced, phase);
+    const leaving =
+      clock === null ? null : findRunningDrain(table, endpoint, forced, verdict, clock);
     return forceVerdict(verdict, forced, leaving);
   });
 }
 
-/** The clock of the core, and what leads from it to UNIX time. Milliseconds. */
+/** The time of the core, and the offset that converts it to UNIX time. Milliseconds. */
 export interface ForcedClock {
   readonly now: number;
   readonly unixOffsetMs: number;
 }
 
-/** What is left of a gradual drain, on the clock of the core; null: nobody is there to leave. */
-function leavingNow(
+/**
+ * The gradual drain of an endpoint on the clock of the core. Null if it is over, or the endpoint
+ * has no clients.
+ */
+function findRunningDrain(
   table: ForcedTable,
   { pool, pop }: IndexedEndpoint,
   forced: ForcedState,
@@ -158,11 +181,15 @@ function leavingNow(
   { now, unixOffsetMs }: ForcedClock,
 ): Leaving | null {
   if (forced.leaving === undefined || (status !== "up" && status !== "degraded")) return null;
+
   const wider = [`pool:${pool}`, `pop:${pop.id}`].flatMap((name) => table.get(name) ?? []);
-  // Its clients have left already.
-  if (wider.some((one) => one !== forced && one.state !== "up" && one.leaving === undefined)) {
+  // An immediate drain or outage of its pool or POP has already removed its clients.
+  if (
+    wider.some((state) => state !== forced && state.state !== "up" && state.leaving === undefined)
+  ) {
     return null;
   }
+
   const { from, ms } = forced.leaving;
   const began = from - unixOffsetMs;
   return now < began + ms ? { from: began, ms } : null;
@@ -179,30 +206,35 @@ function forceVerdict(
       ...verdict,
       status: state,
       returnedAt: null,
-      reason: reasonOf(forced),
+      reason: describeReason(forced),
       forced,
       leaving,
     };
   }
-  // Machines that are drained are switched off next: then they must not even be a last resort.
+
+  // A drained family that probes find down stays down. Drained machines are switched off next, and
+  // must then not even be a last resort.
   const familyStatus = (judged: EndpointVerdict["v4"]): EndpointVerdict["v4"] =>
     judged === null || (state === "draining" && judged === "down") ? judged : state;
-  const isWhole = verdict.v4 === null && verdict.v6 === null;
+  const hasNoFamilies = verdict.v4 === null && verdict.v6 === null;
   return {
-    status: isWhole && state === "draining" && verdict.status === "down" ? "down" : state,
+    status: hasNoFamilies && state === "draining" && verdict.status === "down" ? "down" : state,
     v4: familyStatus(verdict.v4),
     v6: familyStatus(verdict.v6),
-    // What probes see must not change shares or TTLs now.
+    // The results of probes must not change shares or TTLs while a state is forced.
     recoveredAt: null,
     returnedAt: null,
     suspect: false,
-    reason: reasonOf(forced),
+    reason: describeReason(forced),
     forced,
   };
 }
 
-/** What the source of an endpoint reports goes before a gradual drain. */
-function inPhase(
+/**
+ * The verdict of a drained endpoint that its source reports as leaving or failing. That overrides a
+ * gradual drain.
+ */
+function applySourcePhase(
   verdict: EndpointVerdict,
   forced: ForcedState,
   phase: "leaving" | "failing",
@@ -213,11 +245,14 @@ function inPhase(
   return { ...drained, status: "down", v4, v6, reason: "its source reports that it is not ready" };
 }
 
-function reasonOf(forced: ForcedState): string {
+function describeReason(forced: ForcedState): string {
   return `${forced.scope === "endpoint" ? "" : `${subjectText(forced)}, `}${forcedText(forced)}`;
 }
 
-/** The verdicts that steering goes by; remembers who is out of service, and who came back (X3). */
+/**
+ * Returns the verdicts that steering uses. It records in `returns` which endpoints are forced out
+ * and when they came back, so that these get a slow start (X3).
+ */
 export function forceVerdicts(
   { desired, endpoints, judged, returns, drains }: Judged,
   forcedStates: readonly ForcedState[],
@@ -226,6 +261,7 @@ export function forceVerdicts(
   const { now } = clock;
   const table = forcedTable(desired, forcedStates, drains);
   const verdicts = overlayForced(endpoints, judged, table, clock);
+
   for (const id of returns.keys()) if (!endpoints.at.has(id)) returns.delete(id);
   if (table.size + returns.size === 0) return verdicts;
   return verdicts.map((verdict, i) => {
@@ -233,42 +269,48 @@ export function forceVerdicts(
     const { forced } = verdict;
     if (forced !== null) {
       if (forced.state === "up") returns.delete(id);
-      else returns.set(id, { at: null, leaving: verdict.leaving ?? leftLongAgo(forced) });
+      else returns.set(id, { at: null, leaving: verdict.leaving ?? asFinishedDrain(forced) });
       return verdict;
     }
+
     const returned = returns.get(id);
     if (returned === undefined) return verdict;
     const { at, leaving } = returned;
-    const back = at ?? now - stayedMs(leaving, now);
-    if (at === null) returns.set(id, { at: back, leaving });
+    const returnTime = at ?? now - stayedMs(leaving, now);
+    if (at === null) returns.set(id, { at: returnTime, leaving });
+
     return {
       ...verdict,
       ...(leaving === undefined ? {} : { returnMs: leaving.ms }),
-      recoveredAt: Math.max(verdict.recoveredAt ?? back, back),
-      returnedAt: Math.max(verdict.returnedAt ?? back, back),
+      recoveredAt: Math.max(verdict.recoveredAt ?? returnTime, returnTime),
+      returnedAt: Math.max(verdict.returnedAt ?? returnTime, returnTime),
     };
   });
 }
 
-function leftLongAgo({ leaving }: ForcedState): Leaving | undefined {
+/** A finished gradual drain. It is kept because clients return at the same pace. */
+function asFinishedDrain({ leaving }: ForcedState): Leaving | undefined {
   return leaving && { ...leaving, from: Number.NEGATIVE_INFINITY };
 }
 
-/** Clients that have not left need not return: this part of the return is done at its start. */
+/**
+ * The part of a gradual drain that had not yet run. The return skips as much, since those clients
+ * never left.
+ */
 function stayedMs(leaving: Leaving | undefined, now: number): number {
   return leaving === undefined ? 0 : Math.max(0, leaving.ms - Math.max(0, now - leaving.from));
 }
 
-/** Servers send them to each other every second. */
+/** The most local states that are listed, because servers send them to each other every second. */
 export const LOCAL_FORCED_MAX = 20;
 
 /** States by which this server answers differently from the rest of its cluster; the widest first. */
 export function localForcedOf(states: readonly ForcedState[]): readonly LocalForced[] {
-  const own = states.filter(({ shared, scope }) => shared !== true && scope !== "server");
-  return own
+  const local = states.filter(({ shared, scope }) => shared !== true && scope !== "server");
+  return local
     .toSorted((a, b) => Number(a.scope === "endpoint") - Number(b.scope === "endpoint"))
     .slice(0, LOCAL_FORCED_MAX)
-    .map((one) => ({ subject: subjectText(one), state: one.state }));
+    .map((forced) => ({ subject: subjectText(forced), state: forced.state }));
 }
 
 /** The states that have not ended at `unixMs`; the same list if all go on. */
@@ -276,36 +318,38 @@ export function expireForced(
   states: readonly ForcedState[],
   unixMs: number,
 ): readonly ForcedState[] {
-  const left = states.filter(({ until }) => until === null || until > unixMs);
-  return left.length === states.length ? states : left;
+  const remaining = states.filter(({ until }) => until === null || until > unixMs);
+  return remaining.length === states.length ? states : remaining;
 }
 
 /** The same states after the clock was set forward by `byMs`, or back if that is negative. */
 export function shiftForced(states: readonly ForcedState[], byMs: number): readonly ForcedState[] {
   const move = (time: number | null): number | null => (time === null ? null : time + byMs);
-  return states.map(({ leaving, ...one }) => ({
-    ...one,
-    since: move(one.since),
-    until: move(one.until),
+  return states.map(({ leaving, ...state }) => ({
+    ...state,
+    since: move(state.since),
+    until: move(state.until),
     ...(leaving === undefined ? {} : { leaving: { ...leaving, from: leaving.from + byMs } }),
   }));
 }
 
 /**
- * States that were kept while nobody watched the clock. If it now shows a time before a state began,
- * it was set back, and the state lasts no longer than it was meant to.
+ * Restores saved states after a restart. If the clock shows a time before a state began, it was set
+ * back. The state is then shifted, so that it lasts no longer than intended.
  */
 export function resumeForced(
   states: readonly ForcedState[],
   unixMs: number,
 ): readonly ForcedState[] {
-  const resumed = states.map((one) =>
-    one.since === null || one.since <= unixMs ? one : shiftForced([one], unixMs - one.since)[0]!,
+  const resumed = states.map((state) =>
+    state.since === null || state.since <= unixMs
+      ? state
+      : shiftForced([state], unixMs - state.since)[0]!,
   );
   return expireForced(resumed, unixMs);
 }
 
-/** `kernel update, until 2026-12-18 14:00 UTC, by ops`. */
+/** Describes a state, such as `kernel update, until 2026-12-18 14:00 UTC, by ops`. */
 export function forcedText({ source, author, reason, until, leaving }: ForcedState): string {
   const parts = [
     ...(reason === "" ? [] : [reason]),
@@ -334,9 +378,9 @@ function momentText(unixMs: number): string {
   return `${year}-${month}-${day} ${hour}:${minute} UTC`;
 }
 
-/** That all servers have it by now is no change for clients. */
-const sameButShared = (one: ForcedState | undefined): string =>
-  JSON.stringify({ ...one, shared: undefined });
+/** A text for comparing states. It ignores `shared`, which changes nothing for clients. */
+const toComparableText = (state: ForcedState | undefined): string =>
+  JSON.stringify({ ...state, shared: undefined });
 
 /** Notes on states that began or ended between two tables; `why` is the reason for the ended ones. */
 export function noteForced(
@@ -348,7 +392,8 @@ export function noteForced(
   return subjects.flatMap((name): TransitionNote[] => {
     const old = before.get(name);
     const next = after.get(name);
-    if (sameButShared(old) === sameButShared(next)) return [];
+    if (toComparableText(old) === toComparableText(next)) return [];
+
     const from = old?.state ?? "auto";
     const to = next?.state ?? "auto";
     const reason = next === undefined ? why : forcedText(next);
@@ -361,7 +406,10 @@ const lastNamed = new WeakMap<
   { readonly subjects: string; readonly isNamed: readonly boolean[] }
 >();
 
-/** By endpoint: whether the table has a state for it. Every tick asks that, as long as anything is drained. */
+/**
+ * By endpoint: whether the table has a state for it. It is cached, because every tick needs it
+ * while anything is drained.
+ */
 function findNamed(index: EndpointIndex, table: ForcedTable): readonly boolean[] {
   const subjects = Array.from(table, ([subject, { source }]) => `${subject} ${source}`).join();
   const last = lastNamed.get(index);

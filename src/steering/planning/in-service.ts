@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the plans in force do that nobody would expect from the states of the endpoints: they answer with
- * endpoints that are drained or down, or pass over a pool that has working ones. Reports ask here, because a
- * drain or a failure does not say what clients get.
+ * Finds where the plans in force differ from what the states of the endpoints suggest: they answer
+ * with endpoints that are drained or down, or pass over a pool that has working ones. Status
+ * reports use this, because a drain or a failure alone does not show what clients get.
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
@@ -19,7 +19,10 @@ import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "
 
 type Planned = Pick<PlannedWith, "groups" | "strengths">;
 
-/** The entries of a plan that consist of drained or waiting endpoints, with the families that they serve so. */
+/**
+ * The entries of a plan that answer with drained or waiting endpoints, each with the families
+ * concerned.
+ */
 export function listDrainedEntries({ entries }: RegionPlan, { strengths }: Planned): RegionEntry[] {
   return entries.flatMap((entry) => {
     const families = entry.families & strengths[entry.group]!.serves[ways.draining]!;
@@ -27,14 +30,21 @@ export function listDrainedEntries({ entries }: RegionPlan, { strengths }: Plann
   });
 }
 
-/** `drained`: some entries of the plan. The text names the address family if the other one is served well. */
+/**
+ * `drained` are some entries of the plan. The text names the address family if only one is
+ * affected.
+ */
 export function describeDrainedEntries(plan: RegionPlan, drained: readonly RegionEntry[]): string {
-  const [own, all] = [drained, plan.entries].map((entries) =>
+  const [drainedFamilies, planFamilies] = [drained, plan.entries].map((entries) =>
     entries.reduce((flags, { families }) => flags | families, 0),
   );
   const family =
-    own === endpointFlags.V4 ? " for IPv4" : own === endpointFlags.V6 ? " for IPv6" : "";
-  return `only drained endpoints are left${own === all ? "" : family}`;
+    drainedFamilies === endpointFlags.V4
+      ? " for IPv4"
+      : drainedFamilies === endpointFlags.V6
+        ? " for IPv6"
+        : "";
+  return `only drained endpoints are left${drainedFamilies === planFamilies ? "" : family}`;
 }
 
 /** The groups that are down in an address family of which the plan has no working address, while the other lives. */
@@ -42,7 +52,7 @@ export function listLostEntries(
   { state, entries, considered, gates, failed = 0, left }: RegionPlan,
   { strengths }: Planned,
 ): Pick<RegionEntry, "group" | "families">[] {
-  // Clients of a second name still have the first one.
+  // A plan with `skip` is for a second name, whose clients still have the first one.
   if (state === planStates.ALL_DOWN || left !== undefined) return [];
 
   const working = entries.reduce((flags, { families }) => flags | families, 0) & ~failed;
@@ -84,7 +94,10 @@ export function listPassedPools(plan: RegionPlan, { groups, strengths }: Planned
   return [...new Set(listTriedPools(plan))].filter(isPassed);
 }
 
-/** Pools that the plan has tried, and found lacking. `gates` alone also has later pools. */
+/**
+ * The pools that the plan has tried and found insufficient. `gates` alone would also include later
+ * pools.
+ */
 function listTriedPools({ gates, considered, branches }: RegionPlan): readonly number[] {
   if (branches === undefined) return gates.filter((group) => considered.includes(group));
   return branches.flatMap(({ share, plan }) => (share > 0 ? listTriedPools(plan) : []));
@@ -105,18 +118,22 @@ export const findSteeringPolicies = remembered((zones: DesiredState["zones"]) =>
   return ids;
 });
 
-/** The policies that answer for a name. The plans of the others reach no client. */
+/** The policies that some name refers to. The plans of the others reach no client. */
 export function listAskedPolicies(core: Readonly<SteeringCore>): PolicyRecord[] {
   const ids = [...findSteeringPolicies(served(core).desired.zones)];
   return ids.flatMap((id) => (isHidden(id) ? [] : (core.policies.get(id) ?? [])));
 }
 
-/** By group: the families that it serves in any region, apart for plans in which all is down. */
+/**
+ * By group: the families that it serves in any region. Plans in which all is down are counted
+ * separately.
+ */
 const findServingGroups = remembered((plans: readonly RegionPlan[]) => {
   const [living, allDown] = [new Map<number, number>(), new Map<number, number>()];
   for (const { state, entries } of new Set(plans)) {
-    const found = state === planStates.ALL_DOWN ? allDown : living;
-    for (const { group, families } of entries) found.set(group, families | (found.get(group) ?? 0));
+    const byGroup = state === planStates.ALL_DOWN ? allDown : living;
+    for (const { group, families } of entries)
+      byGroup.set(group, families | (byGroup.get(group) ?? 0));
   }
   return { living, allDown };
 });
@@ -135,8 +152,8 @@ export function listAnsweredEndpoints(
 
   const entries = serving
     .values()
-    .flatMap((found) =>
-      found.entries().map(([group, families]) => ({ group, families: families & wanted })),
+    .flatMap((byGroup) =>
+      byGroup.entries().map(([group, families]) => ({ group, families: families & wanted })),
     );
   return listEndpointsOf(entries, core.planned);
 }
@@ -165,5 +182,5 @@ export function listEndpointsOf(
   const answering = [...familiesByGroup].flatMap(([group, families]) =>
     groups[group]!.endpoints.filter((_, i) => strengths[group]!.shares[i]!.answers & families),
   );
-  return Array.from(new Set(answering), (at) => index.endpoints[at]!);
+  return Array.from(new Set(answering), (endpoint) => index.endpoints[endpoint]!);
 }

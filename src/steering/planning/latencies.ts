@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Latencies between regions and POPs, as browsers of users measure them, and agents on the edges.
- * These figures say how slow a region is. Which POP is faster is decided by src/steering/learn, from the same networks.
+ * Collects the latencies between regions and POPs that browsers of users and agents on the edges
+ * measure. A "figure" is the aggregated latency of a network or a region. These figures show how
+ * slow a region is. Which POP is faster is decided by src/steering/learn, which compares the same
+ * networks.
  *
  * Anybody can send any number, so no single report is trusted. The figure of a network is about the
  * 95th percentile of its measurements, since a mean hides users with high latency. The figure of a
@@ -17,10 +19,10 @@
  *   Y2  Memory has a bound: NETWORKS_MAX networks of each of PAIRS_MAX pairs. The checksum of a
  *       network determines its slot, so many measurements of one network displace hardly any
  *       others.
- *   Y3  What an agent says of a network counts at most as JUMP times its last figure, and at least as
- *       that part of it.
- *   Y5  A report is refused whole if one of its figures is far less than light needs: it is false, or its
- *       user is not where the map says.
+ *   Y3  An agent's measurement of a network is clamped to between 1/JUMP and JUMP times its last
+ *       figure.
+ *   Y5  A report is refused whole if one of its figures is far below what the speed of light
+ *       allows: it is false, or its user is not where the map places it.
  */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -31,25 +33,28 @@ import { leastMs } from "../rules/score.ts";
 import type { LatencyDocument } from "./report-shapes.ts";
 import type { MapFacts, MeasuredLatencies, SteeringCore } from "./state.ts";
 
-/** Below it a median is the luck of a few. */
+/** With fewer networks, the median depends too much on chance. */
 const NETWORKS_MIN = 20;
 const NETWORKS_MAX = 64;
 export const PAIRS_MAX = 20_000;
 /** How long a measurement counts. Milliseconds. */
 export const LATENCY_MAX_AGE_MS = 24 * 3_600_000;
 /**
- * How far the figure of a network follows a slower and a quicker measurement: 19 to 1, so that it rests
- * where one in twenty is slower.
+ * How far the figure of a network moves towards a slower (RISE) or a faster (FALL) measurement. At
+ * 19 to 1, it settles near the 95th percentile.
  */
 const RISE = 0.38;
 const FALL = 0.02;
-/** Y3 */
+/** The largest factor by which one measurement of an agent changes a figure (Y3). */
 const JUMP = 3;
 /** λ: the part of the old figure of a region that is left after SMOOTHING_MS. */
 export const SMOOTHING = 0.85;
 const SMOOTHING_MS = 60_000;
 
-/** Y5. Users may be this much further from the centre of their region than leastMs allows: Russia. */
+/**
+ * Extra allowance for the speed-of-light check (Y5). In a country like Russia, users are this much
+ * farther from the centre.
+ */
 const WIDE_REGION_KM = 3000;
 
 /** What became of the report of a browser. `unknown`: none of its POPs exists. */
@@ -69,19 +74,25 @@ export interface MeasuredLatency extends LatencyPair {
 }
 
 interface Pair extends LatencyPair {
-  /** Checksums by place; 0 for nobody. */
+  /**
+   * By slot: the checksum of a network, or 0 if the slot is empty. `figures` and `times` use the
+   * same slots.
+   */
   readonly networks: Int32Array;
   readonly figures: Float32Array;
   readonly times: Float64Array;
   at: number;
-  /** Null while too few have measured. */
+  /** The figure of the region. Null while too few networks have measured. */
   ms: number | null;
-  /** The same before it was rounded, and when that was. */
+  /** The unrounded figure, and when it was computed. */
   smooth: number;
   smoothAt: number;
 }
 
-/** A mutable record with one owner. The pair that was measured last stands last. */
+/**
+ * A mutable record with one owner. `pairs` is ordered by the time of the last measurement, the
+ * newest last.
+ */
 export interface LatencyTable {
   readonly pairs: Map<string, Pair>;
   /** Measured since the last call of settleLatencies. */
@@ -91,17 +102,18 @@ export interface LatencyTable {
 /** `kept`: what was known before a restart. */
 export function createLatencies(kept: readonly MeasuredLatency[] = []): LatencyTable {
   const table: LatencyTable = { pairs: new Map(), changed: new Set() };
-  for (const one of kept.toSorted((a, b) => a.at - b.at)) {
-    const pair = pairOf(table, one);
-    pair.at = one.at;
-    pair.ms = one.ms;
-    pair.smooth = one.ms;
-    pair.smoothAt = one.at;
+  for (const latency of kept.toSorted((a, b) => a.at - b.at)) {
+    const pair = touchPair(table, latency);
+    pair.at = latency.at;
+    pair.ms = latency.ms;
+    pair.smooth = latency.ms;
+    pair.smoothAt = latency.at;
   }
   return table;
 }
 
-function pairOf({ pairs }: LatencyTable, { map, region, pop, source }: LatencyPair): Pair {
+/** Finds or creates a pair, and moves it to the end of the table as the most recent. */
+function touchPair({ pairs }: LatencyTable, { map, region, pop, source }: LatencyPair): Pair {
   const key = formatPairKey({ map, region, pop, source });
   const pair = pairs.get(key) ?? {
     map,
@@ -116,6 +128,7 @@ function pairOf({ pairs }: LatencyTable, { map, region, pop, source }: LatencyPa
     figures: new Float32Array(NETWORKS_MAX),
     times: new Float64Array(NETWORKS_MAX).fill(Number.NEGATIVE_INFINITY),
   };
+
   pairs.delete(key);
   pairs.set(key, pair);
   return pair;
@@ -130,7 +143,7 @@ const indexRegions = remembered(
   (regions: readonly Region[]) => new Map(regions.map((region) => [region.name, region])),
 );
 
-/** Y5 */
+/** Whether a report has a round trip that is faster than light allows (Y5). */
 export function isImpossible(
   { maps, desired }: CompiledMaps,
   { map, region }: Pick<LatencyPair, "map" | "region">,
@@ -139,70 +152,79 @@ export function isImpossible(
 ): boolean {
   // Clients that the map does not know can be anywhere.
   if (region === "default") return false;
+
   const place = indexRegions(maps.get(map)?.regions ?? []).get(region);
   const { latitude = null, longitude = null } = place ?? {};
   if (latitude === null || longitude === null) return false;
-  // An agent speaks for many networks, so it gets no such allowance in a state or a city.
+
+  // An agent reports for many networks, so it gets no such allowance in a state or a city.
   const wideKm = isOfAgent && place!.location.split("/").length > 2 ? 0 : WIDE_REGION_KM;
   return report.some(({ pop, ms }) => {
-    const at = desired.pops.find(({ id }) => id === pop);
-    if (at === undefined) return false;
-    return ms < leastMs(distanceKm(latitude, longitude, at.latitude, at.longitude) - wideKm);
+    const measuredPop = desired.pops.find(({ id }) => id === pop);
+    if (measuredPop === undefined) return false;
+    return (
+      ms <
+      leastMs(distanceKm(latitude, longitude, measuredPop.latitude, measuredPop.longitude) - wideKm)
+    );
   });
 }
 
-/** Takes in one measurement. `network` is a checksum, and not 0. */
+/** Records one measurement. `network` is a checksum, and not 0. */
 export function measureLatency(
   table: LatencyTable,
-  of: LatencyPair,
+  names: LatencyPair,
   network: number,
   ms: number,
   now: number,
 ): void {
-  const pair = pairOf(table, of);
+  const pair = touchPair(table, names);
   const { networks, figures, times } = pair;
-  const place = (network >>> 0) % NETWORKS_MAX;
-  const before = networks[place] === network ? figures[place]! : ms;
-  networks[place] = network;
-  figures[place] =
-    of.source === "agents"
+  const slot = (network >>> 0) % NETWORKS_MAX;
+  const before = networks[slot] === network ? figures[slot]! : ms;
+
+  networks[slot] = network;
+  figures[slot] =
+    names.source === "agents"
       ? Math.min(JUMP * before, Math.max(before / JUMP, ms))
       : before + (ms - before) * (ms > before ? RISE : FALL);
-  times[place] = now;
+  times[slot] = now;
   pair.at = now;
   table.changed.add(pair);
 }
 
 /**
- * Brings the figures up to date and forgets what is old; true if any is another one. `smoothingOf` gives
- * the λ of a map, if that has one.
+ * Updates the figures of the regions, and drops old pairs. Returns whether any figure has changed.
+ * `smoothingOf` gives the λ of a map, if that sets one.
  */
 export function settleLatencies(
   { pairs, changed }: LatencyTable,
   now: number,
   smoothingOf: (map: string) => number | undefined = () => undefined,
 ): boolean {
-  let isOther = false;
+  let hasChanged = false;
   for (const pair of changed) {
     const { times, figures } = pair;
-    const fresh = figures.filter((_, place) => times[place]! > now - LATENCY_MAX_AGE_MS);
+    const fresh = figures.filter((_, slot) => times[slot]! > now - LATENCY_MAX_AGE_MS);
     if (fresh.length < NETWORKS_MIN) continue;
-    const newest = fresh.sort()[fresh.length >> 1]!;
+
+    const median = fresh.sort()[fresh.length >> 1]!;
     const smoothing = smoothingOf(pair.map) ?? SMOOTHING;
     const kept = pair.ms === null ? 0 : smoothing ** ((now - pair.smoothAt) / SMOOTHING_MS);
-    pair.smooth = pair.smooth * kept + newest * (1 - kept);
+    pair.smooth = pair.smooth * kept + median * (1 - kept);
     pair.smoothAt = now;
+
     const ms = Math.max(1, Math.round(10 * pair.smooth)) / 10;
-    isOther ||= ms !== pair.ms;
+    hasChanged ||= ms !== pair.ms;
     pair.ms = ms;
   }
   changed.clear();
+
   for (const [key, { at, ms }] of pairs) {
     if (at > now - LATENCY_MAX_AGE_MS && pairs.size <= PAIRS_MAX) break;
-    isOther ||= ms !== null;
+    hasChanged ||= ms !== null;
     pairs.delete(key);
   }
-  return isOther;
+  return hasChanged;
 }
 
 /** Drops the pairs that `isDropped` selects. */
@@ -217,7 +239,7 @@ export function dropLatencies(
   }
 }
 
-/** Every pair that was measured. */
+/** Lists every measured pair, with the number of its recent networks. */
 export function measuredPairs({ pairs }: LatencyTable, now: number): readonly LatencyDocument[] {
   return Array.from(pairs.values(), ({ map, region, pop, source, ms, times }) => {
     const networks = times.filter((at) => at > now - LATENCY_MAX_AGE_MS).length;
@@ -225,7 +247,7 @@ export function measuredPairs({ pairs }: LatencyTable, now: number): readonly La
   });
 }
 
-/** All figures. */
+/** Lists the pairs that have a figure. */
 export function knownLatencies({ pairs }: LatencyTable): readonly MeasuredLatency[] {
   return Array.from(pairs.values()).flatMap(({ map, region, pop, source, ms, at }) =>
     ms === null ? [] : [{ map, region, pop, source, ms, at }],

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a server has learned while it steered, so that the next one goes on from there: after a
- * restart, an upgrade or a restart of the control thread. Without it, a server that sheds clients
- * would take the loads that result from that for the demand, and send them all back.
+ * Saves and restores what a server has learned while steering (statuses, loads, demand, scores),
+ * across a restart, an upgrade or a restart of the control thread. Without it, a server that had
+ * moved clients away from a site would mistake the resulting loads for the demand, and send them
+ * all back.
  *
  * Invariants
  *   R1  After a gap of at most GAP_MS_MAX a target goes on as if there had been none. After a longer
  *       one its status is provisional, and its first outcome decides (K5 of src/steering/health/track.ts).
  *   R2  Statuses, loads, demand and shares that are older than AGE_MS_MAX are not used. Capacities,
- *       scores of strategies and drains by agents are: a running server would still have them, too.
+ *       scores of strategies and drains by agents are used at any age, since a running server would
+ *       still have them too.
  *   R3  A status counts only if the list of targets that are down agrees (earlier.ts). That list is
  *       written at once, and this only now and then.
- *   R4  A load that is taken over has a new lease, so that its agent has time to answer.
+ *   R4  A restored load counts as fresh, so that its agent has time to answer.
  */
 
 import type { Track } from "../health/track.ts";
@@ -21,9 +23,9 @@ import type { EarlierTarget } from "./earlier.ts";
 import { type LearnedLoad, learnedLoads, recallLoads } from "./loads.ts";
 import { type SteeringCore, served } from "./state.ts";
 
-/** R1. Milliseconds. */
+/** After a longer gap, restored statuses are provisional (R1). */
 const GAP_MS_MAX = 30_000;
-/** R2: enough for a reboot. Milliseconds. */
+/** Older statuses, loads and demand are not restored (R2). It is enough for a reboot. */
 const AGE_MS_MAX = 900_000;
 
 /** Plain values only. Times are on the clock of the server that has learned it. */
@@ -51,7 +53,7 @@ type LearnedTrack = Pick<Track, "against" | "since" | "falls" | "rttMs" | "reaso
 interface LearnedReturn {
   readonly endpoint: string;
   readonly at: number | null;
-  /** `from` null: long ago. */
+  /** `from` is null if the drain ended long ago. */
   readonly leaving: { readonly from: number | null; readonly ms: number } | null;
 }
 
@@ -86,13 +88,16 @@ export function learnedBy(core: SteeringCore, now: number): Learned {
   };
 }
 
-/** The balance of the server before, until this one has its own or it is too old. */
+/** The balance from before the restart, until this server has its own or it is too old. */
 export function earlierBalanceOf(core: SteeringCore, now: number): LearnedBalance | null {
   const { earlierBalance: earlier } = core;
   return earlier !== null && now < earlier.until ? earlier.balance : null;
 }
 
-/** To be called once, when the targets and loads of the first configuration are known. */
+/**
+ * Restores what was learned. Call it once, when the targets and loads of the first configuration
+ * are known.
+ */
 export function recallLearned(
   core: SteeringCore,
   { learned, ageMs }: Recalled,
@@ -103,6 +108,8 @@ export function recallLearned(
   core.scores = new Map(learned.scores);
   recallLoads(core.loadTable, learned, isRecent ? now : null);
   if (!isRecent) return;
+
+  // Converts a time of the earlier server to this server's clock.
   const shift = (time: number): number => time - learned.at + now - ageMs;
   const down = new Set(earlier.flatMap(({ target, down }) => (down ? [target] : [])));
   for (const { target, since, ...kept } of learned.tracks) {
@@ -111,13 +118,15 @@ export function recallLearned(
     const provisional = ageMs > GAP_MS_MAX;
     core.tracks.set(target, { ...track, ...kept, since: shift(since), seenAt: now, provisional });
   }
+
   for (const { endpoint, at, leaving } of learned.returns) {
     const from = shift(leaving?.from ?? Number.NEGATIVE_INFINITY);
-    const own = leaving === null ? undefined : { from, ms: leaving.ms };
+    const shiftedLeaving = leaving === null ? undefined : { from, ms: leaving.ms };
     for (const { returns } of [core, served(core)]) {
-      returns.set(endpoint, { at: at === null ? null : shift(at), leaving: own });
+      returns.set(endpoint, { at: at === null ? null : shift(at), leaving: shiftedLeaving });
     }
   }
+
   const { balance, answers, probes } = learned;
   core.earlierBalance = balance === null ? null : { balance, until: now + AGE_MS_MAX - ageMs };
   core.answered = new Map(

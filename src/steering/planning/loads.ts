@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The load reports of endpoints: which endpoints are asked, which reports are accepted, and what
- * changed.
+ * Keeps the table of load reports: which endpoints are polled, which reports are accepted, and
+ * which changes are logged. A "target" is one request for load, which several endpoints may share,
+ * and its "track" is the state of its reports. A "fact" is the accepted load and capacity of an
+ * endpoint.
  *
  * `facts` contains an endpoint only while its load is known, so an unknown load cannot be mistaken
  * for zero. It is brought up to date with each report and each tick.
@@ -37,21 +39,23 @@ export interface LoadTable {
   readonly tracks: Map<string, LoadTrack>;
   /** By `pool/endpoint`: known loads. */
   readonly facts: Map<string, LoadFact>;
-  /** The same for the last that was known of each: a silent agent leaves its machine as large as it was. */
+  /**
+   * The last known load of each endpoint, so that a machine with a silent agent keeps its capacity.
+   */
   readonly lastFacts: Map<string, LoadFact>;
-  /** The same for their latest reports. */
+  /** The latest reports of each endpoint, not smoothed. */
   readonly trends: Map<string, LoadTrend>;
-  /** On a follower: the last loads of its cluster that it could read, and when they came. */
+  /** On a follower: the last loads from its cluster that it could read, and when they arrived. */
   followed: { readonly facts: ReadonlyMap<string, LoadFact>; readonly at: number } | null;
   /** Endpoints that want no new clients. */
   readonly draining: Set<string>;
-  /** Changes that were noted since `minuteAt`, and those that were only counted. */
+  /** How many changes were logged since `minuteAt`, and (`unnoted`) how many were only counted. */
   noted: number;
   unnoted: number;
   minuteAt: number;
 }
 
-/** Notes on single endpoints in a minute. */
+/** The most notes about single endpoints in a minute. */
 export const NOTES_MAX = 20;
 const MINUTE_MS = 60_000;
 
@@ -71,7 +75,10 @@ export function createLoadTable(): LoadTable {
   };
 }
 
-/** What is shown of an endpoint; null if it is not asked. */
+/**
+ * The load of an endpoint for status output, and why a report was refused. Null if it is not
+ * polled.
+ */
 export function loadOf(
   { plan, tracks, facts }: LoadTable,
   id: string,
@@ -80,6 +87,7 @@ export function loadOf(
   if (use === undefined) return null;
   const track = tracks.get(use.key ?? "");
   if (track === undefined) return { fact: null, refusal: NO_ADDRESS };
+
   const { load, capacity } = track;
   const refusal = load.refusal ?? (use.capacity > 0 ? null : capacity.refusal);
   return { fact: facts.get(id) ?? null, refusal };
@@ -90,7 +98,7 @@ export function findDrainFollower({ plan, tracks }: LoadTable, id: string): stri
   return tracks.get(plan.endpoints.get(id)?.key ?? "")?.drainFollower;
 }
 
-/** The further resources of an endpoint, also those whose use is unknown. */
+/** Lists the further resources of an endpoint, including those whose use is unknown. */
 export function resourcesOf({ plan, tracks, facts }: LoadTable, id: string) {
   const key = plan.endpoints.get(id)?.key ?? "";
   return Object.keys(plan.targets.get(key)?.load?.resources ?? {}).map((name) => {
@@ -105,7 +113,7 @@ const NO_ADDRESS: LoadRefusal = {
   reason: "the endpoint has no address: add probeAddress",
 };
 
-/** Asks what these configurations want, and forgets what was known of other targets. */
+/** Sets the targets to those of these configurations, and forgets what was known of all others. */
 export function wantLoads(
   table: LoadTable,
   configurations: readonly ProbedConfiguration[],
@@ -122,14 +130,16 @@ export function wantLoads(
   for (const [id, { key }] of plan.endpoints) if (key !== null) users.get(key)!.push(id);
   table.plan = plan;
   table.users = users;
+
   for (const key of table.tracks.keys()) if (!users.has(key)) table.tracks.delete(key);
   table.facts.clear();
   table.trends.clear();
   for (const id of table.lastFacts.keys()) if (!plan.endpoints.has(id)) table.lastFacts.delete(id);
+
   const drained = new Set(table.draining);
   table.draining.clear();
   for (const key of users.keys()) {
-    // Another question to a machine that is drained does not bring its clients back.
+    // A drained machine stays drained when the request for its load is changed.
     const draining = users.get(key)!.some((id) => drained.has(id));
     const track = table.tracks.get(key) ?? { ...newLoadTrack(now), draining };
     table.tracks.set(key, track);
@@ -137,12 +147,15 @@ export function wantLoads(
   }
 }
 
-/** In the same order too, since servers number endpoints by it. */
+/** The order must be equal too, since servers number endpoints by it. */
 function sameEntries<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>): boolean {
   return a.size === b.size && sameValue([...a], [...b]);
 }
 
-/** A follower begins or ceases to ask by itself: earlier answers would expire as failures. */
+/**
+ * Resets the polled targets when a follower starts or stops polling by itself. Their old reports
+ * would otherwise expire as failures.
+ */
 export function forgetAskedLoads({ plan, tracks, trends, users }: LoadTable, now: number): void {
   for (const [key, { load }] of plan.targets) {
     if (load?.format === "push") continue;
@@ -151,12 +164,12 @@ export function forgetAskedLoads({ plan, tracks, trends, users }: LoadTable, now
   }
 }
 
-/** The last load of an endpoint, for the next server. */
+/** The last load of an endpoint, saved for the next server process. */
 export interface LearnedLoad extends LoadFact {
   readonly endpoint: string;
-  /** Its lease has not run out. */
+  /** The report has not expired. */
   readonly isKnown: boolean;
-  /** Key of the target that has reported it; null: it is from a cluster, or not known. */
+  /** Key of the target that has reported it. Null if it came from a cluster, or is not known. */
   readonly target: string | null;
 }
 
@@ -169,36 +182,41 @@ export function learnedLoads(table: LoadTable): readonly LearnedLoad[] {
   });
 }
 
-/** Takes over what an earlier server knew. `now` null: its loads are too old to count as known. */
+/**
+ * Restores the loads saved before a restart. `now` is null if they are too old to count as known.
+ */
 export function recallLoads(
   table: LoadTable,
   learned: { readonly loads: readonly LearnedLoad[]; readonly draining: readonly string[] },
   now: number | null,
 ): void {
   const { plan, tracks } = table;
-  const change = (key: string, to: (track: LoadTrack) => LoadTrack): void => {
-    tracks.set(key, to(tracks.get(key)!));
+  const updateTrack = (key: string, update: (track: LoadTrack) => LoadTrack): void => {
+    tracks.set(key, update(tracks.get(key)!));
     putFacts(table, key, tracks.get(key)!);
   };
+
   for (const endpoint of learned.draining) {
     const key = plan.endpoints.get(endpoint)?.key ?? null;
-    if (key !== null) change(key, (track) => ({ ...track, draining: true }));
+    if (key !== null) updateTrack(key, (track) => ({ ...track, draining: true }));
   }
+
   for (const { endpoint, isKnown, target, ...fact } of learned.loads) {
     const use = plan.endpoints.get(endpoint);
     if (use === undefined) continue;
     table.lastFacts.set(endpoint, fact);
     if (!isKnown || now === null) continue;
-    // A configured capacity is not one that was reported.
+
+    // A configured capacity must not be restored as a reported one.
     const reported = {
       load: fact.load,
       capacity: use.capacity > 0 ? 0 : fact.capacity,
-      ...byResource(fact.resources, (one, name) =>
-        use.capacities?.[name] ? { ...one, capacity: 0 } : one,
+      ...byResource(fact.resources, (amount, name) =>
+        use.capacities?.[name] ? { ...amount, capacity: 0 } : amount,
       ),
     };
     if (target === null) table.facts.set(endpoint, fact);
-    else if (target === use.key) change(target, (track) => resumeLoad(track, reported, now));
+    else if (target === use.key) updateTrack(target, (track) => resumeLoad(track, reported, now));
   }
 }
 
@@ -211,8 +229,9 @@ export function reportLoads(
   for (const reading of readings) {
     const before = table.tracks.get(reading.key);
     const target = table.plan.targets.get(reading.key);
-    // It has left meanwhile.
+    // The target was removed in the meantime.
     if (before === undefined || target?.load === undefined) continue;
+
     const { intervalMs } = target.probe;
     const after = observeLoad(before, reading, { ...target.load, intervalMs });
     notes.push(...putTrack(table, reading.key, before, after, now));
@@ -220,7 +239,7 @@ export function reportLoads(
   return notes;
 }
 
-/** Forgets what is too old, and sums up what was not noted. */
+/** Expires old reports, and logs the number of changes that were not logged singly. */
 export function ageLoads(table: LoadTable, now: number): readonly TransitionNote[] {
   const notes: TransitionNote[] = [];
   for (const [id, fact] of table.facts) table.lastFacts.set(id, fact);
@@ -228,6 +247,7 @@ export function ageLoads(table: LoadTable, now: number): readonly TransitionNote
     const after = expireLoad(before, now, table.plan.targets.get(key)!.probe.intervalMs);
     if (after !== before) notes.push(...putTrack(table, key, before, after, now));
   }
+
   if (table.unnoted > 0 && now >= table.minuteAt + MINUTE_MS) {
     const to = `${table.unnoted} more changes`;
     const reason = "too many loads became known or unknown within a minute to list them all";
@@ -237,6 +257,7 @@ export function ageLoads(table: LoadTable, now: number): readonly TransitionNote
   return notes;
 }
 
+/** Stores a track, and returns notes if its load has become known or unknown. */
 function putTrack(
   table: LoadTable,
   key: string,
@@ -246,14 +267,17 @@ function putTrack(
 ): readonly TransitionNote[] {
   table.tracks.set(key, after);
   putFacts(table, key, after);
+
   const { status: from } = before;
   const { status: to } = after;
-  // That the first report has come is no news.
+  // The arrival of the first report is not logged.
   if (from === to || (from === "waiting" && to === "known")) return [];
+
   if (now >= table.minuteAt + MINUTE_MS) {
     table.minuteAt = now;
     table.noted = 0;
   }
+
   const reason = to === "known" ? "its reports are accepted" : after.load.refusal!.reason;
   return table.users.get(key)!.flatMap((name): TransitionNote[] => {
     if (table.noted === NOTES_MAX) {

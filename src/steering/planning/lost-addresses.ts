@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the names that another configuration would leave without addresses, with the present health
- * and forced states. Plans are made and judged as for the preview of a drain (preview.ts).
+ * Finds the names that a new configuration would leave without addresses, given the present health
+ * and forced states, so that the operator can be warned. Plans are made and judged as for the
+ * preview of a drain (preview.ts).
  *
- * No geographic database is needed. Distance decides only
- * which endpoint a client gets. Whether it gets one depends on its rows of `match`, so one region for
- * each location that a row names stands for all clients.
+ * No geographic database is needed. Distance decides only which endpoint a client gets. Whether it
+ * gets one depends on its rows of `match`, so one region for each location that a row names
+ * represents all clients.
  */
 
 import type { Page } from "../../base/common/packed-map.ts";
@@ -37,22 +38,23 @@ import type { SteeringCore } from "./state.ts";
 
 export type AddressType = "A" | "AAAA";
 
-/** The id of the policy that answers in the end, or else whether there are records. */
+/** The id of the policy that finally answers a name, or else whether the name has plain records. */
 export type Answer = string | boolean;
 
+/** One of the two configurations that are compared. */
 export interface Version {
   /** With its schedules applied. */
   readonly state: DesiredState;
-  /** For a name that this version does not steer. */
+  /** What answers a name that this version does not steer. */
   answerOf(owner: string, type: AddressType): Answer;
 }
 
 /** What is known of endpoints now. */
 export interface PresentHealth {
   statusOf(target: ProbeTarget): JudgedStatus;
-  /** By commands and agents; those of the configuration are in each version. */
+  /** The states forced by commands and agents. Those of the configuration are in each version. */
   readonly forced: readonly ForcedState[];
-  /** Those in force, which need not be derived again. */
+  /** The probe targets in force, so that they need not be derived again. */
   readonly targets?: TargetPlan;
 }
 
@@ -77,7 +79,10 @@ export interface AddressLoss {
   readonly isEmpty: boolean;
 }
 
-/** One loss for all names that lose the same. `others` are compared beside the steered names. */
+/**
+ * Returns one loss for all names that lose the same. `others` are further names to compare, beside
+ * the steered ones.
+ */
 export function lostAddresses(
   before: Version,
   after: Version,
@@ -85,14 +90,17 @@ export function lostAddresses(
   others: Iterable<string> = [],
 ): readonly AddressLoss[] {
   const { names, more } = sampleEndangeredNames(before.state, after.state);
-  const [old, next] = [createJudge(before.state, health), createJudge(after.state, health)];
-  const [was, is] = [steeredTypes(names[0]), steeredTypes(names[1])];
-  const owners = new Set([...was.keys(), ...is.keys(), ...others]);
-  return lossesOf(
+  const [sourceBefore, sourceAfter] = [
+    createSourceFinder(before.state, health),
+    createSourceFinder(after.state, health),
+  ];
+  const [typesBefore, typesAfter] = [indexSteeredTypes(names[0]), indexSteeredTypes(names[1])];
+  const owners = new Set([...typesBefore.keys(), ...typesAfter.keys(), ...others]);
+  return collectLosses(
     owners.values().map((owner) => ({ owners: [owner], count: 1 + (more.get(owner) ?? 0) })),
     ({ owners: [owner] }, type) => [
-      old(...answerAt(before, was, owner!, type)),
-      next(...answerAt(after, is, owner!, type)),
+      sourceBefore(...findAnswer(before, typesBefore, owner!, type)),
+      sourceAfter(...findAnswer(after, typesAfter, owner!, type)),
     ],
   );
 }
@@ -122,7 +130,10 @@ function sampleEndangeredNames(before: DesiredState, after: DesiredState): NameS
   );
 }
 
-/** A family that is not steered comes from records, which may have changed. */
+/**
+ * Whether an address family of a name is not steered. That family comes from records, which may
+ * have changed.
+ */
 function isPartial(steering: Steering): boolean {
   return !steering.some(
     ({ types }) => types.includes("CNAME") || (types.includes("A") && types.includes("AAAA")),
@@ -146,62 +157,80 @@ function listChangedZones(before: DesiredState, after: DesiredState) {
   return [zoneChanges(after, before).put, zoneChanges(before, after).put] as const;
 }
 
-/** Names that are answered alike: the first of them, and their number. */
+/** A set of names that are answered alike: the first few of them, and their number. */
 interface Names {
   readonly owners: readonly string[];
   readonly count: number;
 }
 
-/** The same for names that need not be steered themselves. The states have their schedules applied. */
+/**
+ * Like `lostAddresses`, for names that need not be steered themselves. The states have their
+ * schedules applied.
+ */
 export function lostAnswers<T extends Names>(
   [before, after]: readonly [DesiredState, DesiredState],
   health: PresentHealth,
   groups: Iterable<T>,
   answersOf: (names: T, type: AddressType) => readonly [before: Answer, after: Answer],
 ): readonly AddressLoss[] {
-  const [old, next] = [createJudge(before, health), createJudge(after, health)];
-  return lossesOf(groups, (names, type) => {
-    const [was, is] = answersOf(names, type);
-    return [old(type, was), next(type, is)];
+  const [sourceBefore, sourceAfter] = [
+    createSourceFinder(before, health),
+    createSourceFinder(after, health),
+  ];
+  return collectLosses(groups, (names, type) => {
+    const [answerBefore, answerAfter] = answersOf(names, type);
+    return [sourceBefore(type, answerBefore), sourceAfter(type, answerAfter)];
   });
 }
 
-function lossesOf<T extends Names>(
+/** Compares the old and new source of each set of names, and merges equal losses. */
+function collectLosses<T extends Names>(
   groups: Iterable<T>,
   sourcesOf: (names: T, type: AddressType) => readonly [Source, Source],
 ): readonly AddressLoss[] {
-  const known = new Map<string, readonly AddressLoss[]>();
+  const lossesBySources = new Map<string, readonly AddressLoss[]>();
   const regionLists: RegionLists = new Map();
-  const found = new Map<string, Names & { readonly isEmpty: boolean }>();
+  const namesByLoss = new Map<string, Names & { readonly isEmpty: boolean }>();
+
   for (const names of groups) {
     for (const type of ADDRESS_TYPES) {
       const [from, to] = sourcesOf(names, type);
       const key = `${type} ${from.key} ${to.key}`;
-      const losses = known.get(key) ?? compare(type, from, to, regionLists);
-      known.set(key, losses);
+      const losses = lossesBySources.get(key) ?? compareSources(type, from, to, regionLists);
+      lossesBySources.set(key, losses);
+
       for (const { text, isEmpty } of losses) {
-        const { owners = [], count = 0 } = found.get(text) ?? {};
+        const { owners = [], count = 0 } = namesByLoss.get(text) ?? {};
         const first = [...owners, ...names.owners].slice(0, LISTED_MAX);
-        found.set(text, { isEmpty, owners: first, count: count + names.count });
+        namesByLoss.set(text, { isEmpty, owners: first, count: count + names.count });
       }
     }
   }
-  return Array.from(found, ([text, { isEmpty, owners, count }]) => {
-    return { text: `${someOf(owners, count)}: ${text}`, isEmpty };
+
+  return Array.from(namesByLoss, ([text, { isEmpty, owners, count }]) => {
+    return { text: `${listFirstFew(owners, count)}: ${text}`, isEmpty };
   });
 }
 
-function answerAt({ answerOf }: Version, steered: SteeredTypes, owner: string, type: AddressType) {
+function findAnswer(
+  { answerOf }: Version,
+  steered: SteeredTypes,
+  owner: string,
+  type: AddressType,
+) {
   const types = steered.get(owner);
   // The target of a CNAME stands for addresses of both families.
   const asked = types?.has("CNAME") ? "CNAME" : type;
   return [asked, types?.get(asked) ?? answerOf(owner, type)] as const;
 }
 
-/** Names with a type of address that only one of the two steers: `answerOf` is asked for these. */
+/**
+ * Lists the names with an address type that only one of the two versions steers. `answerOf` is
+ * called for these.
+ */
 export function unevenlySteered(before: DesiredState, after: DesiredState): readonly string[] {
   const { names } = sampleNames(...listChangedZones(before, after), 1, isNever, isNever);
-  const [old, next] = [steeredTypes(names[0]), steeredTypes(names[1])];
+  const [old, next] = [indexSteeredTypes(names[0]), indexSteeredTypes(names[1])];
   return [...new Set([...old.keys(), ...next.keys()])].filter((owner) =>
     ADDRESS_TYPES.some((type) => isSteered(old, owner, type) !== isSteered(next, owner, type)),
   );
@@ -210,26 +239,26 @@ export function unevenlySteered(before: DesiredState, after: DesiredState): read
 const ADDRESS_TYPES = ["A", "AAAA"] as const;
 const FLAGS = { A: endpointFlags.V4, AAAA: endpointFlags.V6, CNAME: endpointFlags.OTHER } as const;
 const POOL_ADVICE = "To avoid that, add another pool to the `match` rule of these clients";
-/** Names or locations that a loss lists. */
+/** The most names or locations that a loss lists. */
 const LISTED_MAX = 3;
 
-/** What answers one type of a name: a policy, or the zone file. */
+/** The source of the answers for one type of a name: a policy, or the zone file. */
 interface Source {
   readonly key: string;
-  /** Of its rows of `match`, and those of the policies that it names. */
+  /** The locations of its rows of `match`, and of those of the policies that it refers to. */
   locations(): readonly string[];
   /** Not all of its endpoints are known yet. */
   readonly isPending?: boolean | undefined;
   /** All that its answers depend on. */
   inputs(): readonly object[];
-  /** One of `service` for each region. */
+  /** For each region, how well it is served: a value of `service`. */
   levels(regions: readonly Region[]): readonly number[];
 }
 
 /** By locations. The order of POPs is computed once for each list. */
 type RegionLists = Map<string, readonly Region[]>;
 
-function compare(
+function compareSources(
   type: AddressType,
   from: Source,
   to: Source,
@@ -239,45 +268,50 @@ function compare(
   if (from.key === to.key && sameLargeValues(from.inputs(), to.inputs())) return [];
 
   const locations = [...new Set(["default", ...from.locations(), ...to.locations()])];
-  const regions = getOrCompute(regionLists, locations.join(), () => locations.map(regionAt));
-  const next = to.levels(regions);
-  if (next.every((level) => level === service.HEALTHY)) return [];
+  const regions = getOrCompute(regionLists, locations.join(), () =>
+    locations.map(createSampleRegion),
+  );
+  const newLevels = to.levels(regions);
+  if (newLevels.every((level) => level === service.HEALTHY)) return [];
 
-  const old = from.levels(regions);
-  const losing = [...locations.keys()].filter((at) => next[at]! < old[at]!);
+  const oldLevels = from.levels(regions);
+  const losing = [...locations.keys()].filter((index) => newLevels[index]! < oldLevels[index]!);
   const family = type === "A" ? "IPv4" : "IPv6";
-  const left = [
+  const remainderByLevel = [
     `no ${family} address`,
     `only ${family} addresses that are down`,
     `only ${family} addresses that are draining`,
   ];
-  return [...Map.groupBy(losing, (at) => next[at]!)].map(([level, own]) => {
-    const rows = someOf(own.map((at) => locations[at]!));
-    const who = own.length === locations.length ? "all clients" : `the clients of ${rows}`;
-    const [text, isEmpty] = [`${who} get ${left[level]}`, level === service.NONE];
-    const isPartialDenial = isEmpty && next.some((other) => other !== service.NONE);
+  return [...Map.groupBy(losing, (index) => newLevels[index]!)].map(([level, indices]) => {
+    const rows = listFirstFew(indices.map((index) => locations[index]!));
+    const clients = indices.length === locations.length ? "all clients" : `the clients of ${rows}`;
+    const [text, isEmpty] = [`${clients} get ${remainderByLevel[level]}`, level === service.NONE];
+    const isPartialDenial = isEmpty && newLevels.some((other) => other !== service.NONE);
     return { text: isPartialDenial ? `${text}. ${SHARED_DENIAL}. ${POOL_ADVICE}` : text, isEmpty };
   });
 }
 
-function regionAt(name: string): Region {
+function createSampleRegion(name: string): Region {
   const location = name === "default" || /^(net|asn)\//.test(name) ? "" : name;
   // Without a point all POPs would be equally near, and `skip` would leave out all of them.
   const { latitude, longitude } = pointOfPath(location, new Map()) ?? { latitude: 0, longitude: 0 };
   return { name, location, latitude, longitude };
 }
 
-function createJudge(state: DesiredState, health: PresentHealth) {
+/** Returns a function that turns an answer of this configuration into a `Source`. */
+function createSourceFinder(state: DesiredState, health: PresentHealth) {
   const policies = createPolicyFinder(state.policies);
   const pools = indexById(state.pools);
   /** Equal policies are compared once, by the id of the first. */
   const firstIds = new Map<string, string>();
   const findLevels = createLevelFinder(state, health);
+
   return (asked: keyof typeof FLAGS, id: Answer): Source => {
     if (typeof id === "boolean") return id ? plainSource(true) : NO_RECORDS;
     const policy = policies.get(id);
-    // It may come with a change that is only tried.
+    // In a dry run, the policy may not exist yet.
     if (policy === undefined) return { ...NO_RECORDS, key: "", isPending: true };
+
     const reach = () => reachOf(policy, policies);
     return {
       key: `${asked}:${getOrCompute(firstIds, describeRules(policy), () => id)}`,
@@ -309,7 +343,10 @@ function plainSource(hasRecords: boolean): Source {
   };
 }
 
-/** Gives how the first of some policies serves the regions in one family, after all slow starts. */
+/**
+ * Returns a function that gives how well the first of `policies` serves each region in one family,
+ * after all slow starts.
+ */
 function createLevelFinder(state: DesiredState, health: PresentHealth) {
   let judged: ReturnType<typeof judgeEndpoints> | undefined;
   let strengths: readonly Strength[] = [];
@@ -328,16 +365,21 @@ function createLevelFinder(state: DesiredState, health: PresentHealth) {
   };
 }
 
-/** Its own, so that these tracks without a history do not displace the verdicts in force. */
+/**
+ * A separate judge, so that these tracks without a history do not evict the cached verdicts in
+ * force.
+ */
 const judgeEndpoint = createEndpointJudge();
 
 function judgeEndpoints(state: DesiredState, { statusOf, forced, targets }: PresentHealth) {
   const index = indexEndpoints(state);
   const plan = planTargets(state, targets);
+
   const byStatus = new Map<JudgedStatus, Track>();
   const findTrack = (status: JudgedStatus) =>
     getOrCompute(byStatus, status, () => ({ ...newTrack(0), status }));
   const tracks = new Map(plan.targets.map((target) => [target.key, findTrack(statusOf(target))]));
+
   const judged = index.endpoints.map(({ id }) => judgeEndpoint(plan.endpoints.get(id)!, tracks));
   const verdicts = overlayForced(index, judged, forcedTable(state, forced), null);
   return { table: createGroups(index), verdicts };
@@ -346,7 +388,7 @@ function judgeEndpoints(state: DesiredState, { statusOf, forced, targets }: Pres
 /** By owner and type: the id of the policy. */
 type SteeredTypes = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
-function steeredTypes(names: readonly SteeredName[]): SteeredTypes {
+function indexSteeredTypes(names: readonly SteeredName[]): SteeredTypes {
   const owners = new Map<string, Map<string, string>>();
   for (const { owner, types, policy } of names) {
     if (!owners.has(owner)) owners.set(owner, new Map());
@@ -360,7 +402,7 @@ function isSteered(steered: SteeredTypes, owner: string, type: AddressType): boo
   return types !== undefined && (types.has(type) || types.has("CNAME"));
 }
 
-function someOf(list: readonly string[], count = list.length): string {
+function listFirstFew(list: readonly string[], count = list.length): string {
   const more = count - LISTED_MAX;
   return `${list.slice(0, LISTED_MAX).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A machine is an address, with the endpoints that have it in any pool.
+ * Supports commands that name a machine by its address, such as `azimuth drain 192.0.2.1`. A
+ * machine is all endpoints with that address, in any pool.
  *
  * It has no forced state of its own: an order about it gives each of these endpoints one. So servers of
  * earlier releases follow the order too.
@@ -17,7 +18,7 @@ const NAMED_MAX = 5;
 export const listAddresses = ({ v4, v6 }: Pick<Endpoint, "v4" | "v6">): string[] =>
   [v4, v6].filter((address) => address !== null);
 
-/** Each as `pool/endpoint`. `address` is normalised. */
+/** Lists the endpoints with an address, as `pool/endpoint`. `address` must be normalised. */
 export function findEndpointsAt({ pools }: Pick<DesiredState, "pools">, address: string): string[] {
   const ids = pools
     .filter(({ id }) => !isHidden(id))
@@ -29,20 +30,23 @@ export function findEndpointsAt({ pools }: Pick<DesiredState, "pools">, address:
   return [...new Set(ids)];
 }
 
-/** Warnings about the addresses of these endpoints that other endpoints keep in service. `verb` takes them out. */
+/**
+ * Warns of addresses of the endpoints `ids` that other endpoints keep in service. `verb` is the
+ * command to suggest.
+ */
 export function warnOfOtherEndpoints(
   index: EndpointIndex,
   table: ForcedTable,
   ids: ReadonlySet<string>,
   verb: string,
 ): string[] {
-  const all = shownEndpoints(index);
+  const visible = shownEndpoints(index);
   const addresses = new Set(
-    all.filter(({ id }) => ids.has(id)).flatMap(({ endpoint }) => listAddresses(endpoint)),
+    visible.filter(({ id }) => ids.has(id)).flatMap(({ endpoint }) => listAddresses(endpoint)),
   );
 
   const lines = [...addresses].flatMap((address) => {
-    const serving = all
+    const serving = visible
       .filter(({ endpoint }) => endpoint.v4 === address || endpoint.v6 === address)
       .filter((other) => (forcedFor(table, other)?.state ?? "up") === "up");
     if (serving.length === 0) return [];

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the moves of a preview do not show: why a whole pool is left, and that a destination is dead. */
+/**
+ * Warnings for the preview of a command (preview.ts), about what its list of moves does not show:
+ * why clients leave a whole pool, and that their destination is down.
+ */
 import { listText } from "../../base/common/list-text.ts";
 import type { EndpointVerdict } from "../health/verdict.ts";
 import type { EndpointIndex } from "../rules/endpoints.ts";
@@ -16,22 +19,27 @@ interface Move {
 
 const NAMED_MAX = 5;
 
-/** `before` and `after` are by the groups of `planned`. */
+/**
+ * Warns of pools that fall below `minUpRatio`. `before` and `after` are indexed by the groups of
+ * `planned`.
+ */
 export function warnOfThinPools(
   planned: PlannedWith,
   before: readonly Strength[],
   after: readonly Strength[],
   moves: readonly Move[],
 ): string[] {
-  const left = new Set(
+  const abandonedPools = new Set(
     moves.flatMap(({ fromPools, toPools }) => fromPools.filter((pool) => !toPools.includes(pool))),
   );
   const causes = listWholeGroups(planned.groups).flatMap((group) => {
     const getsThin = after[group]!.thin && !before[group]!.thin;
-    const isPassed = getsThin && after[group]!.weight > 0 && left.has(planned.groups[group]!.pool);
+    const isPassed =
+      getsThin && after[group]!.weight > 0 && abandonedPools.has(planned.groups[group]!.pool);
     return isPassed ? describePassedPool(planned, group) : [];
   });
   if (causes.length === 0) return [];
+
   const list = listText([...new Set(causes)], NAMED_MAX, " and ");
   return [`with this change, working endpoints lose their clients too, because ${list}`];
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Machines that an operator has added to a pool, and that have never been up. Such a machine has carried no
- * clients, so `minUpRatio` must not miss it: with two working machines and a ratio of 0.7, a third one that is
- * still being installed would send all clients to the next pool. starts.ts does the same for discovered endpoints.
+ * Tracks "newcomers": machines that an operator has added to a pool, and that have never been up.
+ * Such a machine has carried no clients, so `minUpRatio` must not count it as failed. With two
+ * working machines and a ratio of 0.7, a third one that is still being installed would otherwise
+ * send all clients to the next pool. starts.ts does the same for discovered endpoints.
  *
  * Invariants
  *   new-until-up  A newcomer stays one until it is in service for the first time, also over a restart.

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Endpoints that are down for some regions only (src/steering/health/speakers.ts), as parts of their verdicts.
+ * Adds regional outages to the verdicts of endpoints. Servers of a cluster may report for a
+ * "place", such as a continent (src/steering/health/speakers.ts), and an endpoint may be down there
+ * only. The "common status" is the one that the whole cluster has agreed on.
  *
  * The endpoints of a pool at one POP are a group, which all regions share. So regions can differ in
  * whether they get the group, but not in its members (src/steering/rules/absent.ts).
@@ -10,7 +12,7 @@
  *       has failed is out for everybody.
  *   P2  If none of them is, and servers of a region find some up, these serve that region, and the
  *       others do not get them.
- *   P3  A pool with delays goes by the common status alone: its clients must not move at once.
+ *   P3  A pool with delays uses the common status alone, because its clients must not move at once.
  */
 
 import { endpointFlags } from "../../base/layout/table.ts";
@@ -36,27 +38,35 @@ import type { Judged, SteeringCore } from "./state.ts";
 
 type Agreed = ReadonlyMap<string, AgreedTrack>;
 
-/** `verdicts` by the common status, with what differs in `places`; both by endpoint index. */
+/**
+ * Takes the verdicts by the common status, and adds what differs in `places`. Both lists are by
+ * endpoint index.
+ */
 export function judgePlaces(
   { endpoints: index, targets }: Pick<Judged, "endpoints" | "targets">,
   agreed: Agreed,
   places: readonly string[],
   verdicts: readonly EndpointVerdict[],
 ): readonly EndpointVerdict[] {
-  if (places.length === 0 || ![...agreed.values()].some((one) => one.places !== undefined)) {
+  if (
+    places.length === 0 ||
+    ![...agreed.values()].some((agreement) => agreement.places !== undefined)
+  ) {
     return verdicts;
   }
+
   const judged = [...verdicts];
-  const targetsOf = (one: number) => targets.endpoints.get(index.endpoints[one]!.id);
-  const isDivided = (one: number): boolean =>
-    keysOf(targetsOf(one)).some((key) => agreed.get(key)?.places !== undefined);
+  const targetsOf = (endpoint: number) => targets.endpoints.get(index.endpoints[endpoint]!.id);
+  const differsByPlace = (endpoint: number): boolean =>
+    listTargetKeys(targetsOf(endpoint)).some((key) => agreed.get(key)?.places !== undefined);
+
   for (const { service, standby, delay } of index.pools.values()) {
     if (delay !== null) continue;
     for (const { endpoints } of [...service, ...standby]) {
-      if (!endpoints.some(isDivided)) continue;
-      const site = endpoints.map((one): Member => {
-        const families = familiesOf(index.endpoints[one]!.endpoint);
-        return { families, targets: targetsOf(one)!, common: verdicts[one]! };
+      if (!endpoints.some(differsByPlace)) continue;
+      const site = endpoints.map((endpoint): Member => {
+        const families = familiesOf(index.endpoints[endpoint]!.endpoint);
+        return { families, targets: targetsOf(endpoint)!, common: verdicts[endpoint]! };
       });
       judgeSite(site, agreed, places).forEach((verdict, i) => {
         judged[endpoints[i]!] = verdict;
@@ -73,67 +83,89 @@ interface Member {
   readonly common: EndpointVerdict;
 }
 
+/** Judges the endpoints of one pool at one POP. */
 function judgeSite(
   members: readonly Member[],
   agreed: Agreed,
   places: readonly string[],
 ): readonly EndpointVerdict[] {
-  const sum = (of: (one: Member) => number): number =>
-    members.reduce((all, one) => all | of(one), 0);
-  // P2: endpointFlags in which nobody is up by the common status.
-  const lost = sum(({ families }) => families) & ~sum((one) => one.families & ~downIn(one.common));
-  return members.map((member) => {
-    const { families, targets, common } = member;
-    const own = keysOf(targets).flatMap((key): readonly PlaceStatuses[] => {
-      const found = agreed.get(key)?.places;
-      return found === undefined ? [] : [found];
-    });
-    if (own.length === 0) return common;
-    const anywhere = judgeBy(member, agreed, ({ track, places: all = {} }) =>
-      Object.values(all).some(({ status }) => status === "up") ? "up" : track.status,
-    );
-    const kept = lost & families & ~downIn(anywhere);
-    const base = kept === 0 ? common : keepFamilies(common, anywhere, kept);
-    const downFor = Object.fromEntries(
-      places.map((place): [string, PlaceDown] => {
-        const here = judgeBy(
-          member,
-          agreed,
-          (one) => one.places?.[place]?.status ?? one.track.status,
-        );
-        const servers = own.flatMap((all) => namesOf(all[place]));
-        const down = downIn(here) & families & ~downIn(base);
-        return [place, { families: down, servers: [...new Set(servers)].sort() }];
-      }),
-    );
-    if (Object.values(downFor).every((one) => one.families === 0)) return base;
-    const status = base.status === "up" ? "degraded" : base.status;
-    return { ...base, status, reason: downForText(downForOf({ downFor })), downFor };
+  const unite = (flagsOf: (member: Member) => number): number =>
+    members.reduce((flags, member) => flags | flagsOf(member), 0);
+  const siteFamilies = unite(({ families }) => families);
+  const workingFamilies = unite(({ families, common }) => families & ~findDownFamilies(common));
+
+  const lostFamilies = siteFamilies & ~workingFamilies;
+  return members.map((member) => judgeMember(member, lostFamilies, agreed, places));
+}
+
+/** `lostFamilies` are those in which no endpoint of the site is up by the common status. */
+function judgeMember(
+  member: Member,
+  lostFamilies: number,
+  agreed: Agreed,
+  places: readonly string[],
+): EndpointVerdict {
+  const { families, targets, common } = member;
+  const regionalStatuses = listTargetKeys(targets).flatMap((key): readonly PlaceStatuses[] => {
+    const byPlace = agreed.get(key)?.places;
+    return byPlace === undefined ? [] : [byPlace];
   });
+  if (regionalStatuses.length === 0) return common;
+
+  // In a lost family, the endpoint stays in service if any place finds it up (P2).
+  const anywhere = judgeWithStatuses(member, agreed, ({ track, places: byPlace = {} }) =>
+    Object.values(byPlace).some(({ status }) => status === "up") ? "up" : track.status,
+  );
+  const keptFamilies = lostFamilies & families & ~findDownFamilies(anywhere);
+  const base = keptFamilies === 0 ? common : keepFamilies(common, anywhere, keptFamilies);
+
+  // For each place, find the families that are in service but down there.
+  const downFor = Object.fromEntries(
+    places.map((place): [string, PlaceDown] => {
+      const here = judgeWithStatuses(
+        member,
+        agreed,
+        (agreement) => agreement.places?.[place]?.status ?? agreement.track.status,
+      );
+      const servers = regionalStatuses.flatMap((byPlace) => listFailingServers(byPlace[place]));
+      const down = findDownFamilies(here) & families & ~findDownFamilies(base);
+      return [place, { families: down, servers: [...new Set(servers)].sort() }];
+    }),
+  );
+  if (Object.values(downFor).every((outage) => outage.families === 0)) return base;
+
+  const status = base.status === "up" ? "degraded" : base.status;
+  return { ...base, status, reason: downForText(downForOf({ downFor })), downFor };
 }
 
-function namesOf(one: PlaceStatus | undefined): readonly string[] {
-  return one?.status === "down" ? one.servers : [];
+/** The servers that find the target down in a place. */
+function listFailingServers(place: PlaceStatus | undefined): readonly string[] {
+  return place?.status === "down" ? place.servers : [];
 }
 
-function keysOf(targets: EndpointTargets | undefined): readonly string[] {
+function listTargetKeys(targets: EndpointTargets | undefined): readonly string[] {
   return [...(targets?.v4 ?? []), ...(targets?.v6 ?? []), ...(targets?.whole ?? [])];
 }
 
-function judgeBy(
+function judgeWithStatuses(
   { targets }: Member,
   agreed: Agreed,
-  statusOf: (one: AgreedTrack) => Track["status"],
+  statusOf: (agreement: AgreedTrack) => Track["status"],
 ): EndpointVerdict {
-  const tracks = keysOf(targets).flatMap((key): [string, Track][] => {
-    const one = agreed.get(key);
-    return one === undefined ? [] : [[key, { ...one.track, status: statusOf(one) }]];
+  const tracks = listTargetKeys(targets).flatMap((key): [string, Track][] => {
+    const agreement = agreed.get(key);
+    return agreement === undefined
+      ? []
+      : [[key, { ...agreement.track, status: statusOf(agreement) }]];
   });
   return judgeEndpoint(targets, new Map(tracks));
 }
 
-/** endpointFlags in which it is down. Records and names go by the endpoint as a whole. */
-function downIn({ v4, v6, status }: EndpointVerdict): number {
+/**
+ * The families in which an endpoint is down. CNAME targets and other records follow its overall
+ * status.
+ */
+function findDownFamilies({ v4, v6, status }: EndpointVerdict): number {
   return (
     (v4 === "down" ? endpointFlags.V4 : 0) |
     (v6 === "down" ? endpointFlags.V6 : 0) |
@@ -141,7 +173,7 @@ function downIn({ v4, v6, status }: EndpointVerdict): number {
   );
 }
 
-/** The common verdict, with these families by the other one. */
+/** The common verdict, but with the statuses of `families` taken from the other one. */
 function keepFamilies(
   common: EndpointVerdict,
   other: EndpointVerdict,
@@ -149,12 +181,14 @@ function keepFamilies(
 ): EndpointVerdict {
   const v4 = (families & endpointFlags.V4) === 0 ? common.v4 : other.v4;
   const v6 = (families & endpointFlags.V6) === 0 ? common.v6 : other.v6;
-  const judged = [v4, v6].filter((one): one is JudgedStatus => one !== null && one !== "draining");
+  const judged = [v4, v6].filter(
+    (status): status is JudgedStatus => status !== null && status !== "draining",
+  );
   const status = judged.length === 0 ? other.status : combineFamilies(judged);
   return { ...other, v4, v6, status };
 }
 
-/** Places for which too few servers speak to decide anything. */
+/** Warns of places for which only one server reports, which is too few to decide anything. */
 export function placeWarnings({ vantages }: Pick<SteeringCore, "vantages">): readonly string[] {
   if (vantages === null || isCutOff(vantages)) return [];
   return listSpeakers(vantages).flatMap(({ place, servers }) =>

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Puts new plans in force in the core, and says which rows to write and which policies have turned. */
+/**
+ * Puts new plans in force in the core. It returns the rows to write into the table, and a note for
+ * each policy whose state has changed, such as from normal to degraded.
+ */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { isBranch } from "../resource/shares.ts";
@@ -10,18 +13,20 @@ import { isSameRow } from "./plan-contents.ts";
 import type { PolicyRecord, SteeringCore } from "./state.ts";
 
 type Rows = PolicyRecord["rows"];
-type Turn = Pick<TransitionNote, "from" | "to" | "reason">;
+type StateChange = Pick<TransitionNote, "from" | "to" | "reason">;
 
-/** `isTurned`: the strengths have changed. */
+/**
+ * Applies load sharing to the records, stores them, and compares their rows with the previous ones.
+ */
 export function putRecords(
   core: SteeringCore,
   records: readonly PolicyRecord[],
   now: number,
-  isTurned: boolean,
+  strengthsChanged: boolean,
 ): { readonly rows: readonly RowChange[]; readonly notes: readonly TransitionNote[] } {
   const changes: RowChange[] = [];
   const notes: TransitionNote[] = [];
-  const shareRows = createRowSharer(core.planned, now, isTurned);
+  const shareRows = createRowSharer(core.planned, now, strengthsChanged);
   const compare = createRowComparer(core);
   core.planned = { ...core.planned, nextChangeAt: undefined };
 
@@ -48,14 +53,14 @@ function createRowComparer(core: SteeringCore) {
   return remembered((before: Rows) =>
     remembered((after: Rows) => {
       const regions: number[] = [];
-      let hasTurned = false;
+      let hasNewState = false;
       after.forEach((plan, region) => {
         const old = before[region]!;
         if (isSameRow(old, plan)) return;
         regions.push(region);
-        hasTurned ||= old.state !== plan.state;
+        hasNewState ||= old.state !== plan.state;
       });
-      return { regions, turn: hasTurned ? describeTurn(explain, before, after) : null };
+      return { regions, turn: hasNewState ? describeStateChange(explain, before, after) : null };
     }),
   );
 }
@@ -69,28 +74,29 @@ const BY_SEVERITY: readonly number[] = [
 ];
 
 /**
- * A policy is as well as the worst of its regions. An outage turns one region after the other; that
- * is one event for its operator.
+ * The state of a policy is that of its worst region. An outage affects one region after another,
+ * but is logged as one event.
  */
-function describeTurn(
+function describeStateChange(
   explain: (plan: RegionPlan) => string,
   before: readonly RegionPlan[],
   after: readonly RegionPlan[],
-): Turn | null {
+): StateChange | null {
   const worstOf = (rows: readonly RegionPlan[]): number =>
     rows.reduce((worst, { state }) => Math.max(worst, BY_SEVERITY.indexOf(state)), 0);
   const [old, worst] = [worstOf(before), worstOf(after)];
   if (old === worst) return null;
+
   const [from, to] = [stateText(BY_SEVERITY[old]!), stateText(BY_SEVERITY[worst]!)];
   const rows = after.filter(({ state }) => state === BY_SEVERITY[worst]);
   const where = worst === 0 ? "" : `${rows.length} of ${after.length} regions: `;
   return { from, to, reason: where + explain(rows[0]!) };
 }
 
-/** Endpoints that a reason names. */
+/** The most endpoints that a reason names. */
 const NAMED_MAX = 5;
 
-/** Which endpoints that concern the region are not up, for the log. */
+/** Lists, for the log, the endpoints that the plan depends on and that are not up. */
 function explainPlan({ planned }: SteeringCore, { considered }: RegionPlan): string {
   const { endpoints, verdicts, groups } = planned;
   const concerned = new Set(considered.flatMap((group) => groups[group]!.endpoints));
@@ -98,12 +104,13 @@ function explainPlan({ planned }: SteeringCore, { considered }: RegionPlan): str
     const { status, reason } = verdicts[endpoint]!;
     return status === "up" ? [] : [`${endpoints.endpoints[endpoint]!.id} ${status}: ${reason}`];
   });
+
   if (parts.length === 0) return "all endpoints are up";
   const more = parts.length - NAMED_MAX;
   return `${parts.slice(0, NAMED_MAX).join("; ")}${more > 0 ? `; and ${more} more` : ""}`;
 }
 
 function stateText(state: number): string {
-  const found = Object.entries(planStates).find(([, value]) => value === state);
-  return (found?.[0] ?? "?").toLowerCase().replaceAll("_", "-");
+  const entry = Object.entries(planStates).find(([, value]) => value === state);
+  return (entry?.[0] ?? "?").toLowerCase().replaceAll("_", "-");
 }

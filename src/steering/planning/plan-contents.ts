@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Groups and plans in the form that the publisher writes into plan memory. */
+/**
+ * Converts groups and plans to the form that the publisher writes into the table that answers
+ * queries (plan memory).
+ */
 import { hashText, mixHash } from "../../base/common/hash.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
@@ -24,16 +27,18 @@ export function groupContents({
   strengths,
 }: PlannedWith): readonly GroupContent[] {
   return groups.map((group, i) => {
-    const own = group.endpoints.map((endpoint) => endpoints.endpoints[endpoint]!.endpoint);
-    const rings = bundleRings(own);
-    const members = own.map((one, n) => ({
+    const configured = group.endpoints.map((endpoint) => endpoints.endpoints[endpoint]!.endpoint);
+    const rings = bundleRings(configured);
+    const members = configured.map((endpoint, n) => ({
       endpoint: group.endpoints[n]!,
-      weight: Math.max(1, one.weight),
-      own: familiesOf(one),
+      weight: Math.max(1, endpoint.weight),
+      own: familiesOf(endpoint),
       next: rings[n]!,
     }));
-    // Others keep the seed of their first member, so that an upgrade moves no clients.
-    const isChanging = own.some(({ from }) => from !== undefined);
+
+    // Only groups with discovered members get a seed by name. The others keep that of their first
+    // member, so that an upgrade moves no clients.
+    const isChanging = configured.some(({ from }) => from !== undefined);
     return { members, shares: strengths[i]!.shares, ...(isChanging && { seed: seedOf(group) }) };
   });
 }
@@ -50,8 +55,8 @@ export function answerRule(
 ): Pick<PlanRule, "picker" | "answers"> {
   const { picker, answers, machines = MACHINES_DEFAULT } = policy;
   if (hasBranches) {
-    const sticks = picker === "rendezvous" || picker === "name" || picker === "all";
-    return { picker: sticks ? pickers.SHARES : pickers.SHARES_RANDOM, answers: 1 };
+    const isSticky = picker === "rendezvous" || picker === "name" || picker === "all";
+    return { picker: isSticky ? pickers.SHARES : pickers.SHARES_RANDOM, answers: 1 };
   }
   if (picker === "name")
     return { picker: pickers.NAME, answers: answers | (machines << MACHINES_SHIFT) };
@@ -62,10 +67,13 @@ export function policyPlans(policies: ReadonlyMap<string, PolicyRecord>): readon
   return Array.from(policies.values(), (record) => findPolicyPlans(record));
 }
 
-/** By their text. Equal rules are one object, so what follows from them is computed once. There are only some dozens. */
+/**
+ * Interns the rules by their JSON text, so that what follows from a rule is computed once. There
+ * are only some dozens.
+ */
 const plainRules = new Map<string, PolicyPlans["rule"]>();
 
-/** Most records outlast a change of the configuration. */
+/** Cached, because most records survive a change of the configuration. */
 const findPolicyPlans = remembered(({ structure, rows }: PolicyRecord): PolicyPlans => {
   const { id: policy, allDown, isPending, staged, copyOf } = structure.policy;
   const plain = {
@@ -73,6 +81,7 @@ const findPolicyPlans = remembered(({ structure, rows }: PolicyRecord): PolicyPl
     allDown: allDownRules[allDown.toUpperCase() as keyof typeof allDownRules],
     ...(isPending && { isPending }),
   };
+
   const rule = staged
     ? { ...plain, staged }
     : getOrCompute(plainRules, JSON.stringify(plain), () => plain);
@@ -82,7 +91,7 @@ const findPolicyPlans = remembered(({ structure, rows }: PolicyRecord): PolicyPl
   return { policy, rule, rows, ...(copyOf && { copyOf }), ...(hasTurns && { hasTurns }) };
 });
 
-/** Whether both have the same words in plan memory. */
+/** Whether both rows would be written identically into plan memory. */
 export function isSameRow(a: RowContent, b: RowContent): boolean {
   if (a === b) return true;
   if (a.ttlSecs !== b.ttlSecs || a.state !== b.state) return false;

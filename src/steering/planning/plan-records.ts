@@ -20,22 +20,28 @@ import { regionsOfPolicy } from "../rules/site-region.ts";
 import type { Strength } from "../rules/strength.ts";
 import type { PlannedWith, PolicyRecord } from "./state.ts";
 
-/** What is different of a group: anything, or even in which families and ways it lives. */
+/**
+ * Bits for how a group has changed. CHANGED: in any way. SERVES_OTHERWISE: in the families that it
+ * serves, or how healthy it is in them.
+ */
 const CHANGED = 1;
-const LIVES_OTHERWISE = 2;
-/** It has fallen below `minUpRatio`. That also concerns plans which have looked at only one POP of the pool. */
+const SERVES_OTHERWISE = 2;
+/**
+ * It has fallen below `minUpRatio`. That also affects plans which have considered only one POP of
+ * the pool.
+ */
 const BECAME_THIN = 4;
 
 export function classifyChange(old: Strength, next: Strength): number {
-  if (next.thin && !old.thin) return CHANGED | LIVES_OTHERWISE | BECAME_THIN;
+  if (next.thin && !old.thin) return CHANGED | SERVES_OTHERWISE | BECAME_THIN;
 
-  const livesAlike =
+  const servesAlike =
     next.thin === old.thin &&
     next.steady === old.steady &&
     next.partlyDown === old.partlyDown &&
     next.serves.every((flags, way) => flags === old.serves[way]) &&
     sameValue(next.absent, old.absent);
-  return livesAlike ? CHANGED : CHANGED | LIVES_OTHERWISE;
+  return servesAlike ? CHANGED : CHANGED | SERVES_OTHERWISE;
 }
 
 /** By group: how it differs in the next configuration. Null if no plan can be kept, as when groups have other numbers. */
@@ -66,8 +72,9 @@ interface Match {
 }
 
 /**
- * Finds the record in force for each policy and branch. Unchanged policies that have shared their lines still do, so
- * a structure is made only for the first of them. That one adds all their groups to `table`.
+ * Finds the record in force for each policy and branch. Unchanged policies that shared their lines
+ * still do, so a structure is built only for the first of them. Building it adds all their groups
+ * to `table`.
  */
 export function matchRecords(
   inForce: ReadonlyMap<string, PolicyRecord>,
@@ -107,8 +114,9 @@ function hasSameRules(a: Rules, b: Rules): boolean {
 type Plans = PolicyRecord["plans"];
 
 /**
- * Gives the record of a policy, before load and scores. `before`: its record from before the groups
- * have `changed`; without the latter all plans are new.
+ * Returns a function that computes the record of a policy, before load sharing. `before` is its
+ * previous record, of which the plans are kept that no group in `changed` affects. If `changed` is
+ * null, all plans are new.
  */
 export function createRecordUpdater(
   { strengths, overloadedSince }: Pick<PlannedWith, "strengths" | "overloadedSince">,
@@ -120,7 +128,7 @@ export function createRecordUpdater(
   /** Records that needed no visit, and are not in `byRules` yet: one for each list of plans. */
   const kept = new Map<Plans, PolicyRecord>();
 
-  const isCalm = remembered((groups: readonly number[]) =>
+  const areUnchanged = remembered((groups: readonly number[]) =>
     groups.every((group) => changed![group] === 0),
   );
   /** None of its pools has changed, so its plans need no visit. */
@@ -130,13 +138,13 @@ export function createRecordUpdater(
       lines.every(
         ({ own, others, beside = [] }) =>
           beside.every((group) => changed[group] === 0) &&
-          [...own, ...others].every(({ groups }) => isCalm(groups)),
+          [...own, ...others].every(({ groups }) => areUnchanged(groups)),
       ),
   );
 
-  const isDue = ({ considered, gates, nextChangeAt }: RegionPlan): boolean => {
+  const isStale = ({ considered, gates, nextChangeAt }: RegionPlan): boolean => {
     for (const group of considered) if (changed![group] !== 0) return true;
-    for (const group of gates) if ((changed![group]! & LIVES_OTHERWISE) !== 0) return true;
+    for (const group of gates) if ((changed![group]! & SERVES_OTHERWISE) !== 0) return true;
     return nextChangeAt <= now;
   };
 
@@ -149,7 +157,9 @@ export function createRecordUpdater(
     const plan = createPlanner(structure);
     if (old === undefined || changed === null || hasNewThinPool(structure))
       return structure.regions.map((_, region) => plan(region));
-    return old.some(isDue) ? old.map((kept, region) => (isDue(kept) ? plan(region) : kept)) : old;
+    return old.some(isStale)
+      ? old.map((kept, region) => (isStale(kept) ? plan(region) : kept))
+      : old;
   };
 
   return (structure, before) => {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Computes plans from health: verdicts → rows, and which rows changed.
+ * The planning pipeline: from probe results to verdicts on endpoints (`judgeAll`), and from
+ * verdicts to the strengths of groups and the plans of regions (`planAll` for a new configuration,
+ * `replan` on each tick).
  *
  * Each tick computes everything that may have changed from the present state, and compares it with
  * the previous result. So a lost message delays a change by one tick, and never leaves a wrong plan.
@@ -54,14 +56,14 @@ export function judgeAll(core: SteeringCore, now: number): readonly TransitionNo
   // On a follower, the health from the cluster does not expire (W1 of following.ts).
   if (core.following === null) expireTracks(core, now);
   const tracks = combineTracks(core, now);
-  const wanted = judge(core, core, tracks, now);
+  const wanted = judgeConfiguration(core, core, tracks, now);
   if (core.serving === null) return wanted;
 
   // An endpoint of both configurations is reported once, by the one in service.
   const { at } = core.serving.endpoints;
   const isNewEndpoint = ({ subject, name }: TransitionNote) =>
     subject === "endpoint" && !at.has(name);
-  return [...judge(core.serving, core, tracks, now), ...wanted.filter(isNewEndpoint)];
+  return [...judgeConfiguration(core.serving, core, tracks, now), ...wanted.filter(isNewEndpoint)];
 }
 
 const findShortestPeriod = remembered((probed: SteeringCore["probed"]) =>
@@ -87,7 +89,10 @@ export function isAwaitingOutcomes({ tracks }: Pick<SteeringCore, "tracks">): bo
   return false;
 }
 
-/** first-round of core.ts. */
+/**
+ * Whether the server is still waiting for the first outcomes after its start (first-round in
+ * core.ts). Once false, it stays false.
+ */
 export function isFirstRound(core: SteeringCore, now: number): boolean {
   if (core.firstRoundBy === null) return false;
   if (now < core.firstRoundBy && isAwaitingOutcomes(core)) return true;
@@ -95,7 +100,10 @@ export function isFirstRound(core: SteeringCore, now: number): boolean {
   return false;
 }
 
-/** The verdicts that plans use: an unknown family follows the other one, and first-round applies. */
+/**
+ * The verdicts that plans use. An unprobed family follows the other one, and in the first round
+ * "up" counts as unknown.
+ */
 function settledVerdicts(
   core: SteeringCore,
   endpoints: Judged["endpoints"],
@@ -104,6 +112,7 @@ function settledVerdicts(
 ): readonly EndpointVerdict[] {
   const verdicts = followOtherFamily(endpoints, judged);
   if (!isFirstRound(core, now)) return verdicts;
+
   const settle = <T>(status: T): T | "unknown" => (status === "up" ? "unknown" : status);
   return verdicts.map((verdict) => {
     const isDecidedByProbes = verdict.upSince !== undefined && verdict.forced === null;
@@ -146,24 +155,35 @@ export function believedTracks({
  * Judges the endpoints of one configuration. The steps build on each other: probes, health by region,
  * new endpoints, delays, reports of browsers, forced states, schedules, machines that have never been up.
  */
-function judge(
-  of: Judged,
+function judgeConfiguration(
+  configuration: Judged,
   core: SteeringCore,
   tracks: ReadonlyMap<string, Track>,
   now: number,
 ): readonly TransitionNote[] {
-  const before = of.verdicts;
-  const common = judgeByProbes(of, tracks);
-  const placed = judgePlaces(of, core.agreed, core.places, common);
-  of.byProbes = judgeStarts(of.endpoints, core.starts, placed, now);
-  const forced = forcedTable(of.desired, core.forced, of.drains);
-  const delayed = delayVerdicts(of.endpoints, of.byProbes, of.delays, forced, now);
-  of.judged = judgeUnreached(of.endpoints, core.unreached, delayed.judged);
-  of.delays = delayed.delays;
+  const before = configuration.verdicts;
+  const common = judgeByProbes(configuration, tracks);
+  const placed = judgePlaces(configuration, core.agreed, core.places, common);
+  configuration.byProbes = judgeStarts(configuration.endpoints, core.starts, placed, now);
+
+  const forced = forcedTable(configuration.desired, core.forced, configuration.drains);
+  const delayed = delayVerdicts(
+    configuration.endpoints,
+    configuration.byProbes,
+    configuration.delays,
+    forced,
+    now,
+  );
+  configuration.judged = judgeUnreached(configuration.endpoints, core.unreached, delayed.judged);
+  configuration.delays = delayed.delays;
+
   const clock = { now, unixOffsetMs: core.unixOffsetMs };
-  const after = withEnds(of, handOver(of, forceVerdicts(of, core.forced, clock)));
-  of.verdicts = markNewcomers(of.endpoints, core.newcomers, after);
-  return noteTransitions(of, before, core.loadTable);
+  const after = addScheduledEnds(
+    configuration,
+    handOver(configuration, forceVerdicts(configuration, core.forced, clock)),
+  );
+  configuration.verdicts = markNewcomers(configuration.endpoints, core.newcomers, after);
+  return noteTransitions(configuration, before, core.loadTable);
 }
 
 function noteTransitions(
@@ -177,38 +197,41 @@ function noteTransitions(
 
   judged.endpoints.endpoints.forEach(({ id, endpoint }, i) => {
     if (before[i] === after[i]) return;
+
     const { lingers = 0 } = before[i]!;
-    const { reason, lingers: left = 0 } = after[i]!;
+    const { reason, lingers: lingersAfter = 0 } = after[i]!;
     const [from, status] = [statusText(before[i]!), statusText(after[i]!)];
     // With a failover delay, an endpoint first goes down and only later loses its clients.
-    const to = from === "down" && status === "down" && left < lingers ? "out of service" : status;
+    const to =
+      from === "down" && status === "down" && lingersAfter < lingers ? "out of service" : status;
+
     // Discovered endpoints come and go by the hundred, and would push everything else out of the history.
     if (from === to || (endpoint.from && isRoutine(before[i]!, after[i]!))) return;
 
     const [wasByAgent, isByAgent] = [before, after].map(
-      (all) => all[i]!.forced?.source === "agent",
+      (verdicts) => verdicts[i]!.forced?.source === "agent",
     );
     const follower = wasByAgent === isByAgent ? undefined : findDrainFollower(loads, id);
-    const why = reason || (follower === undefined ? "probes pass" : "its agent ended the drain");
+    const cause = reason || (follower === undefined ? "probes pass" : "its agent ended the drain");
     notes.push({
       subject: "endpoint",
       name: id,
       from,
       to,
-      reason: nameWithFollower(why, follower),
+      reason: nameWithFollower(cause, follower),
     });
   });
   return notes.length === 0 ? notes : [...notes, ...notePops(judged, before)];
 }
 
-/** `up`, `down for EU`. */
+/** The status for the log, such as `up` or `down for EU`. */
 function statusText(verdict: EndpointVerdict): string {
   const regions = downForOf(verdict).map(({ region }) => regionText(region));
   return regions.length === 0 ? verdict.status : `down for ${regions.join(", ")}`;
 }
 
 /** Sets the end of the schedule for each endpoint in service. */
-function withEnds(
+function addScheduledEnds(
   { endpoints, ends }: Judged,
   verdicts: readonly EndpointVerdict[],
 ): readonly EndpointVerdict[] {
@@ -227,13 +250,17 @@ function notePops({ endpoints, verdicts }: Judged, before: Judged["verdicts"]): 
   const places = Map.groupBy(written, (i) => endpoints.endpoints[i]!.pop.id);
   return [...places].flatMap(([name, members]): TransitionNote[] => {
     if (members.every((i) => verdicts[i] === before[i])) return [];
-    const own = members.map((i) => verdicts[i]!);
+
+    const popVerdicts = members.map((i) => verdicts[i]!);
     const from = popText(members.map((i) => before[i]!));
-    const to = popText(own);
+    const to = popText(popVerdicts);
     if (from === to) return [];
-    const up = own.filter(({ status }) => status === "up").length;
-    const counts = `${up} of ${members.length} endpoints are up`;
-    const reason = own.every(({ downFor }) => downFor !== undefined) ? own[0]!.reason : counts;
+
+    const upCount = popVerdicts.filter(({ status }) => status === "up").length;
+    const counts = `${upCount} of ${members.length} endpoints are up`;
+    const reason = popVerdicts.every(({ downFor }) => downFor !== undefined)
+      ? popVerdicts[0]!.reason
+      : counts;
     return [{ subject: "pop", name, from, to, reason }];
   });
 }
@@ -241,8 +268,8 @@ function notePops({ endpoints, verdicts }: Judged, before: Judged["verdicts"]): 
 /** The status of a POP, or `down for EU` if all its endpoints are down for the same regions. */
 function popText(endpoints: readonly EndpointVerdict[]): string {
   const [text, ...others] = new Set(endpoints.map(statusText));
-  const isDivided = others.length === 0 && endpoints[0]!.downFor !== undefined;
-  return isDivided ? text! : popStatus(endpoints.map(({ status }) => status));
+  const isDownRegionally = others.length === 0 && endpoints[0]!.downFor !== undefined;
+  return isDownRegionally ? text! : popStatus(endpoints.map(({ status }) => status));
 }
 
 /**
@@ -250,14 +277,17 @@ function popText(endpoints: readonly EndpointVerdict[]): string {
  * serving ones it is unknown, down or draining, in this order.
  */
 export function popStatus(endpoints: readonly HealthStatus[]): HealthStatus {
-  const is = (status: HealthStatus): boolean => endpoints.includes(status);
-  const isOut = is("down") || is("draining");
-  if (is("up") || is("degraded")) return isOut || is("degraded") ? "degraded" : "up";
-  if (is("unknown")) return "unknown";
-  return is("down") ? "down" : "draining";
+  const has = (status: HealthStatus): boolean => endpoints.includes(status);
+  const isOut = has("down") || has("draining");
+  if (has("up") || has("degraded")) return isOut || has("degraded") ? "degraded" : "up";
+  if (has("unknown")) return "unknown";
+  return has("down") ? "down" : "draining";
 }
 
-/** Groups, structure and rows of every policy of a configuration, for publication. */
+/**
+ * Computes the groups and the plans of every policy of a configuration, for publication. Plans in
+ * force are reused where nothing has changed.
+ */
 export function planAll(
   core: SteeringCore,
   now: number,
@@ -267,6 +297,7 @@ export function planAll(
   const table = createGroups(endpoints);
   const matches = matchRecords(core.policies, desired.policies, regionsOf, table);
   const { groups } = table;
+
   const verdicts = settledVerdicts(core, endpoints, judged, now);
   const silent = silentLoads(core, { endpoints, verdicts });
   const relief =
@@ -274,6 +305,7 @@ export function planAll(
       ? null
       : (sharedRelief(core, endpoints) ?? relieve(groups, endpoints, core.loads, null, silent));
   const strengths = groups.map((group) => strengthOf(group, endpoints, verdicts, now, relief));
+
   const { overloadedSince } = core;
   const state = { relief, balance: null, overloadedSince };
   const planned = { endpoints, verdicts, groups, strengths, ...state };
@@ -281,21 +313,21 @@ export function planAll(
   const changed = compareGroups(core.planned, planned);
   const update = createRecordUpdater(planned, changed, now);
   const hasSameGroups = changed !== null && sameValue(core.planned.groups, groups);
-  const known = matches.map(({ policy, model, before }) => {
+  const existing = matches.map(({ policy, model, before }) => {
     if (before === undefined) return null;
     return update(hasSameGroups ? before.structure : { ...model, policy }, before);
   });
   // New policies come last, so that they find the plans of all others.
-  const records = known.map((record, i) => record ?? update(matches[i]!.model));
+  const records = existing.map((record, i) => record ?? update(matches[i]!.model));
 
-  const shared = { ...planned, balance: balanceOf(core, planned, records, now) };
+  const balanced = { ...planned, balance: balanceOf(core, planned, records, now) };
   const policies = new Map<string, PolicyRecord>();
-  const shareRows = createRowSharer(shared, now, false);
+  const shareRows = createRowSharer(balanced, now, false);
   matches.forEach(({ policy, before }, i) => {
     const record = records[i]!;
     policies.set(policy.id, shareRows(record, record === before ? before : undefined));
   });
-  return { policies, planned: shared };
+  return { policies, planned: balanced };
 }
 
 /** The verdicts, indexed as in the published plans. A removed endpoint keeps its last verdict. */
@@ -305,8 +337,12 @@ function plannedVerdicts(core: SteeringCore): readonly EndpointVerdict[] {
   if (endpoints === serving.endpoints) return serving.verdicts;
 
   return endpoints.endpoints.map(({ id }, i) => {
-    const at = serving.endpoints.at.get(id);
-    return (at === undefined ? undefined : serving.verdicts[at]) ?? verdicts[i] ?? VERDICT_UNPROBED;
+    const servingIndex = serving.endpoints.at.get(id);
+    return (
+      (servingIndex === undefined ? undefined : serving.verdicts[servingIndex]) ??
+      verdicts[i] ??
+      VERDICT_UNPROBED
+    );
   });
 }
 
@@ -339,14 +375,15 @@ function updateStrengths(
 ): { readonly groups: readonly GroupChange[]; readonly changed: Uint8Array } {
   const { endpoints, groups, strengths: before } = core.planned;
   const verdicts = settledVerdicts(core, endpoints, plannedVerdicts(core), now);
-  const hasTurned = (i: number): boolean => !sameVerdict(core.planned.verdicts[i], verdicts[i]!);
+  const hasNewVerdict = (i: number): boolean =>
+    !sameVerdict(core.planned.verdicts[i], verdicts[i]!);
   const relief = reliefOf(core, now);
   const isRelieved = (i: number): boolean => relief?.[i] !== core.planned.relief?.[i];
   const hasSameFacts = verdicts === core.planned.verdicts && relief === core.planned.relief;
   const isDue = (group: Group, strength: Strength): boolean =>
     strength.nextStepAt <= now ||
     (!hasSameFacts &&
-      group.endpoints.some((endpoint) => hasTurned(endpoint) || isRelieved(endpoint)));
+      group.endpoints.some((endpoint) => hasNewVerdict(endpoint) || isRelieved(endpoint)));
 
   const changed = new Uint8Array(groups.length);
   const changes: GroupChange[] = [];
@@ -374,16 +411,16 @@ function sameShares(a: Strength, b: Strength): boolean {
 /** Records the start of an overload, or its end (null). The next tick adjusts the TTLs. */
 export function noteOverload(core: SteeringCore, since: number | null): TransitionNote {
   core.overloadedSince = since;
-  const about = { subject: "table", name: "queries" } as const;
+  const note = { subject: "table", name: "queries" } as const;
   return since === null
     ? {
-        ...about,
+        ...note,
         from: "too many",
         to: "answered in time",
         reason: "no query was dropped recently",
       }
     : {
-        ...about,
+        ...note,
         from: "answered in time",
         to: "too many",
         reason: "queries are being dropped, so steered answers get longer TTLs",
@@ -415,12 +452,13 @@ export function replan(
     hasOverloadChanged ? null : changed,
     now,
   );
+
   const present = [...core.policies.values()];
   const records = present.map((record) => update(record.structure, record));
   const balance = balanceOf(core, core.planned, records, now);
-  const isAll = hasChanges || balance !== core.planned.balance;
+  const affectsAll = hasChanges || balance !== core.planned.balance;
   core.planned = { ...core.planned, balance, overloadedSince };
-  const due = isAll ? records : records.filter((record, i) => record !== present[i]);
+  const due = affectsAll ? records : records.filter((record, i) => record !== present[i]);
   return { groups, ...putRecords(core, due, now, hasChanges) };
 }
 
@@ -429,6 +467,7 @@ function isAtRest(core: SteeringCore, now: number): boolean {
   const { balance, nextChangeAt } = core.planned;
   if (balance === null ? core.loads.size > 0 : !isBalanced(core, balance, now)) return false;
   if (nextChangeAt !== undefined) return now < nextChangeAt;
+
   let next = Number.POSITIVE_INFINITY;
   for (const record of core.policies.values()) next = Math.min(next, record.nextChangeAt);
   core.planned = { ...core.planned, nextChangeAt: next };

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a change of forced states would do: which regions would go to other POPs, or to another pool at
- * the same POPs, and which clients would be served worse than by an endpoint in service. Nothing is
- * changed.
+ * Predicts what a command such as a drain would do, without changing anything: which regions would
+ * go to other POPs, or to another pool at the same POPs, and which clients would get worse
+ * endpoints. It plans two "sides", before and after the command, and compares them.
  *
- * The comparison is by the answers of clients: a draining endpoint serves while there is no better
+ * It compares the answers that clients get: a draining endpoint serves while there is no better
  * one, and so does a dead one if the policy's all-down rule allows it.
  *
  * The plans are those after all slow starts, so a returning POP is shown with its final share of
@@ -43,27 +43,27 @@ export interface Preview {
     /** POPs whose addresses these regions get, sorted; empty if they get none. */
     readonly from: readonly string[];
     readonly to: readonly string[];
-    /** Pools of these endpoints, sorted. They alone differ if clients stay at their POPs. */
+    /** The pools of these endpoints, sorted. Only they differ if clients stay at their POPs. */
     readonly fromPools: readonly string[];
     readonly toPools: readonly string[];
   }[];
   /**
-   * Policies of which clients would get worse endpoints than now: only draining ones, only dead ones
-   * or none, be it in one address family.
+   * The policies whose clients would get worse endpoints than now: only draining ones, only dead
+   * ones or none, even if only in one address family.
    */
   readonly lastLiving: readonly {
     readonly policy: string;
     readonly why: string;
-    /** Nobody loses anything, but `popsOutMax` forbids it. */
+    /** No client gets worse endpoints, but `popsOutMax` forbids the change. */
     readonly isRule?: true;
   }[];
-  /** Not given: none. */
+  /** Absent if there are none. */
   readonly warnings?: readonly string[];
 }
 
 /**
- * What would change if `forced` were the list of forced states by verb, and `delays` what is remembered
- * of endpoints.
+ * Predicts what would change if commands had forced the states `forced`, and the endpoints had the
+ * failover and failback states `delays`.
  */
 export function previewForced(
   core: SteeringCore,
@@ -72,38 +72,29 @@ export function previewForced(
   delays: Delays = served(core).delays,
 ): Preview {
   const { desired, endpoints, byProbes, drains, delays: delaysNow } = served(core);
-  const verdictsWith = (table: ForcedTable, remembered: Delays) => {
-    const { judged } = delayVerdicts(endpoints, byProbes, remembered, table, now);
+  const verdictsWith = (table: ForcedTable, delayStates: Delays) => {
+    const { judged } = delayVerdicts(endpoints, byProbes, delayStates, table, now);
     const verdicts = overlayForced(endpoints, judged, table, null);
     return markNewcomers(endpoints, new Set(core.newcomers), verdicts);
   };
+
+  // Judge the endpoints and their groups before and after the change.
   const versions = [
     verdictsWith(forcedTable(desired, core.forced, drains), delaysNow),
     verdictsWith(forcedTable(desired, forced, drains), delays),
   ].map((verdicts) => verdicts.map(settleVerdict));
   const [before, after] = versions.map((verdicts) =>
-    calmStrengths(core.planned, endpoints, verdicts, now),
+    computeSettledStrengths(core.planned, endpoints, verdicts, now),
   );
-  const isOut = (states: readonly ForcedState[]) => {
+
+  // For `popsOutMax`, drains by agents do not count.
+  const createIsOut = (states: readonly ForcedState[]): IsOut => {
     const verdicts = verdictsWith(forcedTable(desired, states), delaysNow);
-    return (one: number): boolean => ["down", "draining"].includes(verdicts[one]!.status);
+    return (endpoint) => ["down", "draining"].includes(verdicts[endpoint]!.status);
   };
-  const [outBefore, outAfter] = [isOut(core.forced), isOut(forced)];
-  const policies = indexById(desired.policies);
-  const inner = innerPolicies(desired);
-  const sides = [before!, after!].map((strengths) =>
-    createSide(core.planned.endpoints, strengths, now),
-  );
-  const mayDiffer = createPlanFilter(core.planned.strengths, [before!, after!]);
-  const scoredMoves = compareScored(core, versions, now);
-  const byRules = new Map<string, ReturnType<typeof compare>>();
-  const changes = [...core.policies].flatMap(([policy, record]) => {
-    if (inner.has(policy) || isBranch(policy) || isHidden(policy)) return [];
-    const rules = describeRules(record.structure.policy);
-    const { losses, moves } = getOrCompute(byRules, rules, () => compare(record, sides, mayDiffer));
-    return { policy, losses, moves: scoredMoves.get(rules) ?? moves };
-  });
-  const outByPools = new Map<string, (readonly string[])[]>();
+  const [outBefore, outAfter] = [createIsOut(core.forced), createIsOut(forced)];
+
+  const changes = comparePolicies(core, versions, [before!, after!], now);
   const moves = changes.flatMap(({ policy, moves }) => moves.map((move) => ({ policy, ...move })));
   const warnings = [
     ...warnOfThinPools(core.planned, before!, after!, moves),
@@ -114,24 +105,70 @@ export function previewForced(
     ...(warnings.length > 0 && { warnings }),
     lastLiving: [
       ...changes.flatMap(({ losses, policy }) => losses.map((why) => ({ policy, why }))),
-      ...desired.policies.flatMap((policy) => {
-        const { popsOutMax: most } = policy;
-        if (most === undefined || isHidden(policy.id)) return [];
-        const { pools } = reachOf(policy, policies);
-        const [few, many] = getOrCompute(outByPools, [...pools].join(), () =>
-          [outBefore, outAfter].map((out) => popsOut(endpoints, pools, out)),
-        );
-        if (many!.length <= most || many!.length <= few!.length) return [];
-        const why = `${many!.join(", ")} would be out of service together; popsOutMax is ${most}`;
-        return [{ policy: policy.id, why, isRule: true } as const];
-      }),
+      ...checkPopsOutMax(served(core), outBefore, outAfter),
     ],
   };
 }
 
+/** Finds the moves and losses of each policy that names refer to. Equal policies are compared once. */
+function comparePolicies(
+  core: SteeringCore,
+  verdictsBySide: readonly (readonly EndpointVerdict[])[],
+  strengthsBySide: readonly (readonly Strength[])[],
+  now: number,
+) {
+  const inner = innerPolicies(served(core).desired);
+  const sides = strengthsBySide.map((strengths) =>
+    createSide(core.planned.endpoints, strengths, now),
+  );
+  const mayDiffer = createPlanFilter(core.planned.strengths, strengthsBySide);
+  const scoredMoves = compareScored(core, verdictsBySide, now);
+
+  const byRules = new Map<string, ReturnType<typeof compareSides>>();
+  return [...core.policies].flatMap(([policy, record]) => {
+    if (inner.has(policy) || isBranch(policy) || isHidden(policy)) return [];
+
+    const rules = describeRules(record.structure.policy);
+    const { losses, moves } = getOrCompute(byRules, rules, () =>
+      compareSides(record, sides, mayDiffer),
+    );
+    return { policy, losses, moves: scoredMoves.get(rules) ?? moves };
+  });
+}
+
+/** Whether the endpoint with this index is out of service. */
+type IsOut = (endpoint: number) => boolean;
+
+/** Finds the policies for which the change raises the number of POPs out of service above `popsOutMax`. */
+function checkPopsOutMax(
+  { desired, endpoints }: Pick<SteeringCore, "desired" | "endpoints">,
+  outBefore: IsOut,
+  outAfter: IsOut,
+): Preview["lastLiving"] {
+  const policies = indexById(desired.policies);
+  const outByPools = new Map<string, (readonly string[])[]>();
+
+  return desired.policies.flatMap((policy) => {
+    const { popsOutMax } = policy;
+    if (popsOutMax === undefined || isHidden(policy.id)) return [];
+
+    const { pools } = reachOf(policy, policies);
+    const [popsBefore, popsAfter] = getOrCompute(outByPools, [...pools].join(), () =>
+      [outBefore, outAfter].map((isOut) => listPopsOut(endpoints, pools, isOut)),
+    );
+    if (popsAfter!.length <= popsOutMax || popsAfter!.length <= popsBefore!.length) return [];
+
+    const why = `${popsAfter!.join(", ")} would be out of service together; popsOutMax is ${popsOutMax}`;
+    return [{ policy: policy.id, why, isRule: true } as const];
+  });
+}
+
 type PlanFilter = (plan: RegionPlan) => boolean;
 
-/** Gives whether a plan in force depends on a group that differs on either side. Only those regions are planned. */
+/**
+ * Returns a predicate for the plans in force that depend on a group which differs on either side.
+ * Only those regions are planned.
+ */
 function createPlanFilter(
   inForce: readonly Strength[],
   sides: readonly (readonly Strength[])[],
@@ -139,34 +176,34 @@ function createPlanFilter(
   const markGroups = (differs: (old: Strength, next: Strength) => boolean) =>
     inForce.map((old, group) => sides.some((side) => differs(old, side[group]!)));
   const isChanged = markGroups((old, next) => !sameValue(old, next));
-  const livesOtherwise = markGroups(
+  const servesOtherwise = markGroups(
     (old, next) => classifyChange(old, next) !== classifyChange(old, old),
   );
 
   return ({ considered, gates }) => {
     for (const group of considered) if (isChanged[group]) return true;
-    for (const group of gates) if (livesOtherwise[group]) return true;
+    for (const group of gates) if (servesOtherwise[group]) return true;
     return false;
   };
 }
 
 /** POPs at which nothing of these pools is in service. */
-function popsOut(
+function listPopsOut(
   { endpoints }: EndpointIndex,
   pools: ReadonlySet<string>,
   isOut: (endpoint: number) => boolean,
 ): readonly string[] {
-  // The members of a host endpoint stand for it, since each of them can be drained by itself.
+  // A host endpoint is represented by its members, since each of them can be drained separately.
   const hosts = new Set(endpoints.map(({ parent }) => parent));
-  const own = [...endpoints.keys()].filter(
-    (one) => pools.has(endpoints[one]!.pool) && !hosts.has(one),
+  const poolEndpoints = [...endpoints.keys()].filter(
+    (endpoint) => pools.has(endpoints[endpoint]!.pool) && !hosts.has(endpoint),
   );
-  const byPop = Map.groupBy(own, (one) => endpoints[one]!.pop.id);
-  return [...byPop].flatMap(([pop, all]) => (all.every(isOut) ? [pop] : [])).sort();
+  const byPop = Map.groupBy(poolEndpoints, (endpoint) => endpoints[endpoint]!.pop.id);
+  return [...byPop].flatMap(([pop, members]) => (members.every(isOut) ? [pop] : [])).sort();
 }
 
-/** What the groups in force can carry by these verdicts, when nobody recovers any more. */
-function calmStrengths(
+/** The strengths of the groups in force under these verdicts, once all slow starts are over. */
+function computeSettledStrengths(
   planned: PlannedWith,
   endpoints: EndpointIndex,
   verdicts: readonly EndpointVerdict[],
@@ -178,7 +215,7 @@ function calmStrengths(
   return planned.groups.map((group) => strengthOf(group, planned.endpoints, facts, now));
 }
 
-/** As it is when its slow start is over. */
+/** The verdict as it will be when its slow start is over. */
 export function settleVerdict(verdict: EndpointVerdict): EndpointVerdict {
   return { ...verdict, recoveredAt: null, returnedAt: null, suspect: false };
 }
@@ -188,8 +225,9 @@ function compareScored(
   core: SteeringCore,
   versions: readonly (readonly EndpointVerdict[])[],
   now: number,
-): ReadonlyMap<string, ReturnType<typeof compare>["moves"]> {
-  // While other steering waits for its publication, the maps of the core may be those of that one.
+): ReadonlyMap<string, ReturnType<typeof compareSides>["moves"]> {
+  // While a new configuration awaits its publication, the maps of the core may already be the new
+  // ones.
   if (core.serving !== null) return new Map();
 
   const byId = indexById(core.desired.policies);
@@ -220,11 +258,17 @@ function compareScored(
     };
   });
   return new Map(
-    Array.from(examples, ([rules, record]) => [rules, compare(record, sides, () => true).moves]),
+    Array.from(examples, ([rules, record]) => [
+      rules,
+      compareSides(record, sides, () => true).moves,
+    ]),
   );
 }
 
-/** A balance learns in place, so a preview needs its own. It has no shares, so that `moveMaxRatio` holds nobody back. */
+/**
+ * Copies the core for a preview, because a balance is updated in place. The copy has no shares, so
+ * that `moveMaxRatio` delays no move.
+ */
 function forkBalance(core: SteeringCore): SteeringCore {
   const { sites = [], rows = [] } = core.planned.balance ? learnedOf(core.planned.balance) : {};
   const demand = rows.map(({ policy, region, asked }) => ({ policy, region, asked, shares: [] }));
@@ -236,12 +280,16 @@ function forkBalance(core: SteeringCore): SteeringCore {
   };
 }
 
-/** What is left for clients who had better; it is true before the change and after it. */
+/**
+ * By level of `service`: what is left for clients who lose. The words fit both a prediction and a
+ * completed change.
+ */
 const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only draining endpoints"];
 
 const DRAIN_ADVICE =
   "To avoid that, use a drain: drained endpoints stay in the answers if no others are left";
 
+/** One side of the comparison: what the clients of each region of a policy get. */
 type Side = (structure: PolicyRecord["structure"]) => (region: number) => Served;
 
 /** What clients get with these strengths. */
@@ -260,19 +308,26 @@ function createSide(index: EndpointIndex, strengths: readonly Strength[], now: n
   };
 }
 
-/** Moves of one policy's regions, and what is left for the clients who lose. */
-function compare(
+/**
+ * Compares the sides for one policy. Returns the moves of its regions, and what is left for the
+ * clients who lose.
+ */
+function compareSides(
   { structure, plans }: PolicyRecord,
   sides: readonly Side[],
   mayDiffer: PlanFilter,
 ) {
   const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
-  /** By what is left: regions that lose. */
-  const left = new Map<string, number[]>();
+  /** The regions that lose, by the words for what is left to them. */
+  const losersByWords = new Map<string, number[]>();
   const denials = new Set<string>();
+
   const [servedBefore, servedAfter] = sides.map((side) => side(structure));
-  const known = new Map<Served, Map<Served, string[] | null>>();
-  /** The regions of the move between these two; null if that is none. */
+  const regionsByChange = new Map<Served, Map<Served, string[] | null>>();
+  /**
+   * The list of regions of the move between these two results. Null if POPs and pools stay the
+   * same.
+   */
   const regionsOf = (old: Served, next: Served): string[] | null => {
     const [from, to, fromPools, toPools] = [old.pops, next.pops, old.pools, next.pools];
     if (from.join() === to.join() && fromPools.join() === toPools.join()) return null;
@@ -281,49 +336,58 @@ function compare(
     moves.set(key, move);
     return move.regions;
   };
+
   structure.regions.forEach(({ name }, region) => {
     if (!mayDiffer(plans[region]!)) return;
 
     const [old, next] = [servedBefore!(region), servedAfter!(region)];
     if (sameValue(old, next)) return;
+
     for (const loss of lossesOf(old, next)) {
-      const words = leftWords(loss);
+      const words = describeRemainder(loss);
       if (loss.level === service.NONE) denials.add(words);
-      const losing = left.get(words) ?? [];
-      left.set(words, losing);
+      const losing = losersByWords.get(words) ?? [];
+      losersByWords.set(words, losing);
       losing.push(region);
     }
-    const own = known.get(old) ?? new Map<Served, string[] | null>();
-    known.set(old, own);
-    if (!own.has(next)) own.set(next, regionsOf(old, next));
-    own.get(next)?.push(name);
+
+    const byNext = regionsByChange.get(old) ?? new Map<Served, string[] | null>();
+    regionsByChange.set(old, byNext);
+    if (!byNext.has(next)) byNext.set(next, regionsOf(old, next));
+    byNext.get(next)?.push(name);
   });
+
   const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);
-  const losses = [...left].map(([words, losing]) => {
-    const loss = `with this change, ${clientsText(losing, structure)} get ${words}`;
+  const losses = [...losersByWords].map(([words, losing]) => {
+    const loss = `with this change, ${describeClients(losing, structure)} get ${words}`;
     const isPartialDenial = denials.has(words) && losing.length < structure.regions.length;
     return isPartialDenial ? `${loss}. ${SHARED_DENIAL}. ${DRAIN_ADVICE}` : loss;
   });
   return { losses, moves: sorted };
 }
 
-function leftWords({ level, family }: Loss): string {
+function describeRemainder({ level, family }: Loss): string {
   if (family === null) return LEFT_WORDS[level]!;
   return level === service.NONE ? `no ${family} address` : `${LEFT_WORDS[level]} for ${family}`;
 }
 
-/** Whose clients, by rows of `match`: `default` stands for those that no other row has. */
-function clientsText(
+/**
+ * Names the losing clients by their rows of `match`. `default` covers those that no other row has.
+ */
+function describeClients(
   losing: readonly number[],
   { policy, regions, lines, lineOf }: PolicyRecord["structure"],
 ): string {
   const rowOf = (region: number): string => lines[lineOf[region]!]!.location;
   const rows = [...new Set(losing.map(rowOf))];
+
   // An endpoint may be down for some regions alone.
-  const isPart =
-    [...regions.keys()].filter((one) => rows.includes(rowOf(one))).length > losing.length;
-  if (isPart) return `the clients of ${losing.length} region${losing.length === 1 ? "" : "s"}`;
+  const isPartOfRows =
+    [...regions.keys()].filter((region) => rows.includes(rowOf(region))).length > losing.length;
+  if (isPartOfRows)
+    return `the clients of ${losing.length} region${losing.length === 1 ? "" : "s"}`;
   if (rows.length === policy.match.length) return "all clients";
+
   const places = rows.filter((row) => row !== "default").join(", ");
   const others = rows.includes("default") ? ["all other clients (`match` rule `default`)"] : [];
   return [...(places === "" ? [] : [`the clients of ${places}`]), ...others].join(" and ");

@@ -27,8 +27,8 @@ class ProbeJudge {
 
   constructor({ endpoints, targets }: Judged) {
     this.#targets = endpoints.endpoints.map(({ id }) => targets.endpoints.get(id));
-    this.#targets.forEach((own, endpoint) => {
-      for (const keys of [own?.v4, own?.v6, own?.whole]) {
+    this.#targets.forEach((endpointTargets, endpoint) => {
+      for (const keys of [endpointTargets?.v4, endpointTargets?.v6, endpointTargets?.whole]) {
         for (const key of keys ?? [])
           getOrCompute(this.#endpointsByKey, key, () => []).push(endpoint);
       }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides from the reports of browsers which POPs and CDNs a region cannot reach. Both are called
- * destinations here. Anybody can send a report, so what reports can move is bounded.
+ * destinations here, and a "pair" is a region with a destination. Anybody can send a report, so the
+ * traffic that reports can move is bounded.
  *
  * Each client network has one of SLOTS slots, the same on all servers. A slot has the last results of one
  * network. Servers exchange their slots, so reports count once, whichever servers got them.
@@ -18,13 +19,13 @@
 import type { Reachability } from "../resource/types.ts";
 
 export const SLOTS = 64;
-/** Results that count of one network. */
+/** The number of recent results that are kept for one network. */
 const RESULTS_MAX = 3;
-/** About 1 KiB each. */
+/** The most pairs that are kept. Each takes about 1 KiB. */
 export const PAIRS_MAX = 20_000;
-/** Of one summary, which is written to the store again and again. */
+/** The most pairs in the summary of a server, which is written to the store repeatedly. */
 const SUMMARY_MAX = 1000;
-/** So many failing networks make a region worth a summary. */
+/** A region is included in the summary from this many failing networks. */
 const SUSPECT_NETWORKS = 2;
 
 export interface Pair {
@@ -36,13 +37,16 @@ export interface Pair {
 
 interface Tally extends Pair {
   readonly networks: Int32Array;
-  /** A leading 1, then a bit for each result, 1 for a failure; 0 for none. */
+  /**
+   * By slot: a leading 1, then one bit for each result, with 1 for a failure. So 0b101 is a success
+   * and then a failure. 0 if there is none.
+   */
   readonly results: Uint8Array;
   readonly times: Float64Array;
   endsAt: number;
 }
 
-/** Mutable, with one owner. The pair that was reported last stands last. */
+/** Mutable, with one owner. It is ordered by the time of the last report, the newest last. */
 export type Tallies = Map<string, Tally>;
 
 export interface Sample {
@@ -52,7 +56,7 @@ export interface Sample {
   readonly failed: boolean;
 }
 
-/** What one server has got about a pair. */
+/** The recent results that one server has received for a pair. */
 export interface PairSummary extends Pair {
   /** `results` of each slot as a hexadecimal digit. */
   readonly slots: string;
@@ -61,13 +65,13 @@ export interface PairSummary extends Pair {
 export interface Figures extends Pair {
   readonly networks: number;
   readonly samples: number;
-  /** The mean of the networks. */
+  /** The mean of the failure ratios of the networks. */
   readonly failureRatio: number;
 }
 
 export interface Decision {
   readonly leftOut: readonly Pair[];
-  /** They would be left out without R4. */
+  /** The pairs that fail too, but stay in service because of the limits of R4. */
   readonly heldBack: readonly Pair[];
 }
 
@@ -76,6 +80,7 @@ export const pairKey = ({ map, region, destination }: Pair): string =>
 
 export const regionKey = ({ map, region }: Pair): string => `${map}\n${region}`;
 
+/** Records one result of a browser. */
 export function countSample(
   tallies: Tallies,
   pair: Pair,
@@ -94,14 +99,17 @@ export function countSample(
   tallies.delete(key);
   tallies.set(key, tally);
   if (tallies.size > PAIRS_MAX) tallies.delete(tallies.keys().next().value!);
+
   const { networks, results, times } = tally;
   const isTaken = times[slot]! > now - windowMs;
-  // R1.
+  // A slot belongs to the recent network with the lowest checksum (R1).
   if (isTaken && networks[slot]! < (network | 0)) return;
+
+  // Append the result, and keep only the last RESULTS_MAX.
   const before = isTaken && networks[slot] === (network | 0) ? results[slot]! : 1;
-  const all = 2 * before + Number(failed);
-  const full = 2 ** RESULTS_MAX;
-  results[slot] = all < 2 * full ? all : full + (all % full);
+  const appended = 2 * before + Number(failed);
+  const leadingBit = 2 ** RESULTS_MAX;
+  results[slot] = appended < 2 * leadingBit ? appended : leadingBit + (appended % leadingBit);
   networks[slot] = network;
   times[slot] = now;
   tally.endsAt = now + windowMs;
@@ -113,39 +121,46 @@ export function summarize(
   now: number,
   windowMsOf: (map: string) => number,
 ): readonly PairSummary[] {
-  const all: PairSummary[] = [];
+  const summaries: PairSummary[] = [];
   const codes: number[] = [];
+
   for (const [key, { map, region, destination, results, times, endsAt }] of tallies) {
     const since = now - windowMsOf(map);
     if (endsAt <= now || since === now) {
       tallies.delete(key);
       continue;
     }
+
     for (let slot = 0; slot < SLOTS; slot += 1) {
       codes[slot] = DIGITS.charCodeAt(times[slot]! > since ? results[slot]! : 0);
     }
-    all.push({ map, region, destination, slots: String.fromCharCode(...codes) });
+    summaries.push({ map, region, destination, slots: String.fromCharCode(...codes) });
   }
-  return all;
+  return summaries;
 }
 
 const DIGITS = "0123456789abcdef";
-/** By character code. */
+/**
+ * RESULTS decodes a digit by its character code. SAMPLES and FAILURES count the results and the
+ * failures in a value.
+ */
 const RESULTS = Array.from({ length: 128 }, (_, code) => DIGITS.indexOf(String.fromCharCode(code)));
 const SAMPLES = Array.from(DIGITS, (_, results) => Math.max(0, 31 - Math.clz32(results)));
 const FAILURES = Array.from(DIGITS, (_, results) => results.toString(2).split("1").length - 2);
 
 /** Keys of the regions in which some networks fail to reach a destination, the worst first. */
 export function suspectRegions(summaries: readonly PairSummary[]): readonly string[] {
-  const suspects = summaries.flatMap((one) => {
+  const suspects = summaries.flatMap((summary) => {
     // Most pairs have no failure: 2, 4 and 8 are runs of successes.
-    if (!/[^0248]/.test(one.slots)) return [];
-    const { networks, failureRatio } = figuresOf([one]);
+    if (!/[^0248]/.test(summary.slots)) return [];
+
+    const { networks, failureRatio } = computeFigures([summary]);
     const failing = networks * failureRatio;
-    return failing < Math.max(SUSPECT_NETWORKS, networks / 20) ? [] : [{ one, failing }];
+    return failing < Math.max(SUSPECT_NETWORKS, networks / 20) ? [] : [{ summary, failing }];
   });
+
   suspects.sort((a, b) => b.failing - a.failing);
-  return [...new Set(suspects.map(({ one }) => regionKey(one)))];
+  return [...new Set(suspects.map(({ summary }) => regionKey(summary)))];
 }
 
 /** The summaries of these regions, in their order, as far as there is room. */
@@ -157,33 +172,38 @@ export function summariesOf(
   return [...new Set(regions)].flatMap((key) => byRegion.get(key) ?? []).slice(0, SUMMARY_MAX);
 }
 
-/** The summaries of all servers together. */
+/** Merges the summaries of all servers into one set of figures for each pair. */
 export function mergeSummaries(summaries: readonly PairSummary[]): readonly Figures[] {
-  return Array.from(Map.groupBy(summaries, pairKey).values(), figuresOf);
+  return Array.from(Map.groupBy(summaries, pairKey).values(), computeFigures);
 }
 
-function figuresOf(all: readonly PairSummary[]): Figures {
+function computeFigures(summaries: readonly PairSummary[]): Figures {
   let [networks, samples, failing] = [0, 0, 0];
   for (let slot = 0; slot < SLOTS; slot += 1) {
-    let [most, count, failures] = [0, 0, 0];
-    for (const { slots } of all) {
+    let [maxSamples, count, failures] = [0, 0, 0];
+    for (const { slots } of summaries) {
       const results = RESULTS[slots.charCodeAt(slot)] ?? 0;
       if (results < 2) continue;
-      // Not the sum: the same report may have gone to each server.
-      most = Math.max(most, SAMPLES[results]!);
+      // The maximum and not the sum, because the same report may have gone to each server.
+      maxSamples = Math.max(maxSamples, SAMPLES[results]!);
       count += SAMPLES[results]!;
       failures += FAILURES[results]!;
     }
+
     if (count === 0) continue;
     networks += 1;
-    samples += most;
+    samples += maxSamples;
     failing += failures / count;
   }
-  const { map, region, destination } = all[0]!;
+
+  const { map, region, destination } = summaries[0]!;
   return { map, region, destination, networks, samples, failureRatio: failing / (networks || 1) };
 }
 
-/** For one map, which has `regions` regions. */
+/**
+ * Decides which pairs of one map are left out. `before` are those that are left out now, and
+ * `regions` is the number of regions in the map.
+ */
 export function decide(
   figures: readonly Figures[],
   before: readonly Pair[],
@@ -191,26 +211,33 @@ export function decide(
   regions: number,
 ): Decision {
   const outBefore = new Set(before.map(pairKey));
-  const wasOut = (one: Pair): boolean => outBefore.has(pairKey(one));
-  const isAbove = (one: Figures, part: number): boolean =>
-    one.networks >= rule.networksMin * part && one.samples >= rule.samplesMin * part;
-  const failing = [...Map.groupBy(figures, regionKey).values()].flatMap((all) =>
-    all.filter((one) => {
-      // R3.
-      const part = wasOut(one) ? 0.5 : 1;
+  const wasOut = (pair: Pair): boolean => outBefore.has(pairKey(pair));
+  const hasEnoughReports = (pair: Figures, factor: number): boolean =>
+    pair.networks >= rule.networksMin * factor && pair.samples >= rule.samplesMin * factor;
+
+  const failing = [...Map.groupBy(figures, regionKey).values()].flatMap((regionPairs) =>
+    regionPairs.filter((pair) => {
+      // A pair that is already left out is judged by half the thresholds (R3).
+      const factor = wasOut(pair) ? 0.5 : 1;
       const works = (other: Figures): boolean =>
-        isAbove(other, part) && other.failureRatio < rule.failureRatio / 2;
-      // R2.
-      return isAbove(one, part) && one.failureRatio >= rule.failureRatio * part && all.some(works);
+        hasEnoughReports(other, factor) && other.failureRatio < rule.failureRatio / 2;
+      // Another destination of the region must work (R2).
+      return (
+        hasEnoughReports(pair, factor) &&
+        pair.failureRatio >= rule.failureRatio * factor &&
+        regionPairs.some(works)
+      );
     }),
   );
+
   failing.sort(
     (a, b) =>
       Number(wasOut(b)) - Number(wasOut(a)) ||
       b.failureRatio * b.networks - a.failureRatio * a.networks ||
       (pairKey(a) < pairKey(b) ? -1 : 1),
   );
-  // R4.
+
+  // Apply the limits in this order: the pairs that are already left out, then the worst (R4).
   const regionsMax = Math.max(1, Math.floor(regions * rule.regionsMaxRatio));
   const counts = new Map<string, number>();
   const [leftOut, heldBack]: [Pair[], Pair[]] = [[], []];

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The parts of the API's documents that planning makes. Planning itself imports only their types. */
+/**
+ * The schemas of those parts of API responses that planning produces. Planning itself imports only
+ * their types.
+ */
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import type { Plain } from "../../base/common/plain.ts";
@@ -48,7 +51,9 @@ export const destinationShape = deferLooseObject(() => ({
       "`load`: a nearer POP is full. `wish`: a scorer, an allocator or a strategy decides. " +
         "`failover`: a POP that comes first is out of service.",
     ),
-  /** What is the matter with POPs that would come first, or how clients are shared; "" if nothing. */
+  /**
+   * Why preferred POPs do not serve, or how clients are shared. Empty if there is nothing to add.
+   */
   detail: text,
   causes: z
     .array(

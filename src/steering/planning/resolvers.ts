@@ -8,7 +8,8 @@
  * more than half of them must be in one country.
  *
  * Invariants
- *   V1  A resolver has a place only if at least USERS_MIN networks of users have shown it within a day.
+ *   V1  A resolver has a place only if users of at least USERS_MIN networks have used it within a
+ *       day.
  *   V2  A name counts once, and only within NAME_MS after its query.
  *   V3  Memory has a bound: NAMES_MAX names, and USERS_MAX networks of users of each of
  *       RESOLVERS_MAX resolvers. For users, checksums and locations are stored, but no addresses.
@@ -36,7 +37,7 @@ interface Resolver {
   readonly users: Map<number, { readonly path: string; readonly at: number }>;
 }
 
-/** A mutable record with one owner. In both maps the newest stands last. */
+/** A mutable record with one owner. Both maps are ordered by age, the newest last. */
 export interface ResolverTable {
   readonly names: Map<string, { readonly network: string; readonly at: number }>;
   readonly resolvers: Map<string, Resolver>;
@@ -46,7 +47,10 @@ export function createResolvers(): ResolverTable {
   return { names: new Map(), resolvers: new Map() };
 }
 
-/** A resolver of this network asks for a name. The first one counts: others may ask again for it. */
+/**
+ * Records that a resolver in `network` has queried a unique name. Only the first query counts,
+ * since others may repeat it.
+ */
 export function noteName({ names }: ResolverTable, name: string, network: string, now: number) {
   if (names.has(name)) return;
   names.set(name, { network, at: now });
@@ -56,7 +60,10 @@ export function noteName({ names }: ResolverTable, name: string, network: string
   }
 }
 
-/** The browser that asked for a name is in a network with this checksum, and there in each map. */
+/**
+ * Records the report of the browser that looked up `name`. `user` is the checksum of its network,
+ * and `places` its location in each map.
+ */
 export function noteUser(
   { names, resolvers }: ResolverTable,
   name: string,
@@ -64,10 +71,11 @@ export function noteUser(
   places: readonly { readonly map: string; readonly path: string }[],
   now: number,
 ): void {
-  const asked = names.get(name);
+  const query = names.get(name);
   names.delete(name);
-  if (asked === undefined || asked.at <= now - NAME_MS) return;
-  const { network } = asked;
+  if (query === undefined || query.at <= now - NAME_MS) return;
+
+  const { network } = query;
   for (const { map, path } of places) {
     const key = `${map} ${network}`;
     const resolver = resolvers.get(key) ?? { map, network, users: new Map() };
@@ -75,17 +83,18 @@ export function noteUser(
     resolvers.delete(key);
     resolvers.set(key, resolver);
   }
+
   for (const key of resolvers.keys()) {
     if (resolvers.size <= RESOLVERS_MAX) break;
     resolvers.delete(key);
   }
 }
 
-/** All resolvers of which enough is known. */
+/** Lists the resolvers whose users have a common location (V1). */
 export function resolverPlaces({ resolvers }: ResolverTable, now: number): ResolverPlace[] {
   return [...resolvers.values()].flatMap(({ map, network, users }) => {
     const fresh = [...users.values()].filter(({ at }) => at > now - MAX_AGE_MS);
-    const path = fresh.length < USERS_MIN ? null : sharedPath(fresh.map((one) => one.path));
+    const path = fresh.length < USERS_MIN ? null : sharedPath(fresh.map((user) => user.path));
     return path === null ? [] : [{ map, network, path }];
   });
 }

@@ -2,8 +2,8 @@
 /**
  * Recognises a configuration that only has other TTLs, and so needs no publication.
  *
- * TTLs are words of plans, and the table has none of them. So the plans of these policies are
- * computed again (`retime` of plan.ts), and no other policy is touched.
+ * TTLs are stored only in plans, which can be rewritten in place. So the plans of these policies
+ * are computed again (`retime` of plan.ts), and no other policy is touched.
  */
 
 import { sameValue } from "../../base/common/same-value.ts";
@@ -16,15 +16,19 @@ import type { SteeringCore } from "./state.ts";
 export function retimedPolicies(core: SteeringCore, state: DesiredState): readonly Policy[] | null {
   const { desired, policies } = core;
   if (core.serving !== null || core.saved !== null) return null;
+
   const parts = ["pops", "pools", "maps"] as const;
   if (!parts.every((part) => sameValue(desired[part], state[part], "drain", "phase"))) return null;
+
   const { removed, put } = policyChanges(desired, state);
   const inForce = ({ id }: Policy): Policy | undefined => policies.get(id)?.structure.policy;
   const changed = put.filter((policy) => !sameValue(inForce(policy), policy));
   const isRetimed = (policy: Policy): boolean =>
     sameValue(withoutTtls(inForce(policy)), withoutTtls(policy)) && !policy.skip;
   if (removed.length > 0 || changed.length === 0 || !changed.every(isRetimed)) return null;
-  // Like a policy with `skip`, one that others name is a part of lines, which would keep the old one.
+
+  // A policy that others refer to is stored in their lines, as one with `skip` is in its own. The
+  // lines would keep the old TTL.
   const ids = new Set(changed.map(({ id }) => id));
   for (const { structure } of policies.values()) {
     if (structure.named?.some(({ id }) => ids.has(id))) return null;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the clients of a plan get: from which POPs and pools, and how healthy that is. Previews compare two of these. */
+/**
+ * Describes what the clients of a plan get: from which POPs and pools, and how healthy those
+ * endpoints are. Previews compare two of these descriptions.
+ */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { planStates } from "../../base/layout/plan.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
@@ -9,7 +12,7 @@ import type { RegionEntry, RegionPlan } from "../rules/region-plan.ts";
 import { type Strength, ways } from "../rules/strength.ts";
 import type { PolicyRecord } from "./state.ts";
 
-/** What clients get, the worst first. */
+/** The levels of service that clients can get, the worst first. */
 export const service = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
 
 const FAMILIES = [
@@ -17,13 +20,18 @@ const FAMILIES = [
   { flag: endpointFlags.V6, name: "IPv6" },
 ] as const;
 
-/** A group may have thousands of endpoints, and is the same for thousands of plans. */
+/**
+ * Returns a function that describes a plan. It caches by groups, since one may have thousands of
+ * endpoints and serve thousands of plans.
+ */
 export function createServedFinder(index: EndpointIndex, strengths: readonly Strength[]) {
   const byGroups = new Map<string, Served>();
   return (structure: PolicyRecord["structure"], plan: RegionPlan): Served => {
-    const groups = answering(structure, plan).map(({ group, families }) => `${group}.${families}`);
+    const groups = listAnsweringEntries(structure, plan).map(
+      ({ group, families }) => `${group}.${families}`,
+    );
     const key = `${plan.state} ${plan.failed} ${plan.left === undefined} ${groups.join()}`;
-    return getOrCompute(byGroups, key, () => servedBy(structure, plan, strengths, index));
+    return getOrCompute(byGroups, key, () => describeServed(structure, plan, strengths, index));
   };
 }
 
@@ -31,31 +39,31 @@ export function createServedFinder(index: EndpointIndex, strengths: readonly Str
 export interface Served {
   readonly pops: readonly string[];
   readonly pools: readonly string[];
-  /** The plan leaves out its best POPs. */
+  /** The plan leaves out its best POPs (`skip`), so it is for a second name. */
   readonly isSecond: boolean;
   /** One of `service`. */
   readonly level: number;
   /** The same for each of FAMILIES. */
   readonly levels: readonly number[];
-  /** Some answers are names, which stand for addresses of both families. */
+  /** Some answers are CNAME targets, which provide addresses of both families. */
   readonly named: boolean;
 }
 
-function servedBy(
+function describeServed(
   structure: PolicyRecord["structure"],
   plan: RegionPlan,
   strengths: readonly Strength[],
   index: EndpointIndex,
 ): Served {
-  const entries = answering(structure, plan);
-  const level = serviceOf(plan, entries, strengths);
+  const entries = listAnsweringEntries(structure, plan);
+  const level = findServiceLevel(plan, entries, strengths);
   const levels = FAMILIES.map(({ flag }) =>
     ((plan.failed ?? 0) & flag) === 0
-      ? serviceOf(plan, only(entries, flag), strengths)
+      ? findServiceLevel(plan, only(entries, flag), strengths)
       : service.DOWN,
   );
   const isSecond = plan.left !== undefined;
-  return { ...placesOf(structure, entries, strengths, index), level, levels, isSecond };
+  return { ...listServingPlaces(structure, entries, strengths, index), level, levels, isSecond };
 }
 
 export interface Loss {
@@ -65,11 +73,12 @@ export interface Loss {
   readonly family: "IPv4" | "IPv6" | null;
 }
 
-/** What is left for clients who had better; nothing if they lose nothing. */
+/** Lists the ways in which `next` is worse than `old`: overall, or in one address family. */
 export function lossesOf(old: Served, next: Served): readonly Loss[] {
   // Clients of a second name still have the first one, with the POP that is left out here.
   if (next.isSecond) return [];
   if (next.level < old.level) return [{ level: next.level, family: null }];
+
   const levelOf = ({ level, levels, named }: Served, i: number) => (named ? level : levels[i]!);
   return FAMILIES.flatMap(({ name: family }, i) => {
     const level = levelOf(next, i);
@@ -77,15 +86,18 @@ export function lossesOf(old: Served, next: Served): readonly Loss[] {
   });
 }
 
-/** The groups whose addresses are given: none if everything is down and the policy then gives none. */
-function answering(
+/**
+ * The entries whose addresses are answered. There are none if all is down and the policy's
+ * `allDown` is not `all`.
+ */
+function listAnsweringEntries(
   { policy }: PolicyRecord["structure"],
   { state, entries }: RegionPlan,
 ): readonly RegionEntry[] {
   return state === planStates.ALL_DOWN && policy.allDown !== "all" ? [] : entries;
 }
 
-function serviceOf(
+function findServiceLevel(
   { state }: RegionPlan,
   entries: readonly RegionEntry[],
   strengths: readonly Strength[],
@@ -99,23 +111,26 @@ function serviceOf(
   return isHealthy ? service.HEALTHY : service.DRAINING;
 }
 
-/** How a plan serves the clients that ask for one of endpointFlags: one of `service`. */
+/** The level of `service` that a plan gives in one family of endpointFlags. */
 export function serviceIn(
   family: number,
   structure: PolicyRecord["structure"],
   plan: RegionPlan,
   strengths: readonly Strength[],
 ): number {
-  const own = answering(structure, plan).filter(({ families }) => (families & family) !== 0);
-  const lives = (way: number): boolean =>
-    own.some(({ group }) => (strengths[group]!.serves[way]! & family) !== 0);
-  if (lives(ways.up) || lives(ways.unknown)) return service.HEALTHY;
-  if (lives(ways.draining)) return service.DRAINING;
-  return own.length === 0 ? service.NONE : service.DOWN;
+  const entries = listAnsweringEntries(structure, plan).filter(
+    ({ families }) => (families & family) !== 0,
+  );
+  const servesAs = (way: number): boolean =>
+    entries.some(({ group }) => (strengths[group]!.serves[way]! & family) !== 0);
+
+  if (servesAs(ways.up) || servesAs(ways.unknown)) return service.HEALTHY;
+  if (servesAs(ways.draining)) return service.DRAINING;
+  return entries.length === 0 ? service.NONE : service.DOWN;
 }
 
 /** POPs and pools of the endpoints that answer, and whether one of them is a name. */
-function placesOf(
+function listServingPlaces(
   { groups }: PolicyRecord["structure"],
   entries: readonly RegionEntry[],
   strengths: readonly Strength[],

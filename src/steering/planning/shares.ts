@@ -25,7 +25,10 @@ import type { RegionPlan } from "../rules/region-plan.ts";
 import { createPopWeights, rowsInForce } from "./destinations.ts";
 import type { PolicyRecord, SteeringCore } from "./state.ts";
 
-/** Answers since their words were taken; for each run of neighbouring regions a count for each POP. */
+/**
+ * The total answers since the counters were allocated. For each run of adjacent regions there is
+ * one cell for each POP.
+ */
 export interface AnswerCells {
   readonly pops: readonly string[];
   /** By policy. */
@@ -35,22 +38,25 @@ export interface AnswerCells {
 export interface PopShare {
   readonly policy: string;
   readonly pop: string;
-  /** Parts of 1. */
+  /** The planned share, and (`given`) the actual one, as parts of 1. */
   readonly wanted: number;
   readonly given: number;
-  /** By more than chance explains, and by enough to matter. */
+  /** Whether they differ by more than chance explains, and by enough to matter. */
   readonly differs: boolean;
 }
 
-/** From one count to the next. Milliseconds. */
+/** The interval between two counts. */
 export const SHARE_STEP_MS = 5000;
-/** Answers of so long count. Seconds. */
+/** The time over which answers are summed. */
 const WINDOW_SECS = 600;
 /** What is left of a count after one step. */
 const DECAY = 1 - SHARE_STEP_MS / 1000 / WINDOW_SECS;
-/** Smaller differences cost nobody anything. */
+/** Smaller differences are harmless, and are not reported. */
 const DIFFERENCE_MIN = 0.15;
-/** Standard deviations: chance reaches them once in three million times. */
+/**
+ * A difference must be this many standard deviations. Chance reaches that once in three million
+ * times.
+ */
 const DEVIATIONS_MIN = 5;
 
 /** A policy with the sums of its last answers. Lists are by POP, unless noted otherwise. */
@@ -59,7 +65,10 @@ interface Watched {
   readonly strengths: SteeringCore["planned"]["strengths"];
   readonly pops: readonly string[];
   readonly cells: Float64Array;
-  /** By run of regions: the shares that each of its regions wants; null if they differ. */
+  /**
+   * By run of regions: the planned shares of the POPs. Null if the regions of the run have
+   * different ones.
+   */
   readonly wanted: readonly (Float64Array | null)[];
   readonly given: Float64Array;
   readonly expected: Float64Array;
@@ -69,60 +78,68 @@ interface Watched {
 export type ShareWatch = Map<string, Watched>;
 
 /**
- * Takes the next step. It changes `watch` in place, and keeps nothing of `cells`: new objects for ten
- * thousand policies every few seconds would make the engine collect the whole heap.
+ * Adds the answers since the last step. It changes `watch` in place, and keeps no reference to the
+ * cells: new objects for ten thousand policies every few seconds would make the engine collect the
+ * whole heap.
  */
 export function watchShares(
   core: Pick<SteeringCore, "policies" | "planned">,
   watch: ShareWatch,
   { pops, cells: counted }: AnswerCells,
 ): void {
-  const cells = withoutBranches(counted);
+  const cells = mergeBranchCells(counted);
   const sharesOf = createExpectedShares(core, pops);
   const { strengths } = core.planned;
   // Equal policies have the same rows, and equally many runs of regions.
   const byRows = new Map<Watched["rows"], Watched["wanted"]>();
+
   for (const policy of watch.keys()) if (!cells.has(policy)) watch.delete(policy);
   cells.forEach((counts, policy) => {
     const record = core.policies.get(policy);
     const old = watch.get(policy);
-    const isSame = old !== undefined && sameValue(old.pops, pops);
-    const isAlike = isSame && old.cells.length === counts.length;
+    const hasSamePops = old !== undefined && sameValue(old.pops, pops);
+    const hasSameCells = hasSamePops && old.cells.length === counts.length;
     const rows = record === undefined ? [] : rowsInForce(core.policies, record);
-    if (isAlike && old.rows === rows && old.strengths === strengths) {
+    if (hasSameCells && old.rows === rows && old.strengths === strengths) {
       addAnswers(old, counts);
-    } else if (record === undefined || pickersOf(record).some(isUnweighted)) watch.delete(policy);
-    else {
-      const wanted = getOrCompute(byRows, rows, () =>
-        expectedSharesOf(rows, counts.length / pops.length, sharesOf),
-      );
-      // While plans change, nobody knows which one an answer followed.
-      if (isAlike && sameShares(old.wanted, wanted)) addAnswers(old, counts);
-      // With thousands of policies all regions are counted together, and most have nothing to compare.
-      const isComparable = wanted.some((shares) => shares !== null);
-      const sums = isSame && old.given.length > 0 ? old : emptySums(isComparable ? pops.length : 0);
-      watch.set(policy, { ...sums, rows, strengths, pops, cells: counts.slice(), wanted });
+      return;
     }
+    if (record === undefined || pickersOf(record).some(isUnweighted)) {
+      watch.delete(policy);
+      return;
+    }
+
+    const wanted = getOrCompute(byRows, rows, () =>
+      listExpectedShares(rows, counts.length / pops.length, sharesOf),
+    );
+    // If the planned shares have changed, it is unknown which plan an answer followed, so the step is skipped.
+    if (hasSameCells && sameShares(old.wanted, wanted)) addAnswers(old, counts);
+
+    // With thousands of policies all regions are counted together, and most have nothing to compare.
+    const isComparable = wanted.some((shares) => shares !== null);
+    const sums =
+      hasSamePops && old.given.length > 0 ? old : emptySums(isComparable ? pops.length : 0);
+    watch.set(policy, { ...sums, rows, strengths, pops, cells: counts.slice(), wanted });
   });
 }
 
-/** The answers of branches as those of their policies. */
-function withoutBranches(cells: AnswerCells["cells"]): AnswerCells["cells"] {
+/** Adds the answers of branches to those of their policies. */
+function mergeBranchCells(cells: AnswerCells["cells"]): AnswerCells["cells"] {
   const branches = [...cells.keys()].filter(isBranch);
   if (branches.length === 0) return cells;
   const sums = new Map(cells);
   for (const id of branches) {
-    const [policy, own] = [policyOfBranch(id), cells.get(id)!];
+    const [policy, branchCells] = [policyOfBranch(id), cells.get(id)!];
     sums.set(
       policy,
-      sums.get(policy)!.map((count, i) => count + own[i]!),
+      sums.get(policy)!.map((count, i) => count + branchCells[i]!),
     );
     sums.delete(id);
   }
   return sums;
 }
 
-/** All that may answer for a policy. */
+/** A policy and all that it refers to. */
 const policiesOf = ({ structure }: PolicyRecord) => [structure.policy, ...(structure.named ?? [])];
 const pickersOf = (record: PolicyRecord) => policiesOf(record).map(({ picker }) => picker);
 
@@ -134,7 +151,7 @@ function emptySums(pops: number): Pick<Watched, "given" | "expected" | "variance
   return { given: given!, expected: expected!, variance: variance! };
 }
 
-/** Takes so many steps without an answer at once. */
+/** Applies the decay of several steps without answers at once. */
 export function fadeShares(watch: ShareWatch, steps: number): void {
   if (steps > 0) for (const watched of watch.values()) fade(watched, DECAY ** steps);
 }
@@ -147,30 +164,35 @@ function fade({ given, expected, variance }: Watched, factor: number): void {
   }
 }
 
-/** Adds what was answered since the last counts, and keeps these. */
+/** Adds the answers since the last counts, and stores the new counts. */
 function addAnswers(watched: Watched, cells: Float64Array): void {
   const { cells: before, wanted, given, expected, variance } = watched;
   const { length } = given;
   fade(watched, DECAY);
+
   for (let part = 0; part < wanted.length; part += 1) {
     const shares = wanted[part]!;
     const first = part * length;
-    let all = 0;
-    for (let pop = 0; pop < length; pop += 1) all += cells[first + pop]! - before[first + pop]!;
-    if (shares === null || all <= 0) continue;
+    let answers = 0;
+    for (let pop = 0; pop < length; pop += 1) answers += cells[first + pop]! - before[first + pop]!;
+    if (shares === null || answers <= 0) continue;
     for (let pop = 0; pop < length; pop += 1) {
       const share = shares[pop]!;
       given[pop]! += cells[first + pop]! - before[first + pop]!;
-      expected[pop]! += all * share;
-      variance[pop]! += all * share * (1 - share);
+      expected[pop]! += answers * share;
+      variance[pop]! += answers * share * (1 - share);
     }
   }
+
   before.set(cells);
 }
 
 type ExpectedShares = (row: RegionPlan) => Float64Array | null;
 
-/** Gives the shares of POPs in a plan; null if they are others for IPv6 than for IPv4, or nobody serves. */
+/**
+ * Returns a function that gives the shares of POPs in a plan. They are null if they differ between
+ * families, or no POP serves.
+ */
 function createExpectedShares(
   core: Pick<SteeringCore, "planned">,
   pops: readonly string[],
@@ -179,25 +201,25 @@ function createExpectedShares(
   const known = new Map<RegionPlan, Float64Array | null>();
   const make = (row: RegionPlan): Float64Array | null => {
     if (row.state === planStates.ALL_DOWN) return null;
-    const all = [endpointFlags.V4, endpointFlags.V6, endpointFlags.OTHER].flatMap((flag) => {
+    const byFamily = [endpointFlags.V4, endpointFlags.V6, endpointFlags.OTHER].flatMap((flag) => {
       const weights = weightsOf(row, flag);
-      const total = [...weights.values()].reduce((sum, one) => sum + one, 0);
+      const total = [...weights.values()].reduce((sum, weight) => sum + weight, 0);
       if (total === 0) return [];
       return [Float64Array.from(pops, (pop) => (weights.get(pop) ?? 0) / total)];
     });
-    const [first = null] = all;
-    return all.every((one) => isEqual(one, first)) ? first : null;
+    const [first = null] = byFamily;
+    return byFamily.every((shares) => isEqual(shares, first)) ? first : null;
   };
   return (row) => {
-    const before = known.get(row);
-    if (before !== undefined) return before;
+    const cached = known.get(row);
+    if (cached !== undefined) return cached;
     const shares = make(row);
     known.set(row, shares);
     return shares;
   };
 }
 
-function expectedSharesOf(
+function listExpectedShares(
   rows: readonly RegionPlan[],
   parts: number,
   sharesOf: ExpectedShares,
@@ -219,25 +241,32 @@ function sameShares(a: Watched["wanted"], b: Watched["wanted"]): boolean {
 
 function isEqual(a: Float64Array | null, b: Float64Array | null): boolean {
   if (a === b) return true;
-  return a !== null && b !== null && a.every((one, i) => Math.abs(one - b[i]!) < 1e-9);
+  return a !== null && b !== null && a.every((share, i) => Math.abs(share - b[i]!) < 1e-9);
 }
 
-/** Of all policies that share clients among POPs, and have been asked of late. */
+/**
+ * Compares the shares for all policies that divide clients among POPs and have had queries
+ * recently.
+ */
 export function popShares(
   { policies }: Pick<SteeringCore, "policies">,
   watch: ReadonlyMap<string, Watched>,
 ): readonly PopShare[] {
   return [...watch].flatMap(([id, { pops, given, expected, variance }]): PopShare[] => {
     const record = policies.get(id);
-    const all = given.reduce((sum, one) => sum + one, 0);
-    if (record === undefined || all < 1 || variance.every((one) => one === 0)) return [];
-    const isSticky = pickersOf(record).some((one) => one === "rendezvous" || one === "name");
-    const ttlSecs = Math.min(...policiesOf(record).map((one) => one.ttlSecs));
-    const asks = isSticky ? Math.max(1, WINDOW_SECS / Math.max(1, ttlSecs)) : 1;
+    const total = given.reduce((sum, count) => sum + count, 0);
+    if (record === undefined || total < 1 || variance.every((value) => value === 0)) return [];
+
+    const isSticky = pickersOf(record).some(
+      (picker) => picker === "rendezvous" || picker === "name",
+    );
+    const ttlSecs = Math.min(...policiesOf(record).map((policy) => policy.ttlSecs));
+    const queriesPerNetwork = isSticky ? Math.max(1, WINDOW_SECS / Math.max(1, ttlSecs)) : 1;
+
     return pops.flatMap((pop, i): PopShare[] => {
       if (given[i] === 0 && expected[i] === 0) return [];
-      const [wanted, real] = [expected[i]! / all, given[i]! / all];
-      const chance = (DEVIATIONS_MIN * Math.sqrt(variance[i]! * asks)) / all;
+      const [wanted, real] = [expected[i]! / total, given[i]! / total];
+      const chance = (DEVIATIONS_MIN * Math.sqrt(variance[i]! * queriesPerNetwork)) / total;
       const differs = Math.abs(real - wanted) > Math.max(DIFFERENCE_MIN, chance);
       return [{ policy: id, pop, wanted, given: real, differs }];
     });

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Starting is no failure. A source may list a machine before it listens, and a deployment replaces all
- * machines of a POP within a minute. If each counted as recovering from an outage, the POP would
- * lose its clients to slow start, failback delay and `minUpRatio`.
+ * Treats newly discovered endpoints as starting, not as failed. A discovery source may list a
+ * machine before it listens, and a deployment replaces all machines of a POP within a minute. If
+ * each counted as recovering from an outage, the POP would lose its clients to slow start, failback
+ * delay and `minUpRatio`.
  *
  * Invariants
  *   start-is-no-outage  A starting endpoint gets clients when its probes pass, with its whole weight.
@@ -27,29 +28,34 @@ export const siteOf = ({ pool, pop }: IndexedEndpoint): string => `${pool} ${pop
 export function noteStarts(core: SteeringCore, before: Before, now: number): void {
   const { starts, endpoints } = core;
   for (const id of starts.keys()) if (!endpoints.at.has(id)) starts.delete(id);
+
   let steady: ReadonlySet<string> | undefined;
-  const isStarting = (one: IndexedEndpoint): boolean => {
-    const at = before.endpoints.at.get(one.id);
-    if (at === undefined) {
-      // A first list says nothing about the age of its machines.
-      const pool = resourceOf(before.desired.pools, one.pool);
+  const isStarting = (endpoint: IndexedEndpoint): boolean => {
+    const oldIndex = before.endpoints.at.get(endpoint.id);
+    if (oldIndex === undefined) {
+      // The first list from a source does not show which of its machines are new.
+      const pool = resourceOf(before.desired.pools, endpoint.pool);
       return pool?.discover !== undefined && !pool.isPending;
     }
-    const { phase, v4, v6 } = before.endpoints.endpoints[at]!.endpoint;
-    if (phase === "leaving" || v4 !== one.endpoint.v4 || v6 !== one.endpoint.v6) return true;
+
+    const { phase, v4, v6 } = before.endpoints.endpoints[oldIndex]!.endpoint;
+    if (phase === "leaving" || v4 !== endpoint.endpoint.v4 || v6 !== endpoint.endpoint.v6)
+      return true;
     if (phase !== "failing") return false;
-    steady ??= steadySites(before, now);
-    return steady.has(siteOf(one));
+    steady ??= listSteadySites(before, now);
+    return steady.has(siteOf(endpoint));
   };
-  for (const one of endpoints.endpoints) {
-    const { from, drain } = one.endpoint;
-    if (from === undefined || !("source" in from) || drain || !isStarting(one)) continue;
-    starts.set(one.id, now + START_MS);
-    core.returns.delete(one.id);
+
+  for (const endpoint of endpoints.endpoints) {
+    const { from, drain } = endpoint.endpoint;
+    if (from === undefined || !("source" in from) || drain || !isStarting(endpoint)) continue;
+    starts.set(endpoint.id, now + START_MS);
+    core.returns.delete(endpoint.id);
   }
 }
 
-function steadySites({ endpoints, verdicts }: Before, now: number): ReadonlySet<string> {
+/** The sites with an endpoint that is up and has not returned recently. */
+function listSteadySites({ endpoints, verdicts }: Before, now: number): ReadonlySet<string> {
   const steady = endpoints.endpoints.filter((_, i) => {
     const { status, returnedAt = null } = verdicts[i] ?? {};
     return status === "up" && (returnedAt === null || now >= returnedAt + START_MS);
@@ -57,7 +63,10 @@ function steadySites({ endpoints, verdicts }: Before, now: number): ReadonlySet<
   return new Set(steady.map(siteOf));
 }
 
-/** The verdicts without what happened during a start. Ends the start of endpoints that are up. */
+/**
+ * Removes from the verdicts the failures and recoveries that happened during a start. Ends the
+ * start of endpoints that are up.
+ */
 export function judgeStarts(
   { endpoints }: EndpointIndex,
   starts: SteeringCore["starts"],
@@ -66,19 +75,22 @@ export function judgeStarts(
 ): readonly EndpointVerdict[] {
   if (starts.size === 0) return verdicts;
   return verdicts.map((verdict, i) => {
-    const one = endpoints[i]!;
-    let endsAt = starts.get(one.parent === undefined ? one.id : writtenId(one));
+    const endpoint = endpoints[i]!;
+    let endsAt = starts.get(endpoint.parent === undefined ? endpoint.id : writtenId(endpoint));
     if (endsAt === undefined) return verdict;
+
     const { status, recoveredAt, returnedAt } = verdict;
-    if (now < endsAt && status === "up" && one.parent === undefined) {
+    if (now < endsAt && status === "up" && endpoint.parent === undefined) {
       endsAt = Math.max(now, recoveredAt ?? now);
-      starts.set(one.id, endsAt);
+      starts.set(endpoint.id, endsAt);
     }
     if (now < endsAt && status !== "up") {
       return { ...verdict, phase: "starting", recoveredAt: null, returnedAt: null };
     }
+
     if (recoveredAt === null) return verdict;
-    const later = (at: number | null): number | null => (at !== null && at > endsAt ? at : null);
-    return { ...verdict, recoveredAt: later(recoveredAt), returnedAt: later(returnedAt) };
+    const afterStart = (time: number | null): number | null =>
+      time !== null && time > endsAt ? time : null;
+    return { ...verdict, recoveredAt: afterStart(recoveredAt), returnedAt: afterStart(returnedAt) };
   });
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state of health and plans between two events. */
+/**
+ * The types of the state that `stepSteering` (core.ts) keeps between two events. `SteeringCore` is
+ * the whole of it.
+ */
 
 import type { Region } from "../geo/types.ts";
 import type { AgreedTrack } from "../health/agree.ts";
@@ -28,29 +31,35 @@ import type { Unreached } from "./unreached.ts";
 /** One policy with the rows that are in force. */
 export interface PolicyRecord {
   readonly structure: PolicyStructure;
-  /** By region: what it gets while there is room everywhere. */
+  /** By region: its plan before load sharing. */
   readonly plans: readonly RegionPlan[];
-  /** By region: what it gets. The same objects, but for regions that are shared by load or scores. */
+  /**
+   * By region: the plan that the table has. It is the object of `plans`, unless load or scores have
+   * moved clients.
+   */
   readonly rows: readonly RegionPlan[];
-  /** By line and region: how those are shared; null if there are none. */
+  /** By line and region: how the moved regions are shared. Null if there are none. */
   readonly moved: readonly (ReadonlyMap<number, Sharing> | undefined)[] | null;
-  /** Until then the same facts give the same rows; infinity: forever. */
+  /** When time alone changes a row. Infinity if it never does. */
   readonly nextChangeAt: number;
 }
 
 /**
- * The endpoints that the policies in force number, and what was last thought of each. While a new
- * configuration waits for its maps, its endpoints have other numbers than the plans in force.
+ * The inputs of the plans in force: their endpoints, and the last verdict on each. While a new
+ * configuration waits for its maps, its endpoints have other indices than these.
  */
 export interface PlannedWith {
   readonly endpoints: EndpointIndex;
   readonly verdicts: readonly EndpointVerdict[];
-  /** The groups that the plans in force name, and what each can carry. */
+  /** The groups that the plans in force refer to, and the strength of each. */
   readonly groups: readonly Group[];
   readonly strengths: readonly Strength[];
-  /** By endpoint index: steps of its weight that its load allows; null while nobody reports any. */
+  /**
+   * By endpoint index: the steps of its weight that its load allows. Null while there are no load
+   * reports.
+   */
   readonly relief: Uint8Array | null;
-  /** How clients are shared by load; null while nobody reports any. */
+  /** How clients are shared by load and scores. Null while neither applies. */
   readonly balance: Balance | null;
   /** See SteeringCore. */
   readonly overloadedSince: number | null;
@@ -58,7 +67,10 @@ export interface PlannedWith {
   readonly nextChangeAt?: number | undefined;
 }
 
-/** What the table of a start steers by, before anything is compiled. */
+/**
+ * The configuration and regions of the saved table that serves after a start, before anything is
+ * compiled.
+ */
 export interface SavedSteering {
   readonly state: DesiredState;
   /** By map. */
@@ -78,70 +90,90 @@ export interface MapFacts {
   readonly latencies: ReadonlyMap<string, number>;
 }
 
-/** A configuration, and what is thought of its endpoints. */
+/** A configuration, with the verdicts on its endpoints. */
 export interface Judged {
   desired: DesiredState;
   endpoints: EndpointIndex;
   targets: TargetPlan;
-  /** By endpoint index: verdicts of the probes, then with the delays of pools, then with forced states. */
+  /**
+   * The verdicts by endpoint index, in three stages: `byProbes`, then `judged` with the delays of
+   * pools, then `verdicts` with forced states.
+   */
   byProbes: readonly EndpointVerdict[];
   judged: readonly EndpointVerdict[];
   verdicts: readonly EndpointVerdict[];
   /**
-   * When endpoints came back from a forced state by id; null: they are out of service (forced.ts
-   * X3). `leaving`: how far a gradual drain had come.
+   * By endpoint id: when it came back from a forced state (forced.ts X3). `at` is null while it is
+   * still forced out. `leaving` is the gradual drain that it had.
    */
   returns: Map<string, { readonly at: number | null; readonly leaving: Leaving | undefined }>;
-  /** By id: endpoints of pools with delays. Each map is a value (delays.ts). */
+  /**
+   * By endpoint id: the state of its pool's delays. The map is immutable, and replaced when it
+   * changes (delays.ts).
+   */
   delays: ReadonlyMap<string, EndpointDelays>;
-  /** When endpoints go out of service by their schedules, by id; of others there is nothing. */
+  /**
+   * By endpoint id: when it leaves service by its schedule. Endpoints without a schedule are
+   * missing.
+   */
   ends: ReadonlyMap<string, number>;
   /** Endpoints that want no new clients, as their agents report. Always the same set. */
   readonly drains: ReadonlySet<string>;
 }
 
 /**
- * Mutable on purpose: one owner, the step function. Everything inside is a value. What it extends is
- * the configuration that is wanted.
+ * The whole state. It is mutable on purpose, and the step function is its only owner. The fields
+ * from `Judged` describe the wanted configuration, which is not always the one in service
+ * (`serving`).
  */
 export interface SteeringCore extends Judged {
   /**
-   * The configuration whose steering is in force, while the one that is wanted has another that is
-   * not published yet or was refused; null if they do not differ.
+   * The configuration in service, while the wanted one has different steering and is not yet
+   * published or was refused. Null if the wanted one is in service.
    */
   serving: Judged | null;
   /** Null if no table was there at the start, or its rows have been planned or replaced. */
   saved: SavedSteering | null;
-  /** By key: the targets of what is wanted and of what serves. */
+  /** By key: the probe targets of both the wanted and the serving configuration. */
   probed: ReadonlyMap<string, ProbeTarget>;
-  /** In a cluster, and on its followers. */
+  /**
+   * The recent lists of targets, for reading reports of other servers. Used in a cluster and on its
+   * followers.
+   */
   readonly recentLists: RecentLists;
+  /** By target key: the state of this server's own probes. */
   readonly tracks: Map<string, Track>;
-  /** What the other servers of the cluster believe; null if this one judges alone. */
+  /** The probe results of the other servers of the cluster. Null if this server judges alone. */
   vantages: Vantages | null;
-  /** What all of them believe together; empty without others. */
+  /** By target key: the status that all servers have agreed on. Empty without other servers. */
   agreed: ReadonlyMap<string, AgreedTrack>;
-  /** For which servers speak, `default` too; none if all speak for all (src/steering/health/speakers.ts). */
+  /**
+   * The places that servers report for, including `default`. Empty if all report for everywhere
+   * (src/steering/health/speakers.ts).
+   */
   places: readonly string[];
   /** Their statuses before the start, by target, until this server has its own (earlier.ts). */
   earlierPlaces: ReadonlyMap<string, PlaceStatuses>;
   /** How clients were shared before the start, until this server shares them (learned.ts). */
   earlierBalance: { readonly balance: LearnedBalance; readonly until: number } | null;
-  /** What a cluster believes that this server follows; null if it probes by itself. */
+  /**
+   * The health from the cluster that this server follows (following.ts). Null if it probes by
+   * itself.
+   */
   following: Following | null;
   /** By `pool/endpoint`: only endpoints whose load is known at the moment. In a server the map of `loadTable`. */
   loads: ReadonlyMap<string, LoadFact>;
   /** Written by the functions of loads.ts alone. */
   readonly loadTable: LoadTable;
-  /** How often the regions of each policy ask. */
+  /** By policy: the query counts of its regions. */
   answered: ReadonlyMap<string, AnswerCounts>;
   /** Null if no other server reports its answers. */
   gathered: GatheredAnswers | null;
-  /** Null: this server estimates by itself. */
+  /** The estimate of demand from another server. Null if this server estimates by itself. */
   sharedEstimate: SharedEstimate | null;
   /** Scores of the operator's own strategies, by scoreKey; null: the site is left out. */
   scores: ReadonlyMap<string, number | null>;
-  /** Latencies that were measured. Those of the list of a map are with the map. */
+  /** The measured latencies. Those that a map lists in a file are in `mapFacts`. */
   measured: MeasuredLatencies;
   /** By the id of an endpoint from a source: when its start ends or has ended (starts.ts). */
   starts: Map<string, number>;
@@ -149,20 +181,20 @@ export interface SteeringCore extends Judged {
   newcomers: Set<string>;
   /** What the browsers of single regions cannot reach. */
   unreached: readonly Unreached[];
-  /** Since when the server gets more queries than it can answer; null: it does not. */
+  /** Since when the server gets more queries than it can answer. Null if it does not. */
   overloadedSince: number | null;
-  /** What operators force by verbs; those of the configuration are in `desired`. */
+  /** The states that commands have forced. Those of the configuration are in `desired`. */
   forced: readonly ForcedState[];
-  /** From the clock of events to UNIX time, in which forced states are. Milliseconds. */
+  /** Converts the clock of events to UNIX time, which forced states use. Milliseconds. */
   unixOffsetMs: number;
   /** By id: the maps that plans were last prepared with. */
   mapFacts: ReadonlyMap<string, MapFacts>;
   /** The policies in force, as they were published. */
   policies: Map<string, PolicyRecord>;
   planned: PlannedWith;
-  /** Plans of what is wanted, while their publication is under way. */
+  /** The plans of the wanted configuration, while their publication is under way. */
   prepared: PlanSet | null;
-  /** Until then the first round of probes may last (core.ts, first-round); null: it is over. */
+  /** The deadline of the first round of probes (first-round in core.ts). Null when it is over. */
   firstRoundBy: number | null;
 }
 
@@ -186,16 +218,20 @@ export function steeringRules(state: DesiredState): PlainState {
   return { ...NOTHING_DESIRED, pops, pools, probes, loads, maps, policies, ...outside };
 }
 
-/** The configuration by which clients are steered, and what is thought of its endpoints. */
+/** The configuration in service, with the verdicts on its endpoints. */
 export function served(core: SteeringCore): Judged {
   return core.serving ?? core;
 }
 
 export interface AnswerCounts {
-  /** Since the words were taken, by run of neighbouring regions (src/runtime/dataplane/tallies.ts). Null after a restart. */
+  /**
+   * The answers since the counters were allocated, by run of adjacent regions
+   * (src/runtime/dataplane/tallies.ts). Null after a restart.
+   */
   readonly totals: Float64Array | null;
+  /** The same as a decaying sum, in which the last minute counts most. */
   readonly recent: Float64Array;
-  /** Whether anything was asked of late. */
+  /** Whether there were any recent queries. */
   readonly isAsked: boolean;
   /** Not given after a restart. */
   readonly flow?: AnswerFlow;
@@ -208,9 +244,12 @@ interface AnswerFlow {
   readonly own: Float64Array;
   /** Of all servers, the oldest first. */
   readonly steps: readonly Float64Array[];
-  /** The most in a step before those. */
+  /** The highest count of a step before those. It fades slowly. */
   readonly peak: Float64Array;
-  /** Other servers that are counted, and steps since their number has grown. */
+  /**
+   * The number of other servers that are counted, and (`known`) the steps since that number last
+   * grew.
+   */
   readonly servers: number;
   readonly known: number;
 }
@@ -228,7 +267,9 @@ export interface SharedEstimate {
   /** Servers and followers whose answers it has counted, itself too. */
   readonly servers: number;
   readonly balance: LearnedBalance;
-  /** Endpoints that take only so many steps of their weight (src/steering/rules/relief.ts). */
+  /**
+   * The endpoints that take only this many steps of their weight (src/steering/rules/relief.ts).
+   */
   readonly relief: readonly (readonly [endpoint: string, steps: number])[];
 }
 
@@ -244,23 +285,26 @@ export interface MeasuredLatencies {
   readonly probes?: PlacedLatencies | null;
 }
 
-/** What has come from the cluster. */
+/** A table of health that a follower has received from its cluster. */
 export interface Followed {
   /** Of the configuration that the publisher had. */
   readonly revision: number;
   readonly beliefs: Beliefs;
-  /** When it came, by the clock of events; before the start if it was kept on disk. Milliseconds. */
+  /**
+   * When it arrived, on the clock of events. That is before the start if it was read from disk.
+   * Milliseconds.
+   */
   readonly at: number;
-  /** What this server believed last, for one that has just started; null if it never did. */
+  /** The statuses that this server had before its restart. Null if it had none. */
   readonly own: OwnBeliefs | null;
 }
 
-/** Of a server that follows: with the revision of the table that it has taken over. */
+/** The statuses that a follower has saved, with the revision of the table that it had applied. */
 export interface OwnBeliefs extends Pick<Beliefs, "digest" | "statuses"> {
   readonly revision: number;
 }
 
-/** What a table is about. */
+/** Identifies a table that was applied. */
 interface TakenTable {
   readonly revision: number;
   /** Of its list of targets. */
@@ -269,19 +313,28 @@ interface TakenTable {
 
 export interface Following {
   readonly latest: Followed | null;
-  /** Targets for which `latest` was taken over; null: it was not. */
+  /** The targets for which `latest` was applied. Null if it has yet to be. */
   readonly takenFor: SteeringCore["probed"] | null;
-  /** Of the table that was taken over last; null before the first. */
+  /** The table that was applied last. Null before the first. */
   readonly taken: TakenTable | null;
-  /** W2. */
+  /**
+   * The targets whose reported failure this server does not believe, and probes itself
+   * (following.ts W2).
+   */
   readonly doubted: ReadonlySet<string>;
   /** Those of them whose probe this server could not send since. */
   readonly unsent: Set<string> | null;
-  /** Where single regions differ; null if they do not. */
+  /** The statuses that differ by region. Null if none do. */
   readonly regions: FollowedRegions | null;
-  /** From when on the health is old, by the clock of events; null before the first configuration. */
+  /**
+   * When the cluster's health counts as old, on the clock of events. Null before the first
+   * configuration.
+   */
   readonly oldAt: number | null;
-  /** W5, W6: the address families in which own probes count; null while the cluster decides. */
+  /**
+   * Null while the cluster decides. While this server probes alone: the families in which its
+   * failures count (following.ts W5, W6).
+   */
   readonly alone: Set<ProbeTarget["family"]> | null;
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The inputs for the operator's own strategies, and their last results. */
+/**
+ * Prepares the inputs ("questions") for strategies, the operator's own code that scores sites, and
+ * keeps the scores that they return.
+ */
 import { policyOfBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import { candidatesOf, nearSitesByPool } from "../rules/preferences.ts";
@@ -27,25 +30,29 @@ export interface StrategyQuestion {
 export function strategyQuestions(core: SteeringCore): readonly StrategyQuestion[] {
   const { balance } = core.planned;
   if (balance === null) return [];
+
   const { rows } = balance;
   const input = inputOf(core, core.planned, [...core.policies.values()]);
   const loads = siteLoads(input, rows);
+
   return input.policies.flatMap(({ structure, plans }, policy) => {
     const { strategy, allocator = "water-fill" } = structure.policy;
     const id = policyOfBranch(structure.policy.id);
     if (strategy === undefined) return [];
+
     return plans.flatMap((plan, region) => {
       if (plan.entries.length === 0 || plan.branches !== undefined) return [];
       const row = rowAt(input, rows, rows.first[policy]! + region);
       const [first, ...later] = nearSitesByPool(input, rows, row);
       if (first === undefined) return [];
+
       const { name } = structure.regions[region]!;
       return [first, ...(allocator === "water-fill" ? later : [])].map((near) => {
-        const all = candidatesOf(input, rows, loads, row, near);
-        const sites = all.map(({ site, km, rttMs, health, utilisation }) => {
+        const candidates = candidatesOf(input, rows, loads, row, near);
+        const sites = candidates.map(({ site, km, rttMs, health, utilisation }) => {
           const { pool, pop } = rows.sites.sites[site]!;
-          const known = { distanceKm: Math.round(km), rttMs, health, utilisation };
-          return { pool, pop: pop.id, country: pop.country, ...known };
+          const facts = { distanceKm: Math.round(km), rttMs, health, utilisation };
+          return { pool, pop: pop.id, country: pop.country, ...facts };
         });
         return { strategy, region: { name, policy: id }, sites, isOverflow: near !== first };
       });
@@ -55,7 +62,10 @@ export function strategyQuestions(core: SteeringCore): readonly StrategyQuestion
 
 type Scores = SteeringCore["scores"];
 
-/** Scores by the key of `scoreKey`; null: filtered out. A question without any keeps those of `before`. */
+/**
+ * Builds the scores by `scoreKey`, with null for a site that is filtered out. A question without a
+ * result keeps its scores of `before`.
+ */
 export function scoreTable(
   questions: readonly StrategyQuestion[],
   scores: readonly (readonly (number | null)[] | null)[],
@@ -87,25 +97,25 @@ export function mergeScores(
 export function keepScores(core: SteeringCore, isKept: (strategy: string) => boolean): Scores {
   if (core.scores.size === 0) return core.scores;
   const kept = new Set(
-    policiesOf(core).flatMap(({ id, strategy }) => (isKept(strategy!) ? id : [])),
+    listStrategyPolicies(core).flatMap(({ id, strategy }) => (isKept(strategy!) ? id : [])),
   );
   return new Map([...core.scores].filter(([key]) => kept.has(policyOf(key))));
 }
 
 export function wantedStrategies(core: SteeringCore): ReadonlySet<string> {
-  return new Set(policiesOf(core).map(({ strategy }) => strategy!));
+  return new Set(listStrategyPolicies(core).map(({ strategy }) => strategy!));
 }
 
 /** The policies with a strategy: those that are wanted, and those that serve meanwhile. */
-function policiesOf({ desired, serving }: SteeringCore): readonly Policy[] {
+function listStrategyPolicies({ desired, serving }: SteeringCore): readonly Policy[] {
   return [desired, ...(serving ? [serving.desired] : [])].flatMap(({ policies }) => {
-    const found = withStrategy.get(policies) ?? policies.filter(({ strategy }) => strategy);
-    withStrategy.set(policies, found);
-    return found;
+    const filtered = withStrategy.get(policies) ?? policies.filter(({ strategy }) => strategy);
+    withStrategy.set(policies, filtered);
+    return filtered;
   });
 }
 
-/** They are asked for every few seconds, and found once for each list of policies. */
+/** Cached for each list of policies, because it is needed every few seconds. */
 const withStrategy = new WeakMap<readonly Policy[], readonly Policy[]>();
 
 function policyOf(scoreKey: string): string {

@@ -5,7 +5,9 @@ import type { Region } from "../geo/types.ts";
 import { policyOfBranch } from "../resource/shares.ts";
 import type { SteeringCore } from "./state.ts";
 
-/** As src/runtime/dataplane/rates.ts gives them. */
+/**
+ * The rates by policy and run of adjacent regions, as src/runtime/dataplane/rates.ts gives them.
+ */
 type RunRates = ReadonlyMap<
   string,
   {
@@ -15,7 +17,7 @@ type RunRates = ReadonlyMap<
   }
 >;
 
-/** Null stands for a policy that is not counted, or was changed a moment ago. */
+/** The methods return null for a policy that is not counted, or was changed a moment ago. */
 export interface Traffic {
   ofPolicy(policy: string): number | null;
   /** In the order of the regions of the policy in force. */
@@ -27,14 +29,14 @@ export function trafficOf({ policies }: Pick<SteeringCore, "policies">, rates: R
   const byPolicy = Map.groupBy(rates, ([id, { copyOf = id }]) => policyOfBranch(copyOf));
   const listsOf = (policy: string): readonly Float64Array[] => {
     const count = policies.get(policy)?.structure.regions.length;
-    const own = byPolicy.get(policy) ?? [];
-    return own.flatMap(([, { regions, perSecond }]) => (regions === count ? [perSecond] : []));
+    const entries = byPolicy.get(policy) ?? [];
+    return entries.flatMap(([, { regions, perSecond }]) => (regions === count ? [perSecond] : []));
   };
   return {
     ofPolicy(policy) {
       const lists = listsOf(policy);
       if (lists.length === 0) return null;
-      return lists.reduce((all, list) => list.reduce((sum, one) => sum + one, all), 0);
+      return lists.reduce((total, list) => list.reduce((sum, rate) => sum + rate, total), 0);
     },
     byRegion(policy) {
       const lists = listsOf(policy);
@@ -47,20 +49,20 @@ export function trafficOf({ policies }: Pick<SteeringCore, "policies">, rates: R
   };
 }
 
-/** Neighbours that are counted together are told apart by their addresses. */
+/** Divides the rate of each run among its regions, by their numbers of addresses. */
 function addRuns(sums: Float64Array, runs: Float64Array, regions: readonly Region[]): void {
   const sizeOf = (region: number): number => regions[region]!.addresses || 1;
   runs.forEach((rate, run) => {
     if (rate === 0) return;
     const first = runStart(run, regions.length, runs.length);
     const end = runStart(run + 1, regions.length, runs.length);
-    let all = 0;
-    for (let i = first; i < end; i += 1) all += sizeOf(i);
-    for (let i = first; i < end; i += 1) sums[i]! += (rate * sizeOf(i)) / all;
+    let runSize = 0;
+    for (let i = first; i < end; i += 1) runSize += sizeOf(i);
+    for (let i = first; i < end; i += 1) sums[i]! += (rate * sizeOf(i)) / runSize;
   });
 }
 
-/** For documents: no more digits than a count of half a minute has. */
+/** Rounds a rate for output, to no more digits than a count over half a minute has. */
 export function roundRate(perSecond: number): number {
   return perSecond >= 100 ? Math.round(perSecond) : Number(perSecond.toPrecision(3));
 }

@@ -3,8 +3,9 @@
  * Marks the endpoints that browsers of a region cannot reach (reachability.ts) as down for that region.
  *
  * Invariants
- *   U1  An endpoint by name is a CDN or a balancer, which fails independently of the machines at its POP. It
- *       goes by reports about itself. Those about its POP count only if that has no other kind of endpoint.
+ *   U1  An endpoint with a host name is a CDN or a balancer, which fails independently of the
+ *       machines at its POP. Only reports about itself apply to it. Those about its POP apply only
+ *       if the POP has no other kind of endpoint.
  *   U2  Regions cannot differ in the members of a group (places.ts). So the endpoints of a pool at a POP are
  *       left out only if none of them is reached.
  */
@@ -16,14 +17,14 @@ import { type EndpointIndex, type IndexedEndpoint } from "../rules/endpoints.ts"
 import type { Pair } from "./reachability.ts";
 
 export interface Unreached extends Pair {
-  /** Null: all pools. */
+  /** The pools that it applies to. Null for all. */
   readonly pools: readonly string[] | null;
 }
 
-/** The indices of the endpoints that each destination stands for. */
+/** By destination (a POP, or an endpoint with a host name): the indices of its endpoints. */
 type Destinations = ReadonlyMap<string, readonly number[]>;
 
-/** By endpoint index. */
+/** By endpoint index and place: the outages that browsers report. */
 type Marks = ReadonlyMap<number, Readonly<Record<string, PlaceDown>>>;
 
 const DOWN: PlaceDown = { families: 2 ** PLAN_FAMILIES - 1, servers: [] };
@@ -32,94 +33,114 @@ const destinations = new WeakMap<EndpointIndex, Destinations>();
 const marks = new WeakMap<EndpointIndex, { of: readonly Unreached[]; marks: Marks }>();
 
 export function indexDestinations(index: EndpointIndex): Destinations {
-  const known = destinations.get(index);
-  if (known !== undefined) return known;
-  const names = index.endpoints.map((one) => nameOf(index.endpoints[one.parent ?? -1] ?? one));
-  const found = new Map<string, readonly number[]>();
+  const cached = destinations.get(index);
+  if (cached !== undefined) return cached;
+
+  const names = index.endpoints.map((endpoint) =>
+    findDestinationName(index.endpoints[endpoint.parent ?? -1] ?? endpoint),
+  );
+  const byDestination = new Map<string, readonly number[]>();
   const indices = [...names.keys()];
-  for (const [pop, all] of Map.groupBy(indices, (i) => plainId(index.endpoints[i]!.pop.id))) {
-    // U1.
-    const machines = all.filter((i) => names[i] === null);
-    found.set(pop, machines.length > 0 ? machines : all);
+  for (const [pop, popEndpoints] of Map.groupBy(indices, (i) =>
+    plainId(index.endpoints[i]!.pop.id),
+  )) {
+    // A POP covers its named endpoints only if it has no others (U1).
+    const machines = popEndpoints.filter((i) => names[i] === null);
+    byDestination.set(pop, machines.length > 0 ? machines : popEndpoints);
   }
-  for (const [name, all] of Map.groupBy(indices, (i) => names[i] ?? null)) {
-    if (name !== null) found.set(name, all);
+
+  for (const [name, namedEndpoints] of Map.groupBy(indices, (i) => names[i] ?? null)) {
+    if (name !== null) byDestination.set(name, namedEndpoints);
   }
-  destinations.set(index, found);
-  return found;
+
+  destinations.set(index, byDestination);
+  return byDestination;
 }
 
-/** `pool/endpoint` of a written endpoint by name; null for all others. No page can list a discovered one. */
-function nameOf({ pool, endpoint }: IndexedEndpoint): string | null {
+/**
+ * `pool/endpoint` of a configured endpoint with a host name, and null for all others. A web page
+ * cannot list a discovered one.
+ */
+function findDestinationName({ pool, endpoint }: IndexedEndpoint): string | null {
   const { id, from, host, target, v4, v6 } = endpoint;
   if (from !== undefined) return null;
   const isNamed = (host ?? target) !== null && v4 === null && v6 === null;
   return isNamed ? `${plainId(pool)}/${id}` : null;
 }
 
-/** `verdicts` by endpoint index. */
+/**
+ * Adds the regions that cannot reach an endpoint to its verdict. `verdicts` are by endpoint index.
+ */
 export function judgeUnreached(
   index: EndpointIndex,
   unreached: readonly Unreached[],
   verdicts: readonly EndpointVerdict[],
 ): readonly EndpointVerdict[] {
   if (unreached.length === 0) return verdicts;
+
   const judged = [...verdicts];
-  for (const [i, places] of knownMarks(index, unreached)) {
+  for (const [i, places] of findMarks(index, unreached)) {
     const verdict = verdicts[i]!;
     if (verdict.status === "down" && verdict.lingers === undefined) continue;
+
     const downFor = { ...verdict.downFor, ...places };
-    const isWell = verdict.status === "up" || verdict.downFor !== undefined;
+    const hasNoOtherFault = verdict.status === "up" || verdict.downFor !== undefined;
     judged[i] = {
       ...verdict,
       status: verdict.status === "up" ? "degraded" : verdict.status,
-      reason: isWell ? downForText(downForOf({ downFor })) : verdict.reason,
+      reason: hasNoOtherFault ? downForText(downForOf({ downFor })) : verdict.reason,
       downFor,
     };
   }
   return judged;
 }
 
-/** U2: those that stay in service, in all their pools. */
+/**
+ * Lists the unreached destinations that stay in service anyway, because they share each of their
+ * groups with a reached endpoint (U2).
+ */
 export function inseparable(
   index: EndpointIndex,
   unreached: readonly Unreached[],
 ): readonly Pair[] {
   if (unreached.length === 0) return [];
-  const marked = knownMarks(index, unreached);
-  return unreached.filter((one) => {
-    const lost = lostBy(index, one);
-    return lost.length > 0 && lost.every((i) => !marked.get(i)?.[browsersPlace(one.region)]);
+  const marked = findMarks(index, unreached);
+  return unreached.filter((pair) => {
+    const lost = listUnreachedEndpoints(index, pair);
+    return lost.length > 0 && lost.every((i) => !marked.get(i)?.[browsersPlace(pair.region)]);
   });
 }
 
-function knownMarks(index: EndpointIndex, unreached: readonly Unreached[]): Marks {
+function findMarks(index: EndpointIndex, unreached: readonly Unreached[]): Marks {
   if (marks.get(index)?.of !== unreached) {
-    marks.set(index, { of: unreached, marks: marksOf(index, unreached) });
+    marks.set(index, { of: unreached, marks: computeMarks(index, unreached) });
   }
   return marks.get(index)!.marks;
 }
 
-function lostBy(index: EndpointIndex, { destination, pools }: Unreached): readonly number[] {
+function listUnreachedEndpoints(
+  index: EndpointIndex,
+  { destination, pools }: Unreached,
+): readonly number[] {
   return (indexDestinations(index).get(destination) ?? []).filter(
     (i) => pools?.includes(plainId(index.endpoints[i]!.pool)) ?? true,
   );
 }
 
-function marksOf(index: EndpointIndex, unreached: readonly Unreached[]): Marks {
-  const found = new Map<number, Record<string, PlaceDown>>();
-  for (const [region, own] of Map.groupBy(unreached, (one) => one.region)) {
-    const lost = new Set(own.flatMap((one) => lostBy(index, one)));
+function computeMarks(index: EndpointIndex, unreached: readonly Unreached[]): Marks {
+  const byEndpoint = new Map<number, Record<string, PlaceDown>>();
+  for (const [region, pairs] of Map.groupBy(unreached, (pair) => pair.region)) {
+    const lost = new Set(pairs.flatMap((pair) => listUnreachedEndpoints(index, pair)));
     for (const pool of new Set(lost.values().map((i) => index.endpoints[i]!.pool))) {
       const { service, standby } = index.pools.get(pool)!;
-      // U2.
+      // A site is marked only if none of its endpoints is reached (U2).
       const sites = [...service, ...standby].filter((site) =>
         site.endpoints.every((i) => lost.has(i)),
       );
       for (const i of sites.flatMap((site) => site.endpoints)) {
-        found.set(i, { ...found.get(i), [browsersPlace(region)]: DOWN });
+        byEndpoint.set(i, { ...byEndpoint.get(i), [browsersPlace(region)]: DOWN });
       }
     }
   }
-  return found;
+  return byEndpoint;
 }
