@@ -2,14 +2,14 @@
 /**
  * Decides whether an unreachable target is itself at fault, or the network of this machine.
  *
- * "Network unreachable" and its kin occur when the prefix of a site is withdrawn, but also for
- * every IPv6 address on a name server without IPv6. The first must take an endpoint out of service,
- * the second must not. One error does not tell them apart; the other targets do. So a prober
- * abstains for an address family while it can reach no target in it.
+ * "Network unreachable" and similar errors occur when the prefix of a site is withdrawn, but also
+ * for every IPv6 address on a name server without IPv6. The first must take an endpoint out of
+ * service, the second must not. One error cannot distinguish them, but the other targets can. So a
+ * prober abstains (gives no result) for an address family while it can reach no target in it.
  *
- * The rule, for each family by itself. An attempt has **no way out** if it ends with ENETUNREACH,
- * EHOSTUNREACH, ENETDOWN, EADDRNOTAVAIL or EAFNOSUPPORT. Every other end, also a refused connection
- * or no answer in time, shows that packets leave this machine.
+ * The rule applies to each family separately. An attempt has **no way out** if it ends with
+ * ENETUNREACH, EHOSTUNREACH, ENETDOWN, EADDRNOTAVAIL or EAFNOSUPPORT. Every other end, even a
+ * refused connection or a timeout, proves that packets leave this machine.
  *
  *   A1  No way out counts against a target only if an attempt to another target has left this
  *       machine since the target's first such failure, and was over before the failure that is to
@@ -31,22 +31,26 @@ import type { ProbeTarget } from "./types.ts";
 
 type Family = ProbeTarget["family"];
 
+/** What is known about the connectivity of this machine in one address family. */
 interface Way {
-  /** Keys of the targets, and whether each lies beyond this machine. */
+  /** By target key: whether the target is outside this machine. */
   targets: ReadonlyMap<string, boolean>;
-  /** When the last attempt began that left this machine; of those that are over. */
+  /** When the latest finished attempt that left this machine began. */
   provenAt: number;
-  /** Targets that there is no way to. */
+  /**
+   * The targets whose last attempt had no way out, with the times of the first and the last such
+   * failure.
+   */
   readonly cut: Map<string, { firstAt: number; lastAt: number }>;
 }
 
 export type Ways = Readonly<Record<Family, Way>>;
 
-/** One attempt, to be given back when it is over. */
+/** A running attempt. `beginAttempt` returns it, and `endAttempt` takes it. */
 export interface AttemptMark {
   readonly target: ProbeTarget;
   readonly begunAt: number;
-  /** What was proven when it began. */
+  /** `Way.provenAt` when it began. */
   readonly provenAt: number;
 }
 
@@ -67,10 +71,12 @@ export function setWayTargets(
 ): void {
   for (const family of [4, 6] as const) {
     const way = ways[family];
-    const all = targets.filter((target) => target.family === family);
-    const beyond = new Set(all.filter(({ address }) => !isOwn(address)));
-    // Where all are on this machine they are judged by one another.
-    way.targets = new Map(all.map((one) => [one.key, beyond.size === 0 || beyond.has(one)]));
+    const familyTargets = targets.filter((target) => target.family === family);
+    const beyond = new Set(familyTargets.filter(({ address }) => !isOwn(address)));
+    // If all targets are on this machine, they serve as proof for one another.
+    way.targets = new Map(
+      familyTargets.map((target) => [target.key, beyond.size === 0 || beyond.has(target)]),
+    );
     for (const key of way.cut.keys()) if (!way.targets.has(key)) way.cut.delete(key);
   }
 }
@@ -84,8 +90,9 @@ export function endAttempt(ways: Ways, mark: AttemptMark, noWayOut: boolean, now
   const { key, family } = mark.target;
   const way = ways[family];
   const isBeyond = way.targets.get(key);
-  // It has left the set meanwhile.
+  // The target was removed in the meantime.
   if (isBeyond === undefined) return;
+
   if (noWayOut) {
     way.cut.set(key, { firstAt: way.cut.get(key)?.firstAt ?? now, lastAt: now });
     return;
@@ -94,7 +101,10 @@ export function endAttempt(ways: Ways, mark: AttemptMark, noWayOut: boolean, now
   if (isBeyond) way.provenAt = Math.max(way.provenAt, mark.begunAt);
 }
 
-/** A1: whether a round counts whose last attempt, `mark`, had no way out. Asked once for a round. */
+/**
+ * Whether a round counts as a failure, if its last attempt, `mark`, had no way out (A1). Call it
+ * once for a round, since it uses up the proof (A2).
+ */
 export function countsAgainst(ways: Ways, mark: AttemptMark, now: number): boolean {
   const cut = ways[mark.target.family].cut.get(mark.target.key);
   if (cut === undefined || mark.provenAt < cut.firstAt) return false;
@@ -102,7 +112,7 @@ export function countsAgainst(ways: Ways, mark: AttemptMark, now: number): boole
   return true;
 }
 
-/** A4. */
+/** Lists the families in which this machine can reach no target, and so abstains (A4). */
 export function cutFamilies(ways: Ways): readonly Family[] {
   return ([4, 6] as const).filter((family) => {
     const { targets, provenAt, cut } = ways[family];

@@ -3,21 +3,22 @@
  * Combines the probe results of several servers into one status for each target.
  *
  * Each server probes independently and sends the others a list of targets that are up or down. It
- * abstains for those that it cannot judge, as when its own network fails (abstain.ts).
+ * abstains for those that it cannot judge, as when its own network fails (abstain.ts). For example,
+ * with five servers of which one abstains, three votes for down take a target out, and two do not.
  *
  * Invariants
  *   G1  A target is down if more than half of the servers that can judge it report it as down. So a
  *       network problem between one server and an endpoint moves no clients.
  *   G2  If only half of the servers or fewer can judge a target, the last common status stays: an
  *       isolated server knows too little to return an endpoint to service. It still takes out what
- *       its own probes find down, and returns it when they find it up. A failure that the others have
- *       overruled before is no news, and takes nothing out when they fall silent.
+ *       its own probes find down, and returns it when they find it up. A failure that the others
+ *       have overruled before takes nothing out when they fall silent.
  *   G3  Only reports about a known list of targets count, because targets are identified by their
  *       number in it (recent-lists.ts).
  *       Until the others have read a new configuration, the last common status stays where their votes
  *       may decide.
  *   G4  Regions with servers of their own may differ from the common status (speakers.ts). A server
- *       that hears half of the others or fewer keeps what it knew of them.
+ *       with reports from half of the others or fewer keeps the regional statuses that it had.
  *   G5  A target is unknown if more than half of the servers have no verdict about it. A pushed verdict needs
  *       no votes.
  */
@@ -31,34 +32,40 @@ import type { Track } from "./track.ts";
 import { TrackChanges } from "./track-changes.ts";
 import type { TargetList, VantageReport, Vantages } from "./types.ts";
 
-/** What all believe of a target. */
+/** The status of a target that the servers have agreed on. */
 export interface AgreedTrack {
-  /** The own belief, which is one of them. */
+  /** This server's own track, which is one of the votes. */
   readonly own: Track;
+  /** The track that steering uses: the own one with the agreed status. */
   readonly track: Track;
   /** The last status that enough servers agreed on; null if they never did. */
   readonly common: "up" | "down" | null;
-  /** Places that believe otherwise; not given: none. */
+  /** The places whose status differs. Absent if none does. */
   readonly places?: PlaceStatuses;
 }
 
+/** Sorts the keys, and computes a digest (FNV-1a) by which servers recognize the same list. */
 export function listTargets(keys: Iterable<string>): TargetList {
   const sorted = [...keys].sort();
   let hash = 0x811c9dc5;
   for (const key of sorted) {
     for (let i = 0; i <= key.length; i += 1) {
-      // The end of a key counts as a letter of its own.
+      // A zero separates the keys.
       hash = Math.imul(hash ^ (i < key.length ? key.charCodeAt(i) : 0), 0x01000193);
     }
   }
+
   return { keys: sorted, digest: `${sorted.length}-${(hash >>> 0).toString(16)}` };
 }
 
 const lists = new WeakMap<object, TargetList>();
-/** Each change of the configuration makes a new map, mostly with the same keys. */
+/**
+ * The last list is reused, because each change of the configuration makes a new map, usually with
+ * the same keys.
+ */
 let latestList = listTargets([]);
 
-/** The same for a map of targets that is a value: it is listed once. */
+/** Like `listTargets`, cached for an immutable map of targets. */
 export function targetList(targets: ReadonlyMap<string, unknown>): TargetList {
   return getOrCompute(lists, targets, () => {
     const { keys } = latestList;
@@ -68,6 +75,7 @@ export function targetList(targets: ReadonlyMap<string, unknown>): TargetList {
   });
 }
 
+/** This server's votes, to be sent to the others. */
 export function reportOf(
   { keys, digest }: TargetList,
   tracks: ReadonlyMap<string, Track>,
@@ -75,6 +83,7 @@ export function reportOf(
   return { digest, statuses: keys.map((key) => voteOf(tracks.get(key))).join("") };
 }
 
+/** `u` is up, `d` down, `n` no verdict, and `-` an abstention. */
 function voteOf(track: Track | undefined): "u" | "d" | "n" | "-" {
   if (track?.noVerdict && !track.abstained) return "n";
   if (track === undefined || track.status === "unknown" || track.abstained) return "-";
@@ -83,7 +92,7 @@ function voteOf(track: Track | undefined): "u" | "d" | "n" | "-" {
 
 /** The servers of each place; null if this server has reports from too few others (G4). */
 export function speakersOf({ digest }: TargetList, vantages: Vantages): readonly Speakers[] | null {
-  const reports = vantages.reports.filter((one) => one.digest === digest);
+  const reports = vantages.reports.filter((report) => report.digest === digest);
   return isCutOff({ ...vantages, reports }) ? null : listSpeakers(vantages);
 }
 
@@ -95,10 +104,16 @@ export function isCutOff({ servers, reports }: Vantages): boolean {
 type Tracks = ReadonlyMap<string, Track>;
 type Agreed = ReadonlyMap<string, AgreedTrack>;
 
-/** By their results. A copy of a result, as in another thread, has none and is judged as a whole once. */
+/**
+ * The state of the incremental count for each result. A copy of a result, as in another thread, has
+ * none, so all its targets are counted once.
+ */
 const agreements = new WeakMap<Agreed, Agreement>();
 
-/** The tracks of all targets as the servers together see them. A result that is passed as `before` may be updated in place. */
+/**
+ * Counts the votes, and returns the agreed tracks of all targets. A result that is passed as
+ * `before` may be updated in place.
+ */
 export function agreeOnTracks(
   list: TargetList,
   tracks: Tracks,
@@ -129,7 +144,10 @@ class Agreement {
   readonly #numbers: ReadonlyMap<string, number>;
   readonly #ownChanges = new TrackChanges();
   #vantages: Vantages | null = null;
-  /** A result depends on the one before it, so a target is judged until two are the same. */
+  /**
+   * A result depends on the previous one, so a target is judged again until its result stays the
+   * same.
+   */
   #unsettled: number[] = [];
 
   constructor(list: TargetList) {
@@ -179,72 +197,91 @@ class Agreement {
   }
 }
 
-/** Gives what all believe of target `i` of the list: `last` itself, if that still holds. */
+/**
+ * Returns a function that counts the votes on target `i` of the list. That returns `last` itself if
+ * nothing has changed.
+ */
 function createTargetJudge(list: TargetList, vantages: Vantages, now: number) {
   const { servers, reports, name = "this server" } = vantages;
-  const names = [name, ...reports.map((one, i) => one.name ?? `server ${i + 2}`)];
+  const names = [name, ...reports.map((report, i) => report.name ?? `server ${i + 2}`)];
   const speakers = speakersOf(list, vantages);
 
   return (i: number, own: Track, last: AgreedTrack | undefined): AgreedTrack => {
-    // G5.
-    if (isPushed(list.keys[i]!))
-      return last?.own === own && last.track === own && !last.places
-        ? last
-        : { own, track: own, common: null };
+    // A pushed verdict needs no votes (G5).
+    if (isPushed(list.keys[i]!)) {
+      const isUnchanged = last?.own === own && last.track === own && !last.places;
+      return isUnchanged ? last : { own, track: own, common: null };
+    }
 
-    // G3.
-    const others = reports.map((one) =>
-      one.digest === list.digest && one.statuses[i] !== NOT_LISTED ? one.statuses[i] : undefined,
+    // The vote of a server with another list of targets is still awaited (G3).
+    const others = reports.map(({ digest, statuses }) =>
+      digest === list.digest && statuses[i] !== NOT_LISTED ? statuses[i] : undefined,
     );
-    const awaited = others.filter((one) => one === undefined).length;
+    const awaited = others.filter((vote) => vote === undefined).length;
     const votes = [voteOf(own), ...others];
-    const up = votes.filter((one) => one === "u").length;
-    const down = votes.filter((one) => one === "d").length;
-    if (votes.filter((one) => one === "n").length * 2 > servers) {
+    const up = votes.filter((vote) => vote === "u").length;
+    const down = votes.filter((vote) => vote === "d").length;
+    if (votes.filter((vote) => vote === "n").length * 2 > servers) {
       return withoutVerdict(own, last, now);
     }
 
+    // The last common status stays without a quorum, or while the awaited votes could change the majority.
     const hasQuorum = (up + down) * 2 > servers;
-    const most = down > up ? "down" : "up";
-    const isOpen = down > up ? down <= up + awaited : up < down + awaited;
-    const common = hasQuorum && !isOpen ? most : (last?.common ?? (hasQuorum ? most : null));
+    const majority = down > up ? "down" : "up";
+    const isUndecided = down > up ? down <= up + awaited : up < down + awaited;
+    const common =
+      hasQuorum && !isUndecided ? majority : (last?.common ?? (hasQuorum ? majority : null));
 
-    // G2.
+    // Without a quorum, this server still takes out what it finds down itself (G2).
     const isOut = own.status === "down" && !own.abstained && !hasQuorum && !isOverruled(last);
     const status = isOut ? "down" : (common ?? own.status);
-    const places =
-      isOut || status === "unknown"
-        ? undefined
-        : speakers === null
+
+    // A server that is cut off keeps the regional statuses that it had (G4).
+    let places: PlaceStatuses | undefined;
+    if (!isOut && status !== "unknown") {
+      places =
+        speakers === null
           ? last?.places
           : placeStatuses(speakers, votes, names, status, last?.places);
+    }
+
     const isSame = last?.own === own && last.track.status === status && last.common === common;
     if (isSame && sameValue(last.places, places)) return last;
 
     const reason = `${down} of ${up + down} servers see it down`;
-    const track = turned(own, last, status, places, reason, now);
+    const track = buildAgreedTrack(own, last, status, places, reason, now);
     return { own, common, track, ...(places && { places }) };
   };
 }
 
-/** G5. */
+/** The result if more than half of the servers have no verdict (G5). */
 function withoutVerdict(own: Track, last: AgreedTrack | undefined, now: number): AgreedTrack {
   if (last?.own === own && last.track.noVerdict) return last;
-  const track = turned(own, last, "unknown", undefined, "most servers have no verdict", now);
+  const track = buildAgreedTrack(
+    own,
+    last,
+    "unknown",
+    undefined,
+    "most servers have no verdict",
+    now,
+  );
   return { own, common: null, track: { ...track, noVerdict: true } };
 }
 
-/** This server has found it down, and others have kept it in service. */
+/** Whether this server had found the target down, and the others kept it in service. */
 function isOverruled(last: AgreedTrack | undefined): boolean {
-  return last?.own.fallen === true && livesSomewhere(last.track.status, last.places);
+  return last?.own.fallen === true && isUpAnywhere(last.track.status, last.places);
 }
 
-/** Some clients can use it. */
-function livesSomewhere(status: Track["status"], places: PlaceStatuses | undefined): boolean {
-  return status === "up" || Object.values(places ?? {}).some((one) => one.status === "up");
+function isUpAnywhere(status: Track["status"], places: PlaceStatuses | undefined): boolean {
+  return status === "up" || Object.values(places ?? {}).some((place) => place.status === "up");
 }
 
-function turned(
+/**
+ * The own track with the agreed status, and with the times at which that status changed and
+ * recovered.
+ */
+function buildAgreedTrack(
   own: Track,
   before: AgreedTrack | undefined,
   status: Track["status"],
@@ -253,15 +290,19 @@ function turned(
   now: number,
 ): Track {
   const last = before?.track;
-  const isTurned = last !== undefined && last.status !== status;
-  const since = isTurned ? now : (last?.since ?? own.since);
-  // Before the first look, what is remembered of the time before the start (src/steering/planning/earlier.ts).
-  const from = last ?? (own.status === "unknown" || own.provisional ? own : undefined);
-  const wasAway = from?.status === "down" || (from?.status === "unknown" && from.fallen);
-  // Who was up for one region all the while has not been away.
-  const wasDown = wasAway && !livesSomewhere(from.status, before?.places);
-  const hasRecovered = wasDown && livesSomewhere(status, places);
-  // What this server alone has seen moves no clients when it is over, either.
+  const hasChanged = last !== undefined && last.status !== status;
+  const since = hasChanged ? now : (last?.since ?? own.since);
+
+  // Before the first count, the track restored at the start is the previous state
+  // (src/steering/planning/earlier.ts).
+  const previous = last ?? (own.status === "unknown" || own.provisional ? own : undefined);
+  const wasAway =
+    previous?.status === "down" || (previous?.status === "unknown" && previous.fallen);
+  // A target that stayed up for one region has not been down.
+  const wasDown = wasAway && !isUpAnywhere(previous.status, before?.places);
+  const hasRecovered = wasDown && isUpAnywhere(status, places);
+
+  // The end of a failure that only this server saw is no recovery, and moves no clients.
   const recoveredBefore = last === undefined ? own.recoveredAt : last.recoveredAt;
   const recoveredAt = hasRecovered ? now : recoveredBefore;
   return {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a cluster believes of all endpoints, as one small table: a letter for each target, and four
- * octets for each endpoint that reports its load.
+ * Encodes the health of all endpoints that a cluster has agreed on ("beliefs") as one small table
+ * for its followers: a letter for each target, and four octets for each endpoint that reports its
+ * load.
  *
- * It is always complete. Whoever has the latest table needs no earlier one, and the work is the same
- * on a bad day as on a good one.
+ * The table is always complete. A follower with the latest table needs no earlier one, and the work
+ * is the same however many endpoints fail.
  *
  * Invariant
  *   L1  Targets and endpoints are known by their number in a sorted list, so a table is only read
@@ -17,15 +18,18 @@ import type { Track } from "./track.ts";
 import type { PlacedLatencies, TargetList } from "./types.ts";
 
 export interface Beliefs {
-  /** Of the list of targets (L1). */
+  /** The digest of the list of targets (L1). */
   readonly digest: string;
   /** `u` up, `d` down, `n` without a verdict, `a` cannot be probed, `-` not known. */
   readonly statuses: string;
   /** Null if no endpoint reports its load. */
   readonly loads: LoadBeliefs | null;
-  /** Not given if all regions go by `statuses`. */
+  /** Absent if `statuses` applies to all regions. */
   readonly regions?: RegionBeliefs;
-  /** As the probes of servers measure them, one row for each place. Not given if no server knows its place. */
+  /**
+   * The latencies that the probes of servers measure, one row for each place. Absent if no server
+   * has a location.
+   */
   readonly latencies?: readonly PlacedLatencies[];
 }
 
@@ -37,7 +41,7 @@ export interface RegionBeliefs {
 }
 
 export interface LoadBeliefs {
-  /** Of the list of endpoints (L1). */
+  /** The digest of the list of endpoints (L1). */
   readonly digest: string;
   /** For each endpoint load and capacity, each the upper half of a 32-bit float; NaN if not known. */
   readonly octets: Uint8Array;
@@ -58,7 +62,8 @@ export function statusesOf(
   const letterOf = (key: string): string => {
     const { status = "unknown", noVerdict, abstained } = tracks.get(key) ?? {};
     if (status !== "unknown") return letters[status];
-    return noVerdict ? "n" : abstained ? "a" : "-";
+    if (noVerdict) return "n";
+    return abstained ? "a" : "-";
   };
   return keys.map(letterOf).join("");
 }
@@ -70,34 +75,42 @@ export function regionsOf(
 ): RegionBeliefs | undefined {
   if (places.length === 0 || !agreed.values().some((target) => target.places)) return undefined;
   const divided = keys.flatMap((key, i) => {
-    const found = agreed.get(key)?.places;
-    return found === undefined ? [] : [[i, found] as const];
+    const byPlace = agreed.get(key)?.places;
+    return byPlace === undefined ? [] : [[i, byPlace] as const];
   });
   return divided.length === 0 ? undefined : { places, divided };
 }
 
-/** Figures for all places together: some ten octets each, in a table that is sent every second. */
+/**
+ * The most latencies of all places together. Each takes about ten octets, in a table that is sent
+ * every second.
+ */
 export const LATENCIES_MAX = 4096;
 
-/** `all`: of each server. Places beyond LATENCIES_MAX are left out: there distance decides. */
+/**
+ * Merges the latencies of all servers by place, keeping the lowest. Places beyond LATENCIES_MAX are
+ * left out, so distance decides there.
+ */
 export function packLatencies(
-  all: readonly PlacedLatencies[],
+  servers: readonly PlacedLatencies[],
 ): readonly PlacedLatencies[] | undefined {
   const places = new Map<string, Record<string, number>>();
-  for (const { location, ms } of all) {
-    const own = places.get(location) ?? {};
-    places.set(location, own);
-    for (const [pop, one] of Object.entries(ms)) own[pop] = Math.min(one, own[pop] ?? one);
+  for (const { location, ms } of servers) {
+    const lowest = places.get(location) ?? {};
+    places.set(location, lowest);
+    for (const [pop, rttMs] of Object.entries(ms))
+      lowest[pop] = Math.min(rttMs, lowest[pop] ?? rttMs);
   }
-  let left = LATENCIES_MAX;
+
+  let room = LATENCIES_MAX;
   const packed = [...places].sort().flatMap(([location, ms]) => {
-    left -= Object.keys(ms).length;
-    return left < 0 ? [] : [{ location, ms }];
+    room -= Object.keys(ms).length;
+    return room < 0 ? [] : [{ location, ms }];
   });
   return packed.length === 0 ? undefined : packed;
 }
 
-const SIZE = 4;
+const OCTETS_PER_LOAD = 4;
 
 /** `ids`: all endpoints that are asked for their load. */
 export function packLoads(
@@ -106,39 +119,44 @@ export function packLoads(
   draining: ReadonlySet<string>,
 ): LoadBeliefs | null {
   if (facts.size + draining.size === 0) return null;
+
   const { keys, digest } = listTargets(ids);
   const names = new Set<string>();
   for (const { resources } of facts.values()) for (const name in resources) names.add(name);
   const resources = [...names].map(
     (name) => [name, pack(keys, (id) => facts.get(id)?.resources?.[name])] as const,
   );
+
   const octets = pack(keys, (id) => facts.get(id));
   return { digest, octets, draining: [...draining].sort(), ...(names.size > 0 && { resources }) };
 }
 
 function pack(keys: readonly string[], factOf: (id: string) => LoadFact | undefined): Uint8Array {
-  const octets = new Uint8Array(keys.length * SIZE);
+  const octets = new Uint8Array(keys.length * OCTETS_PER_LOAD);
   const view = new DataView(octets.buffer);
   keys.forEach((id, i) => {
     const { load, capacity } = factOf(id) ?? { load: Number.NaN, capacity: 0 };
-    view.setUint16(i * SIZE, upperHalf(load));
-    view.setUint16(i * SIZE + 2, upperHalf(capacity));
+    view.setUint16(i * OCTETS_PER_LOAD, upperHalf(load));
+    view.setUint16(i * OCTETS_PER_LOAD + 2, upperHalf(capacity));
   });
   return octets;
 }
 
-/** By endpoint; null if the table is about other endpoints. */
+/** Decodes the loads by endpoint. Null if the table is about other endpoints than `ids`. */
 export function unpackLoads(
   ids: Iterable<string>,
   { digest, octets, resources = [] }: LoadBeliefs,
 ): ReadonlyMap<string, LoadFact> | null {
   const list = listTargets(ids);
-  if (list.digest !== digest || octets.length !== list.keys.length * SIZE) return null;
+  if (list.digest !== digest || octets.length !== list.keys.length * OCTETS_PER_LOAD) return null;
+
   const facts = unpack(list.keys, octets);
-  for (const [name, own] of resources) {
-    for (const [id, one] of own.length === octets.length ? unpack(list.keys, own) : []) {
+  for (const [name, resourceOctets] of resources) {
+    for (const [id, amount] of resourceOctets.length === octets.length
+      ? unpack(list.keys, resourceOctets)
+      : []) {
       const fact = facts.get(id);
-      if (fact) facts.set(id, { ...fact, resources: { ...fact.resources, [name]: one } });
+      if (fact) facts.set(id, { ...fact, resources: { ...fact.resources, [name]: amount } });
     }
   }
   return facts;
@@ -148,20 +166,23 @@ function unpack(keys: readonly string[], octets: Uint8Array): Map<string, LoadFa
   const view = new DataView(octets.buffer, octets.byteOffset, octets.length);
   const facts = new Map<string, LoadFact>();
   keys.forEach((id, i) => {
-    const load = fromUpperHalf(view.getUint16(i * SIZE));
-    const capacity = fromUpperHalf(view.getUint16(i * SIZE + 2));
+    const load = fromUpperHalf(view.getUint16(i * OCTETS_PER_LOAD));
+    const capacity = fromUpperHalf(view.getUint16(i * OCTETS_PER_LOAD + 2));
     if (load >= 0 && capacity >= 0) facts.set(id, { load, capacity });
   });
   return facts;
 }
 
-const scratch = new DataView(new ArrayBuffer(SIZE));
+const scratch = new DataView(new ArrayBuffer(OCTETS_PER_LOAD));
 
-/** Right to one part in 256: reports of load are never more exact. */
+/**
+ * The upper 16 bits of a 32-bit float. That is exact to one part in 256, and load reports are never
+ * more exact.
+ */
 function upperHalf(value: number): number {
   scratch.setFloat32(0, value);
   if (Number.isNaN(value)) return scratch.getUint16(0);
-  // Rounded; the largest load that is accepted is far from the end of the range.
+  // Rounding cannot overflow, because the largest accepted load is far from the end of the range.
   return (scratch.getUint32(0) + 0x8000) >>> 16;
 }
 

@@ -25,7 +25,7 @@ import { type EndpointVerdict, earlier, type ForcedState, type JudgedStatus } fr
 export interface DelayRule {
   readonly failoverMs: number;
   readonly failbackMs: number;
-  /** It returns by `azimuth resume` alone. */
+  /** The endpoint returns only on `azimuth resume`. */
   readonly manual: boolean;
 }
 
@@ -39,13 +39,19 @@ export interface Delay {
   readonly returnedAt: number | null;
 }
 
-/** `all`: an endpoint without addresses, which is judged as a whole. */
+/**
+ * The keys under which an endpoint has delays. `all` is for an endpoint without addresses, which is
+ * judged as a whole.
+ */
 export const delayWays = ["v4", "v6", "all"] as const;
 export type EndpointDelays = Readonly<Partial<Record<(typeof delayWays)[number], Delay>>>;
 
 const NO_DELAYS: EndpointDelays = {};
 
-/** What steering goes by instead of the verdict of the probes, and what has to be remembered for it. */
+/**
+ * Applies the delays to the verdict of the probes. Returns the verdict that steering uses, and the
+ * state to pass as `before` next time.
+ */
 export function delayVerdict(
   verdict: EndpointVerdict,
   before: EndpointDelays = NO_DELAYS,
@@ -57,6 +63,7 @@ export function delayVerdict(
   const judged: Partial<Record<keyof EndpointDelays, EndpointVerdict["v4"]>> = {};
   const isExcused = forced !== null || verdict.phase === "starting";
   let isSame = true;
+
   for (const way of delayWays) {
     const status = statusOf(verdict, way);
     if (status === null) continue;
@@ -66,11 +73,12 @@ export function delayVerdict(
     isSame &&= next === before[way];
     judged[way] = delayedStatus(next, status);
   }
-  const changed = { ...verdict, ...summary(verdict, judged, delays, rule) };
+
+  const changed = { ...verdict, ...computeDelayedFields(verdict, judged, delays, rule) };
   return { verdict: changed, delays: isSame ? before : delays };
 }
 
-/** An operator allows the endpoint to serve again. */
+/** Ends the wait for failback, as `azimuth resume` does. */
 export function resumeDelays(delays: EndpointDelays, now: number): EndpointDelays {
   const resumed = Object.entries(delays).map(([way, delay]) => [
     way,
@@ -79,16 +87,19 @@ export function resumeDelays(delays: EndpointDelays, now: number): EndpointDelay
   return Object.fromEntries(resumed);
 }
 
-/** The phase that an operator should know of, and when it ends; null if it does not end by itself. */
+/**
+ * The phase to show to an operator, and when it ends. `endsAt` is null if it does not end by
+ * itself.
+ */
 export function delayOf(
   delays: EndpointDelays,
   { failoverMs, failbackMs, manual }: DelayRule,
 ): { readonly phase: "failing" | "waiting"; readonly endsAt: number | null } | null {
-  const all = Object.values(delays);
-  const found = all.find(({ phase }) => phase === "waiting" || phase === "failing");
-  if (found === undefined) return null;
-  if (found.phase === "failing") return { phase: "failing", endsAt: found.since + failoverMs };
-  return { phase: "waiting", endsAt: manual ? null : found.since + failbackMs };
+  const list = Object.values(delays);
+  const pending = list.find(({ phase }) => phase === "waiting" || phase === "failing");
+  if (pending === undefined) return null;
+  if (pending.phase === "failing") return { phase: "failing", endsAt: pending.since + failoverMs };
+  return { phase: "waiting", endsAt: manual ? null : pending.since + failbackMs };
 }
 
 function statusOf({ status, v4, v6 }: EndpointVerdict, way: keyof EndpointDelays) {
@@ -96,31 +107,39 @@ function statusOf({ status, v4, v6 }: EndpointVerdict, way: keyof EndpointDelays
   return v4 === null && v6 === null ? (status as JudgedStatus) : null;
 }
 
-/** Undefined: there is nothing to remember. */
+/**
+ * The state machine in the head, for one family. Returns undefined if there is nothing to remember.
+ */
 function nextDelay(
   old: Delay | undefined,
   status: JudgedStatus,
   rule: DelayRule,
-  isForced: boolean,
+  isExcused: boolean,
   now: number,
   recoveredAt: number | null,
 ): Delay | undefined {
   const phase = old?.phase;
   const wasOut = phase === "out" || phase === "waiting";
-  // L5
-  if (isForced && !wasOut) return undefined;
-  // L4
+
+  // While the endpoint is forced or starting, no new failure counts (L5).
+  if (isExcused && !wasOut) return undefined;
+  // Missing probe results change nothing (L4).
   if (status === "unknown") return phase === "serving" ? undefined : old;
+
+  // A serving endpoint is failing for `failoverMs`, and then out (L1).
   if (status === "down") {
     if (phase === "serving" && rule.failoverMs > 0)
       return { ...old!, phase: "failing", since: now };
     const stays = phase === "failing" && now < old!.since + rule.failoverMs;
     return stays || phase === "out" ? old : { phase: "out", since: now, returnedAt: null };
   }
+
+  // It is up. After an outage it waits for `failbackMs`, or for an operator (L2).
   if (phase === "serving") return old;
   if (!wasOut) {
     return { phase: "serving", since: now, returnedAt: old ? old.returnedAt : recoveredAt };
   }
+
   const upSince = phase === "waiting" ? old!.since : now;
   if (!rule.manual && now >= upSince + rule.failbackMs) {
     return { phase: "serving", since: now, returnedAt: now };
@@ -133,20 +152,25 @@ function delayedStatus(delay: Delay | undefined, status: JudgedStatus): Endpoint
   return delay?.phase === "waiting" ? "draining" : status;
 }
 
-/** What of the verdict is different. */
-function summary(
+/** The fields of the verdict that the delays change. */
+function computeDelayedFields(
   verdict: EndpointVerdict,
   judged: Partial<Record<keyof EndpointDelays, EndpointVerdict["v4"]>>,
   delays: EndpointDelays,
   { failoverMs, failbackMs, manual }: DelayRule,
 ): Partial<EndpointVerdict> {
   const { v4 = null, v6 = null } = judged;
-  const status = combine(Object.values(judged).flatMap((one) => one ?? []));
+  const status = combineDelayedFamilies(
+    Object.values(judged).flatMap((familyStatus) => familyStatus ?? []),
+  );
   const phases = Object.values(delays).map(({ phase }) => phase);
-  const up = delayWays.flatMap((way) => (judged[way] === "up" && delays[way]) || []);
-  const returnedAt = up.length === 0 ? null : up.map((one) => one.returnedAt).reduce(earlier);
+
+  const upDelays = delayWays.flatMap((way) => (judged[way] === "up" && delays[way]) || []);
+  const returnedAt =
+    upDelays.length === 0 ? null : upDelays.map((delay) => delay.returnedAt).reduce(earlier);
   const recoveredAt =
     returnedAt === null ? verdict.recoveredAt : Math.max(verdict.recoveredAt ?? 0, returnedAt);
+
   let reason = status === "up" ? "" : verdict.reason;
   let lingers = 0;
   if (phases.includes("waiting")) {
@@ -162,10 +186,14 @@ function summary(
   return { status, v4, v6, returnedAt, recoveredAt, reason, lingers };
 }
 
-/** As combineFamilies of verdict.ts, with those that wait between up and down. */
-function combine(judged: readonly NonNullable<EndpointVerdict["v4"]>[]): HealthStatus {
+/**
+ * Like `combineFamilies` of verdict.ts, but waiting families (draining) rank between up and down.
+ */
+function combineDelayedFamilies(
+  judged: readonly NonNullable<EndpointVerdict["v4"]>[],
+): HealthStatus {
   const has = (status: (typeof judged)[number]): boolean => judged.includes(status);
-  if (has("down")) return judged.every((one) => one === "down") ? "down" : "degraded";
+  if (has("down")) return judged.every((status) => status === "down") ? "down" : "degraded";
   if (has("draining")) return has("up") ? "degraded" : "draining";
   return has("up") ? "up" : "unknown";
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Endpoints as the API and the command line show them. */
+/**
+ * Describes the regional outages of endpoints for the API, the command line and the log, and
+ * selects the changes of status that are not worth logging.
+ */
 import { ELSEWHERE } from "./speakers.ts";
 import { browsersRegion, type EndpointVerdict } from "./verdict.ts";
 
@@ -26,7 +29,9 @@ export function regionText(region: string): string {
   return region === ELSEWHERE ? "regions that no server names" : region;
 }
 
-/** Where an endpoint is down though it serves others; `default` is the last. */
+/**
+ * Lists the regions in which an endpoint is down although it serves others. `default` comes last.
+ */
 export function downForOf({ downFor = {} }: Pick<EndpointVerdict, "downFor">): readonly DownFor[] {
   return Object.entries(downFor)
     .filter(([, { families }]) => families !== 0)
@@ -41,7 +46,10 @@ function orderOf({ region }: DownFor): number {
   return region === ELSEWHERE ? 1 : 0;
 }
 
-/** An endpoint from outside starts, or its source drains it or ends that. */
+/**
+ * Whether a change of a discovered endpoint is routine: it starts, or its source begins or ends a
+ * drain.
+ */
 export function isRoutine(before: EndpointVerdict, after: EndpointVerdict): boolean {
   if (before.status === "unknown" && after.status === "up") return true;
   if (after.phase === "starting" || (before.phase === "starting" && after.status === "up"))

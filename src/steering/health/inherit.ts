@@ -28,80 +28,98 @@ export interface ProbedWith {
   readonly plan: TargetPlan;
 }
 
-/** Tracks for targets of `after` that have none in `tracks`, as far as there is something to inherit. */
+/**
+ * Returns initial tracks for those targets of `after` that have none in `tracks` and can inherit a
+ * status.
+ */
 export function inheritTracks(
   before: ProbedWith,
   tracks: ReadonlyMap<string, Track>,
   after: ProbedWith,
   now: number,
 ): ReadonlyMap<string, Track> {
-  const fresh = new Set(after.plan.targets.flatMap(({ key }) => (tracks.has(key) ? [] : [key])));
-  // Most often endpoints have only come and gone.
+  const newKeys = new Set(after.plan.targets.flatMap(({ key }) => (tracks.has(key) ? [] : [key])));
+
+  // Find the endpoints whose targets have changed. Usually there are none: endpoints were only
+  // added and removed.
   const changed = new Set<string>();
-  for (const [id, next] of fresh.size === 0 ? [] : after.plan.endpoints) {
+  for (const [id, next] of newKeys.size === 0 ? [] : after.plan.endpoints) {
     if ((before.plan.endpoints.get(id) ?? next) !== next) changed.add(id);
   }
   if (changed.size === 0) return new Map();
 
-  const wanted = new Set(after.plan.targets.map((target) => target.key));
-  const old = endpointsById(before.configuration);
-  /** By H2; null where endpoints differ. */
-  const believed = new Map<string, Track | null>();
+  const wantedKeys = new Set(after.plan.targets.map((target) => target.key));
+  const oldEndpoints = endpointsById(before.configuration);
+  /**
+   * By new key: the track that it inherits (H2). Null where the endpoints that share it differ
+   * (H4).
+   */
+  const predecessors = new Map<string, Track | null>();
   const added = new Set<string>();
   for (const [id, endpoint] of endpointsById(after.configuration)) {
-    const was = old.get(id);
-    if (was === undefined || !changed.has(id)) continue;
-    const then = before.plan.endpoints.get(id)!;
-    const next = after.plan.endpoints.get(id)!;
-    for (const way of waysOf(endpoint)) {
+    const oldEndpoint = oldEndpoints.get(id);
+    if (oldEndpoint === undefined || !changed.has(id)) continue;
+
+    const oldTargets = before.plan.endpoints.get(id)!;
+    const newTargets = after.plan.endpoints.get(id)!;
+    for (const field of listAnswerFields(endpoint)) {
       // The members of a host endpoint have the same targets, and inherit for it.
-      if (was[way] !== endpoint[way] || (way === "target" && endpoint.host !== undefined)) continue;
-      const gone = keysOf(then, way).filter((key) => !wanted.has(key));
-      const left = gone.flatMap((key) => tracks.get(key) ?? []);
-      const wasUp = then.addresses && left.find(({ status }) => status === "up");
-      const worst = wasUp || worstOf(left);
-      const needsAll = next.upMin === undefined && next.addresses === undefined;
-      for (const key of keysOf(next, way)) {
-        if (!fresh.has(key)) continue;
-        if (gone.length === 0 && needsAll) added.add(key);
-        else if (worst !== null) believed.set(key, agree(believed.get(key), worst));
+      if (
+        oldEndpoint[field] !== endpoint[field] ||
+        (field === "target" && endpoint.host !== undefined)
+      )
+        continue;
+
+      const removedKeys = listFieldKeys(oldTargets, field).filter((key) => !wantedKeys.has(key));
+      const removedTracks = removedKeys.flatMap((key) => tracks.get(key) ?? []);
+      const upAddress = oldTargets.addresses && removedTracks.find(({ status }) => status === "up");
+      const predecessor = upAddress || worstOf(removedTracks);
+      const needsAll = newTargets.upMin === undefined && newTargets.addresses === undefined;
+
+      for (const key of listFieldKeys(newTargets, field)) {
+        if (!newKeys.has(key)) continue;
+        if (removedKeys.length === 0 && needsAll) added.add(key);
+        else if (predecessor !== null)
+          predecessors.set(key, mergePredecessors(predecessors.get(key), predecessor));
       }
     }
   }
 
   const inherited = new Map<string, Track>();
-  for (const [key, track] of believed) {
-    if (track !== null) inherited.set(key, provisional(track, now));
+  for (const [key, track] of predecessors) {
+    if (track !== null) inherited.set(key, makeProvisional(track, now));
   }
   for (const key of added) {
-    if (believed.has(key)) continue;
+    if (predecessors.has(key)) continue;
     const reason = "assumed up until the first probe result";
     inherited.set(key, { ...newTrack(now), status: "up", reason, seenAt: now, provisional: true });
   }
   return inherited;
 }
 
-/** What an answer may carry. */
-type Way = "v4" | "v6" | "target";
+/** The fields of an endpoint that an answer may contain. */
+type AnswerField = "v4" | "v6" | "target";
 
-function waysOf({ v4, v6 }: ProbedEndpoint): readonly Way[] {
+function listAnswerFields({ v4, v6 }: ProbedEndpoint): readonly AnswerField[] {
   if (v4 === null && v6 === null) return ["target"];
-  return (["v4", "v6"] as const).filter((way) => (way === "v4" ? v4 : v6) !== null);
+  return (["v4", "v6"] as const).filter((field) => (field === "v4" ? v4 : v6) !== null);
 }
 
-function keysOf(targets: EndpointTargets, way: Way): readonly string[] {
-  return way === "target" ? targets.whole : [...(targets[way] ?? []), ...targets.whole];
+function listFieldKeys(targets: EndpointTargets, field: AnswerField): readonly string[] {
+  return field === "target" ? targets.whole : [...(targets[field] ?? []), ...targets.whole];
 }
 
 function endpointsById({ pools }: ProbedConfiguration): Map<string, ProbedEndpoint> {
   return new Map(
-    pools.flatMap((pool) => pool.endpoints.map((one) => [`${pool.id}/${one.id}`, one] as const)),
+    pools.flatMap((pool) =>
+      pool.endpoints.map((endpoint) => [`${pool.id}/${endpoint.id}`, endpoint] as const),
+    ),
   );
 }
 
 const BADNESS = { up: 0, unknown: 1, down: 2 } as const satisfies Record<Track["status"], number>;
 
-/** H2. Null if there is none, or nothing is known of it. */
+/** The track with the worst status (H2). Null if there is none, or that status is unknown. */
 function worstOf(tracks: readonly Track[]): Track | null {
   let worst: Track | null = null;
   for (const track of tracks) {
@@ -110,12 +128,12 @@ function worstOf(tracks: readonly Track[]): Track | null {
   return worst === null || worst.status === "unknown" ? null : worst;
 }
 
-/** H4. */
-function agree(other: Track | null | undefined, track: Track): Track | null {
+/** Merges what two endpoints pass on to one target. Null if their statuses differ (H4). */
+function mergePredecessors(other: Track | null | undefined, track: Track): Track | null {
   return other === undefined || other?.status === track.status ? (other ?? track) : null;
 }
 
-function provisional(track: Track, now: number): Track {
+function makeProvisional(track: Track, now: number): Track {
   return {
     ...track,
     against: 0,

@@ -38,12 +38,16 @@ export interface LoadPlan {
   readonly endpoints: ReadonlyMap<string, LoadUse>;
 }
 
-/** What every target of the configurations needs; of endpoints that are in several the first counts. */
+/**
+ * Lists the load targets of the configurations. For an endpoint that is in several, the first
+ * configuration applies.
+ */
 export function planLoads(configurations: readonly ProbedConfiguration[]): LoadPlan {
   const targets = new Map<string, ProbeTarget>();
   const endpoints = new Map<string, LoadUse>();
   if (!configurations.some(({ pools }) => pools.some(({ load }) => load)))
     return { targets, endpoints };
+
   const seen = new Set<string>();
   for (const { pools, loads = [] } of new Set(configurations)) {
     const sources = new Map(loads.map((source) => [source.id, source]));
@@ -53,10 +57,11 @@ export function planLoads(configurations: readonly ProbedConfiguration[]): LoadP
         const id = `${pool.id}/${endpoint.id}`;
         if (seen.has(id)) continue;
         seen.add(id);
+
         // The load of a host endpoint is that of all its addresses.
         if (source === undefined || "endpoint" in (endpoint.from ?? {})) continue;
         const target =
-          source.format === "push" ? sentBy(source, id) : findTargets(source)(endpoint);
+          source.format === "push" ? createPushTarget(source, id) : findTargets(source)(endpoint);
         if (target !== null) targets.set(target.key, target);
         const { capacity = 0, capacities } = endpoint;
         endpoints.set(id, {
@@ -70,23 +75,35 @@ export function planLoads(configurations: readonly ProbedConfiguration[]): LoadP
   return { targets, endpoints };
 }
 
-/** Stands for an endpoint that sends its load: it has a key and an interval, and no address. */
-function sentBy(source: LoadSettings, id: string): ProbeTarget {
+/**
+ * A placeholder target for an endpoint that pushes its load. It has a key and an interval, but no
+ * address.
+ */
+function createPushTarget(source: LoadSettings, id: string): ProbeTarget {
   const { format, load, capacity, tokenFile } = source;
   const query = { format, load, rate: false, capacity, tokenFile, ...resourcesOf(source) };
   const key = JSON.stringify(["push", plainId(id), source.intervalMs]);
-  return { key, probe: probeOf(source), address: "", port: 0, family: 4, load: query };
+  return { key, probe: buildLoadProbe(source), address: "", port: 0, family: 4, load: query };
 }
 
-/** Endpoints that a change leaves alone stay the same objects, and keep their targets. */
+/** Cached, because endpoints that a change does not touch stay the same objects. */
 const findTargets = remembered((source: LoadSettings) =>
-  remembered((endpoint: ProbedEndpoint) => targetOf(source, endpoint)),
+  remembered((endpoint: ProbedEndpoint) => createLoadTarget(source, endpoint)),
 );
 
-function targetOf(source: LoadSettings, endpoint: ProbedEndpoint): ProbeTarget | null {
+function createLoadTarget(source: LoadSettings, endpoint: ProbedEndpoint): ProbeTarget | null {
   const octets = addressFromText(endpoint.probeAddress ?? endpoint.v4 ?? endpoint.v6 ?? "");
   if (octets === null) return null;
-  const { format, load, rate, capacity, tokenFile, certificate = "", key: own = "" } = source;
+
+  const {
+    format,
+    load,
+    rate,
+    capacity,
+    tokenFile,
+    certificate = "",
+    key: privateKey = "",
+  } = source;
   const query = {
     format,
     load,
@@ -94,30 +111,31 @@ function targetOf(source: LoadSettings, endpoint: ProbedEndpoint): ProbeTarget |
     capacity,
     tokenFile,
     certificate,
-    key: own,
+    key: privateKey,
     ...resourcesOf(source),
   };
-  const probe = probeOf(source);
+
+  const probe = buildLoadProbe(source);
   const address = addressText(octets);
   const port = (endpoint.loadPort ?? 0) === 0 ? source.port : endpoint.loadPort!;
   const key = JSON.stringify(["load", targetKey(probe, address, port), Object.values(query)]);
   return { key, probe, address, port, family: octets.length === 4 ? 4 : 6, load: query };
 }
 
-/** A pushed number is never a counter. */
+/** The further resources of a query. A pushed number is never a counter. */
 function resourcesOf({ resources, format }: LoadSettings): Pick<LoadQuery, "resources"> {
   if (resources === undefined) return {};
-  const all = Object.entries(resources).map(([name, one]) => [
+  const entries = Object.entries(resources).map(([name, resource]) => [
     name,
-    { ...one, rate: one.rate && format !== "push" },
+    { ...resource, rate: resource.rate && format !== "push" },
   ]);
-  return { resources: Object.fromEntries(all) };
+  return { resources: Object.fromEntries(entries) };
 }
 
 /** Requests on one connection: a load report need not prove that new clients can connect. */
 const REQUESTS_PER_CONNECTION = 1000;
 
-function probeOf(source: LoadSettings): ProbeSettings {
+function buildLoadProbe(source: LoadSettings): ProbeSettings {
   const { port, path, host, verify, ca, intervalMs, timeoutMs } = source;
   return {
     port,
@@ -133,7 +151,7 @@ function probeOf(source: LoadSettings): ProbeSettings {
     expect: "",
     service: "",
     requestsPerConnection: REQUESTS_PER_CONNECTION,
-    // The next round is soon enough.
+    // A failed request is not retried, since the next round comes soon enough.
     retries: 0,
     rise: 1,
     fall: 1,

@@ -15,17 +15,18 @@
  *   L3  A number is forgotten LEASE_INTERVALS intervals after it was accepted.
  *   L4  For a counter, the growth per second is used. A counter that is smaller than before was
  *       reset, and gives no value until the next report.
- *   L5  A draining endpoint stays draining until a report says otherwise, because drained machines
+ *   L5  A draining endpoint stays draining until a report ends the drain, because drained machines
  *       are usually switched off next.
  *
- * Smoothed by the time that passed, as the RTT of probes (track.ts): s ← s·λ^(Δt/T) + x·(1 − λ^(Δt/T)).
+ * The load is smoothed by the time that passed, like the RTT of probes (track.ts): s ← s·λ^(Δt/T) +
+ * x·(1 − λ^(Δt/T)).
  */
 import type { Figure, LoadQuery, LoadReading } from "./types.ts";
 
-/** What steering gets to know of an endpoint. Both numbers have the same unit. */
+/** The load of an endpoint as steering uses it. Both numbers have the same unit. */
 export interface LoadFact {
   readonly load: number;
-  /** What it can take: of the configuration, else as it reports; 0 if unknown. */
+  /** The configured capacity, or else the reported one. 0 if it is unknown. */
   readonly capacity: number;
   /** The same for further resources whose use is known, each in its own unit. */
   readonly resources?: Readonly<Record<string, Pick<LoadFact, "load" | "capacity">>> | undefined;
@@ -34,7 +35,7 @@ export interface LoadFact {
 /** The latest reports of a load, not smoothed. */
 export interface LoadTrend {
   readonly latest: number;
-  /** The least of those that span HELD_MS: more than a short peak. */
+  /** The lowest report of the last HELD_MS, so that a short peak does not count. */
   readonly held: number;
   /** The number has not changed for STILL_MS and STILL_COUNT reports. */
   readonly isStill: boolean;
@@ -45,8 +46,9 @@ export interface LoadTrend {
 const loadCauses = ["waiting", "unanswered", "missing", "invalid", "outdated", "jump"] as const;
 
 /**
- * waiting: no second value of a counter, or no report yet. unanswered: no usable answer. missing: the
- * answer does not have the number. invalid: it is none. outdated: it is from too long ago. jump: L2.
+ * `waiting`: no report yet, or no second value of a counter. `unanswered`: no usable answer.
+ * `missing`: the answer lacks the number. `invalid`: the value cannot be a load. `outdated`: the
+ * report's time is too far off. `jump`: the value has grown implausibly (L2).
  */
 export type LoadCause = (typeof loadCauses)[number];
 
@@ -56,42 +58,42 @@ export interface LoadRefusal {
   readonly reason: string;
 }
 
-/** What is believed of one number. */
+/** The state of one reported number: a load or a capacity. */
 export interface Gauge {
   /** Null: unknown. */
   readonly value: number | null;
   /** When a number was last accepted. */
   readonly seenAt: number | null;
-  /** Of the last report; null if it was accepted. */
+  /** Why the last report was refused. Null if it was accepted. */
   readonly refusal: LoadRefusal | null;
-  /** L2: a number that is not believed yet, and how often it was seen. */
+  /** A jump that is not accepted yet, and how often it was seen (L2). */
   readonly jump: { readonly value: number; readonly count: number } | null;
-  /** Of a load: the reports that span HELD_MS, the oldest first. */
+  /** For a load: the reports that span HELD_MS, the oldest first. */
   readonly recent?: readonly { readonly value: number; readonly at: number }[];
-  /** Of a load: since when it is the same number, and in how many reports. */
+  /** For a load: since when it has been the same number, and in how many reports. */
   readonly same?: { readonly since: number; readonly count: number };
 }
 
-/** What is believed of one target. */
+/** The state of the reports of one load target. */
 export interface LoadTrack {
-  /** waiting: nothing has come, and it is not late yet. */
+  /** `waiting` means that no number has been accepted yet, and none is overdue. */
   readonly status: "waiting" | "known" | "unknown";
   /** When the status began. */
   readonly since: number;
   readonly load: Gauge;
   readonly capacity: Gauge;
-  /** L4: the last value of a counter. */
+  /** The last value of a counter, from which the next rate is computed (L4). */
   readonly counter: { readonly value: number; readonly at: number } | null;
   readonly draining: boolean;
   /** The follower that has passed on the report that last changed `draining`. */
   readonly drainFollower?: string | undefined;
-  /** When a load was last accepted, also if it is forgotten by now; not given: never. */
+  /** When a load was last accepted, even if it has expired since. Absent if none ever was. */
   readonly knownAt?: number;
   /** By name: further resources. They do not change the status. */
   readonly resources?: Readonly<Record<string, LoadTrack>>;
 }
 
-/** How a target is asked. */
+/** What is read from the reports of a target, and how often they come. */
 export interface LoadRule extends Pick<LoadQuery, "load" | "rate" | "capacity" | "resources"> {
   readonly intervalMs: number;
 }
@@ -114,10 +116,10 @@ const LOAD_MAX = 1e15;
 /** Characters of a text that is quoted in a reason. */
 const QUOTED_MAX = 40;
 
-const FIRST: LoadRefusal = { cause: "waiting", reason: "no report yet" };
+const NO_REPORT_YET: LoadRefusal = { cause: "waiting", reason: "no report yet" };
 
 export function newLoadTrack(now: number): LoadTrack {
-  const none: Gauge = { value: null, seenAt: null, refusal: FIRST, jump: null };
+  const none: Gauge = { value: null, seenAt: null, refusal: NO_REPORT_YET, jump: null };
   return {
     status: "waiting",
     since: now,
@@ -132,19 +134,29 @@ export function newLoadTrack(now: number): LoadTrack {
 export function resumeLoad(track: LoadTrack, fact: LoadFact, now: number): LoadTrack {
   const gauge = (value: number): Gauge => ({ value, seenAt: now, refusal: null, jump: null });
   const capacity = fact.capacity > 0 ? gauge(fact.capacity) : track.capacity;
-  const resources = byResource(fact.resources, (one) => resumeLoad(newLoadTrack(now), one, now));
+  const resources = byResource(fact.resources, (amount) =>
+    resumeLoad(newLoadTrack(now), amount, now),
+  );
   return { ...track, status: "known", since: now, load: gauge(fact.load), capacity, ...resources };
 }
 
-/** As a field to be spread; none if `of` is not given. Resources that give null are left out. */
+/**
+ * Maps each resource, and returns the field `resources` to be spread. It is empty without input.
+ * Resources that give null are left out.
+ */
 export function byResource<T, R>(
-  of: Readonly<Record<string, T>> | undefined,
-  make: (one: T, name: string) => R | null,
+  resources: Readonly<Record<string, T>> | undefined,
+  make: (resource: T, name: string) => R | null,
 ): { readonly resources?: Readonly<Record<string, R>> } {
-  if (of === undefined) return {};
-  const made = Object.entries(of).map(([name, one]) => [name, make(one, name)] as const);
+  if (resources === undefined) return {};
+  const made = Object.entries(resources).map(
+    ([name, resource]) => [name, make(resource, name)] as const,
+  );
   return {
-    resources: Object.fromEntries(made.filter(([, one]) => one !== null)) as Record<string, R>,
+    resources: Object.fromEntries(made.filter(([, result]) => result !== null)) as Record<
+      string,
+      R
+    >,
   };
 }
 
@@ -153,10 +165,12 @@ export function observeLoad(track: LoadTrack, reading: LoadReading, rule: LoadRu
   const { at, figures, reason } = reading;
   if (Math.max(track.load.seenAt ?? at, track.counter?.at ?? at) > at) return track;
   if (figures === null) return refuse(track, { cause: "unanswered", reason });
+
   const { draining } = figures;
   const outdated = refuseAge(figures.ageMs, rule);
   if (outdated !== null) return refuse(track, outdated);
-  const { load, counter } = loadOf(track, figures.load, at, rule);
+
+  const { load, counter } = readLoad(track, figures.load, at, rule);
   const next = {
     ...track,
     load,
@@ -164,9 +178,9 @@ export function observeLoad(track: LoadTrack, reading: LoadReading, rule: LoadRu
     draining,
     ...(draining !== track.draining && { drainFollower: reading.passedDrain?.follower }),
     ...(load.seenAt !== null && { knownAt: load.seenAt }),
-    capacity: capacityOf(track, figures, at, rule),
-    ...byResource(rule.resources, (own, name) => {
-      const found = {
+    capacity: readCapacity(track, figures, at, rule),
+    ...byResource(rule.resources, (resourceRule, name) => {
+      const resourceFigures = {
         load: null,
         capacity: null,
         ...figures.resources?.[name],
@@ -176,40 +190,43 @@ export function observeLoad(track: LoadTrack, reading: LoadReading, rule: LoadRu
       const before = track.resources?.[name] ?? newLoadTrack(at);
       return observeLoad(
         before,
-        { ...reading, figures: found },
-        { ...own, intervalMs: rule.intervalMs },
+        { ...reading, figures: resourceFigures },
+        { ...resourceRule, intervalMs: rule.intervalMs },
       );
     }),
   };
-  // An old value is known until its lease ends.
+
+  // The first accepted value makes the load known. Only its expiry makes it unknown again.
   return load.value === null || track.status === "known"
     ? next
     : { ...next, status: "known", since: at };
 }
 
-/** The track as it stands at `now`: numbers whose lease has run out are unknown (L3). */
+/** Returns the track at `now`. Numbers that have not been renewed in time become unknown (L3). */
 export function expireLoad(track: LoadTrack, now: number, intervalMs: number): LoadTrack {
-  const next = expireOwn(track, now, intervalMs);
-  const expire = (one: LoadTrack): LoadTrack => expireOwn(one, now, intervalMs);
+  const next = expireGauges(track, now, intervalMs);
+  const expire = (resource: LoadTrack): LoadTrack => expireGauges(resource, now, intervalMs);
   if (
     track.resources === undefined ||
-    Object.values(track.resources).every((one) => expire(one) === one)
+    Object.values(track.resources).every((resource) => expire(resource) === resource)
   )
     return next;
   return { ...next, ...byResource(track.resources, expire) };
 }
 
-function expireOwn(track: LoadTrack, now: number, intervalMs: number): LoadTrack {
+function expireGauges(track: LoadTrack, now: number, intervalMs: number): LoadTrack {
   const endOf = (at: number): number => at + LEASE_INTERVALS * intervalMs;
-  const isOver = ({ value, seenAt }: Gauge): boolean => value !== null && endOf(seenAt!) < now;
-  // While nothing has come at all it is the prober that is late, as at a start.
-  const wasAsked = track.load.refusal !== FIRST;
+  const isExpired = ({ value, seenAt }: Gauge): boolean => value !== null && endOf(seenAt!) < now;
+
+  // Without any reading it is the prober that is late, as at a start, and not the endpoint.
+  const wasAsked = track.load.refusal !== NO_REPORT_YET;
   const isLate = track.status === "waiting" && wasAsked && endOf(track.since) < now;
-  if (!isOver(track.load) && !isOver(track.capacity) && !isLate) return track;
-  const load = isOver(track.load) ? forget(track.load) : track.load;
-  const capacity = isOver(track.capacity) ? forget(track.capacity) : track.capacity;
-  const ends = isLate || (track.status === "known" && load.value === null);
-  return { ...track, load, capacity, ...(ends ? { status: "unknown", since: now } : {}) };
+  if (!isExpired(track.load) && !isExpired(track.capacity) && !isLate) return track;
+
+  const load = isExpired(track.load) ? forget(track.load) : track.load;
+  const capacity = isExpired(track.capacity) ? forget(track.capacity) : track.capacity;
+  const becomesUnknown = isLate || (track.status === "known" && load.value === null);
+  return { ...track, load, capacity, ...(becomesUnknown ? { status: "unknown", since: now } : {}) };
 }
 
 /** Null if the load is unknown. `capacity` is that of the configuration, 0 for none. */
@@ -223,7 +240,7 @@ export function factOf(
   return {
     load: value,
     capacity: capacity > 0 ? capacity : (track.capacity.value ?? 0),
-    ...byResource(track.resources, (one, name) => factOf(one, capacities?.[name] ?? 0)),
+    ...byResource(track.resources, (resource, name) => factOf(resource, capacities?.[name] ?? 0)),
   };
 }
 
@@ -231,7 +248,7 @@ export function factOf(
 export function trendOf(track: LoadTrack): LoadTrend | null {
   const { value, recent, same, seenAt } = track.load;
   if (value === null || recent === undefined || same === undefined) return null;
-  const least = Math.min(...recent.map((one) => one.value));
+  const least = Math.min(...recent.map((report) => report.value));
   return {
     latest: recent.at(-1)!.value,
     held: seenAt! - recent[0]!.at >= HELD_MS ? least : Math.min(least, value),
@@ -240,11 +257,12 @@ export function trendOf(track: LoadTrack): LoadTrend | null {
   };
 }
 
+/** Adds a report to `recent` and `same`. */
 function withReport({ recent = [], same }: Gauge, value: number, at: number) {
-  const first = recent.findLastIndex((one) => at - one.at >= HELD_MS);
+  const first = recent.findLastIndex((report) => at - report.at >= HELD_MS);
   const isSame = same !== undefined && recent.at(-1)!.value === value;
   return {
-    // Reports may be pushed at any rate.
+    // RECENT_MAX bounds the list, because reports may be pushed at any rate.
     recent: [...recent.slice(Math.max(0, first, recent.length - RECENT_MAX)), { value, at }],
     same: isSame ? { since: same.since, count: same.count + 1 } : { since: at, count: 1 },
   };
@@ -271,8 +289,8 @@ function refuseAge(ageMs: number | null, { intervalMs }: LoadRule): LoadRefusal 
   return { cause: "outdated", reason };
 }
 
-/** L4 */
-function loadOf(
+/** Reads the load of a report. For a counter it is the growth per second (L4). */
+function readLoad(
   track: LoadTrack,
   figure: Figure,
   at: number,
@@ -282,11 +300,13 @@ function loadOf(
   const read = readFigure(figure, rule.load);
   if (typeof read !== "number") return { load: { ...load, refusal: read }, counter };
   if (!rule.rate) return { load: accept(load, read, at, true), counter: null };
+
   const next = { value: read, at };
   const wait = (reason: string) => {
     const refusal: LoadRefusal = { cause: "waiting", reason };
     return { load: { ...load, refusal }, counter: next };
   };
+
   if (counter === null) return wait("waiting for a second value of the counter");
   if (read < counter.value) return wait("the counter was reset");
   const secs = (at - counter.at) / 1000;
@@ -294,13 +314,13 @@ function loadOf(
   return { load: accept(load, (read - counter.value) / secs, at, true), counter: next };
 }
 
-function capacityOf(
+function readCapacity(
   { capacity }: LoadTrack,
   figures: { readonly capacity: Figure },
   at: number,
   rule: LoadRule,
 ): Gauge {
-  // Nobody has promised one.
+  // A missing capacity is no fault if the configuration names none.
   if (figures.capacity === null && rule.capacity === "") return { ...capacity, refusal: null };
   const read = readFigure(figures.capacity, rule.capacity || "capacity");
   if (typeof read !== "number") return { ...capacity, refusal: read };
@@ -316,15 +336,19 @@ function readFigure(figure: Figure, name: string): number | LoadRefusal {
   }
   if (Number.isNaN(figure)) return invalid(`${name} is not a number`);
   if (figure < 0) return invalid(`${name} is negative`);
-  // A counter may be larger: what counts is its growth.
+  // LOAD_MAX is checked later, because a counter may be larger: only its growth counts.
   return Number.isFinite(figure) ? figure : invalid(`${name} is infinite`);
 }
 
-/** L2 */
+/**
+ * Accepts a value into the gauge, unless it is too large or a jump that has not been confirmed
+ * (L2).
+ */
 function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge {
   if (value > LOAD_MAX) {
     return { ...gauge, refusal: { cause: "invalid", reason: `${value} is implausibly large` } };
   }
+
   const { value: last, seenAt, jump } = gauge;
   const accepted = (next: number): Gauge => ({
     value: next,
@@ -334,6 +358,7 @@ function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge
     ...(smooth && withReport(gauge, value, at)),
   });
   if (last === null || seenAt === null) return accepted(value);
+
   if (value >= JUMP_RATIO * Math.max(1, last)) {
     const isAgain =
       jump !== null && value < jump.value * JUMP_RATIO && value > jump.value / JUMP_RATIO;
@@ -343,6 +368,7 @@ function accept(gauge: Gauge, value: number, at: number, smooth: boolean): Gauge
     const reason = `${value} is ${times} times the last value, and is accepted once it is seen ${JUMP_COUNT} times`;
     return { ...gauge, refusal: { cause: "jump", reason }, jump: { value, count } };
   }
+
   if (!smooth) return accepted(value);
   const keep = LOAD_LAMBDA ** ((at - seenAt) / SMOOTHING_MS);
   return accepted(last * keep + value * (1 - keep));

@@ -2,8 +2,9 @@
 /**
  * Targets whose verdict comes from outside: by API, from a file, or from a command.
  *
- * A verdict is about a subject: `pool/endpoint`, an address, or a host name. A target has all subjects that
- * mean it. One verdict `down` among them decides, so nobody overrules the report of a failure by accident.
+ * A verdict is about a subject: `pool/endpoint`, an address, or a host name. A target lists all
+ * subjects that refer to it. One verdict `down` among them decides, so the report of a failure
+ * cannot be overruled by accident.
  */
 import { addressFromText, addressText } from "../../base/common/address.ts";
 import { plainId } from "../../base/common/staged-id.ts";
@@ -16,22 +17,25 @@ export interface Verdict {
 }
 
 const ENDPOINT = /^[A-Za-z0-9][\w.-]*\/[^\s/\p{C}]+$/u;
-/** It cannot be taken for an option, and no shell gives any of its characters a meaning. */
+/**
+ * A host name of this form cannot be mistaken for an option, and has no character that is special
+ * to a shell.
+ */
 const HOST = /^[a-z0-9_][a-z0-9_-]*(?:\.[a-z0-9_-]+)*$/;
 const SUBJECT_MAX = 255;
 
-/** The form in which subjects are compared; null if the text is none. */
+/** Normalizes a subject, so that it can be compared. Null if the text is no valid subject. */
 export function subjectOf(text: string): string | null {
   if (text.length > SUBJECT_MAX) return null;
   // A prefix is no endpoint.
   if (text.includes("/")) return ENDPOINT.test(text) && !isPrefix(text) ? text : null;
   const octets = addressFromText(text);
-  return octets === null ? hostOf(text) : addressText(octets);
+  return octets === null ? normaliseHost(text) : addressText(octets);
 }
 
 const isPrefix = (text: string): boolean => /^\d+(?:\.\d+){3}\/\d+$/.test(text);
 
-function hostOf(text: string): string | null {
+function normaliseHost(text: string): string | null {
   const name = text.toLowerCase().replace(/\.$/, "");
   // With only digits it is a mistyped address.
   return HOST.test(name) && !/^[\d.]+$/.test(name) ? name : null;
@@ -42,43 +46,54 @@ export function verdictOn<T extends Verdict>(
   { subjects = [] }: Pick<ProbeTarget, "subjects">,
   find: (subject: string) => T | undefined,
 ): T | undefined {
-  const all = subjects.flatMap((subject) => find(subject) ?? []);
-  return all.find(({ state }) => state === "down") ?? all[0];
+  const verdicts = subjects.flatMap((subject) => find(subject) ?? []);
+  return verdicts.find(({ state }) => state === "down") ?? verdicts[0];
 }
 
-/** All servers have its verdict from the store, so they neither probe it nor vote on it. */
+/**
+ * Whether a target's verdict is pushed by API. All servers get it from the store, so they neither
+ * probe it nor vote on it.
+ */
 export const isPushed = (key: string): boolean => key.startsWith('[["push"');
 
-/** `address` is "" for an endpoint without any. A CNAME target is judged once, by its name. */
+/**
+ * Builds the target of a probe whose verdict comes from outside. `probedAddress` is "" for an
+ * endpoint without any. A CNAME target is judged once, by its name.
+ */
 export function outsideTarget(
   probe: ProbeSettings & { readonly id?: string },
   pool: string,
   endpoint: ProbedEndpoint,
-  given: string,
+  probedAddress: string,
 ): ProbeTarget {
   const { kind, file, command, otherwise, maxAgeSecs, observe } = probe;
   const { v4, v6, target, host, probeAddress } = endpoint;
   const isName = host === undefined && (v4 ?? v6 ?? probeAddress) === null;
-  const name = hostOf(host ?? target ?? "");
-  const address = isName ? (name ?? "") : given;
+  const name = normaliseHost(host ?? target ?? "");
+  const address = isName ? (name ?? "") : probedAddress;
   const family = address.includes(":") ? 6 : 4;
+
   const pace = [probe.intervalMs, probe.timeoutMs, probe.retries, probe.rise, probe.fall];
   const id = kind === "push" || observe ? plainId(probe.id ?? "") : "";
+
   if (kind === "command") {
     const port = endpoint.probePort || probe.port;
     const values = { address, host: name ?? address, port: String(port) };
-    const words = command!.map((word, i) => (i === 0 ? word : filled(word, values)));
+    const words = command!.map((word, i) => (i === 0 ? word : fillPlaceholders(word, values)));
     const key = JSON.stringify([[kind, address], id, words, pace]);
     return { key, probe: { ...probe, command: words }, address, port: 0, family };
   }
+
   const written = `${plainId(pool)}/${writtenId(endpoint)}`;
-  // A `probeAddress` stands for all members, so it names none of them.
+  // A `probeAddress` is shared by all members of a host, so it identifies none of them.
   const isMember = host !== undefined && address !== "" && probeAddress === null;
-  const own = isMember ? `${written}@${address}` : `${plainId(pool)}/${endpoint.id}`;
-  const answered = probeAddress === null ? [] : [v4, v6].map((one) => one && subjectOf(one));
-  const subjects = [...new Set([own, written, address, ...answered, name])].flatMap(
-    (one) => one || [],
+  const endpointSubject = isMember ? `${written}@${address}` : `${plainId(pool)}/${endpoint.id}`;
+  const answered =
+    probeAddress === null ? [] : [v4, v6].map((answer) => answer && subjectOf(answer));
+  const subjects = [...new Set([endpointSubject, written, address, ...answered, name])].flatMap(
+    (subject) => subject || [],
   );
+
   const settings = [file?.written, otherwise, maxAgeSecs, observe];
   const key = JSON.stringify([[kind, address], id, subjects, settings, pace]);
   return { key, probe, address, port: 0, family, subjects };
@@ -88,7 +103,10 @@ function writtenId({ id, from }: ProbedEndpoint): string {
   return from !== undefined && "endpoint" in from ? from.endpoint : id;
 }
 
-/** In one pass, and inside one argument. `${host}` belongs to a shell. */
-function filled(word: string, values: Readonly<Record<string, string>>): string {
+/**
+ * Replaces `{address}`, `{host}` and `{port}` in one argument, in one pass. `${host}` is left for a
+ * shell.
+ */
+function fillPlaceholders(word: string, values: Readonly<Record<string, string>>): string {
   return word.replace(/(?<!\$)\{(address|host|port)\}/g, (_, name: string) => values[name]!);
 }

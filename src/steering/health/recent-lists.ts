@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The last lists of targets of this server. Servers name targets by their number in a list, and with
- * discovery the list changes every second, on each server at another moment. So what another server says
- * is often about a list of a moment ago, and is read with that one.
+ * Keeps this server's last few lists of probe targets. Servers refer to targets by their number in
+ * a list, and with discovery the list changes every second, on each server at a different moment.
+ * So the report of another server often refers to a slightly older list, and is read with that one.
  */
 import type { TargetList, VantageReport, Vantages } from "./types.ts";
 
 /** Keys by digest, the latest last. A mutable record with one owner. */
 export type RecentLists = Map<string, readonly string[]>;
 
-/** Each change makes up to four: of targets and of loads, while it waits and when it serves. */
+/**
+ * Each change makes up to four lists: of targets and of loads, while it waits and when it serves.
+ */
 export const RECENT_LISTS_MAX = 16;
 
-/** In place of a vote on a target that the server did not have yet. */
+/** Replaces the vote on a target that the voting server did not have yet. */
 export const NOT_LISTED = "?";
 
 export function rememberList(recent: RecentLists, list: TargetList): TargetList {
@@ -29,14 +31,17 @@ export function alignReports(vantages: Vantages, list: TargetList, recent: Recen
   const reports = vantages.reports.map((report) => {
     const keys = recent.get(report.digest);
     if (report.digest === list.digest || keys === undefined) return report;
-    const known = aligned.get(report);
-    if (known?.digest === list.digest) return known;
+
+    const cached = aligned.get(report);
+    if (cached?.digest === list.digest) return cached;
+
     // Both lists are sorted.
-    let at = 0;
+    let oldIndex = 0;
     const votes = list.keys.map((key) => {
-      while (at < keys.length && keys[at]! < key) at += 1;
-      return (keys[at] === key && report.statuses[at]) || NOT_LISTED;
+      while (oldIndex < keys.length && keys[oldIndex]! < key) oldIndex += 1;
+      return (keys[oldIndex] === key && report.statuses[oldIndex]) || NOT_LISTED;
     });
+
     const next = { ...report, digest: list.digest, statuses: votes.join("") };
     aligned.set(report, next);
     return next;

@@ -59,7 +59,7 @@ export function setTargets(schedule: Schedule, targets: readonly ProbeTarget[], 
   const slots = new Map<string, Slot>();
   for (const target of targets) {
     const slot = schedule.slots.get(target.key) ?? newSlot(target, schedule.seed, now, spreadMs);
-    // Who has asked for a target is no part of its key.
+    // `isLimited` is not part of the key, so it may change for a target that stays.
     slots.set(target.key, slot.target.isLimited === target.isLimited ? slot : { ...slot, target });
   }
   schedule.slots = slots;
@@ -138,14 +138,14 @@ function hashToFraction(key: string, seed: number): number {
 /** Moves the top, whose time has grown, down to its place. */
 function siftDown(heap: Slot[]): void {
   const slot = heap[0]!;
-  let at = 0;
+  let index = 0;
   for (;;) {
-    let child = 2 * at + 1;
+    let child = 2 * index + 1;
     if (child >= heap.length) break;
     if (child + 1 < heap.length && heap[child + 1]!.at < heap[child]!.at) child += 1;
     if (heap[child]!.at >= slot.at) break;
-    heap[at] = heap[child]!;
-    at = child;
+    heap[index] = heap[child]!;
+    index = child;
   }
-  heap[at] = slot;
+  heap[index] = slot;
 }

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which failures a server believes that gets the health of endpoints from others.
+ * Decides which reported failures a follower believes. A follower gets the health of endpoints as a
+ * table from its cluster, and does not probe them itself.
  *
- * A fault of the publisher, or of what it was told, can report a whole pool as down while its
- * endpoints work. So a table may take out only a part of a pool at once. A real outage can be larger,
- * as when one of two POPs fails: the server then probes the doubted targets by itself, and takes out
- * those that fail (src/steering/planning/following.ts).
+ * A fault in the publishing server, or in its inputs, can report a whole pool as down while its
+ * endpoints work. So a table may take out only a part of a pool at once. A real outage can be
+ * larger, as when one of two POPs fails: the server then probes the doubted targets by itself, and
+ * takes out those that fail (src/steering/planning/following.ts).
  *
  * Invariants
  *   E1  The last endpoint of a pool stays.
- *   E2  At most SHRINK_MAX of the endpoints that are in service leave a pool at once, or one if
- *       that is less than one.
+ *   E2  At most SHRINK_MAX of a pool's endpoints in service leave at once, but always at least one
+ *       may. So of ten endpoints three may leave, and of two endpoints one.
  */
 
 /** Part of a pool that may fail at once. */
@@ -22,11 +23,14 @@ export interface GuardedWay {
   readonly group: string;
   /** Keys of its targets. */
   readonly targets: readonly string[];
-  /** It stays in service while so many of them are down; not given: 0. */
+  /** It stays in service while up to this many of its targets are down. 0 by default. */
   readonly spare?: number;
 }
 
-/** Those of the `falling` targets that must stay as they are. */
+/**
+ * Of the targets that are newly reported as down (`falling`), returns those that must not be
+ * believed.
+ */
 export function doubtTargets(
   ways: Iterable<GuardedWay>,
   isDown: (target: string) => boolean,
@@ -34,19 +38,23 @@ export function doubtTargets(
 ): ReadonlySet<string> {
   const doubted = new Set<string>();
   if (falling.size === 0) return doubted;
+
   const isOut = ({ targets, spare = 0 }: GuardedWay, fails: typeof isDown): boolean =>
     targets.filter(fails).length > spare;
+
   const inService = [...ways].filter((way) => !isOut(way, isDown));
   for (const group of Map.groupBy(inService, (way) => way.group).values()) {
-    const leaving = group.filter((way) => isOut(way, (one) => falling.has(one) || isDown(one)));
-    if (leaving.length <= mostLeaving(group.length)) continue;
+    const leaving = group.filter((way) =>
+      isOut(way, (target) => falling.has(target) || isDown(target)),
+    );
+    if (leaving.length <= countAllowedToLeave(group.length)) continue;
     for (const { targets } of leaving) {
-      for (const one of targets) if (falling.has(one)) doubted.add(one);
+      for (const target of targets) if (falling.has(target)) doubted.add(target);
     }
   }
   return doubted;
 }
 
-function mostLeaving(count: number): number {
+function countAllowedToLeave(count: number): number {
   return Math.min(count - 1, Math.max(1, Math.floor(count * SHRINK_MAX)));
 }

@@ -1,55 +1,65 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verdicts for single regions: what the servers that speak for a region believe of a target.
+ * Computes the status of a target for single regions, from the votes of the servers that "speak
+ * for" them (`node.cluster.speaksFor`).
  *
- * When a network between two places fails, an endpoint is dead for some clients and well for all
- * others. The majority of all servers cannot express that. So a server may say for which regions it
- * speaks, and their clients go by the servers that speak for them.
+ * When a network between two places fails, an endpoint is dead for some clients and healthy for all
+ * others. The majority of all servers cannot express that. So a server may be configured to speak
+ * for some regions, and the votes of these servers decide for the clients there. The "common
+ * status" is that of the whole cluster (agree.ts).
  *
  * Places are location paths. A region belongs to the most specific place that contains it, and to
  * `default` if none does (src/steering/rules/absent.ts).
  *
  * Invariants
- *   V1  A server speaks for all that its paths contain. Without paths, as in versions that know none,
- *       it speaks for all regions.
- *   V2  The servers of a place decide if at least two of them, and more than half of those that this
- *       server hears, can judge the target. If fewer can, what the place has said last stays as long as
- *       they find the same, or have yet to read a new configuration: neither that nor a restart sends
- *       anybody back to a dead POP. Otherwise the common status counts there, and also if as many find
- *       the target up as down.
- *   V3  Where all servers speak, the common status counts: it also knows of servers that are silent.
+ *   V1  A server speaks for all regions within its paths. Without paths, as in versions that lack
+ *       the option, it speaks for all regions.
+ *   V2  The servers of a place decide if at least two of them, and more than half of those that
+ *       report to this server, can judge the target. If fewer can, the last status of the place
+ *       stays as long as they find the same, or have yet to read a new configuration: neither that
+ *       nor a restart sends clients back to a dead POP. Otherwise the common status applies there,
+ *       and also if as many find the target up as down.
+ *   V3  If all servers speak for a place, the common status applies, because it also accounts for
+ *       silent servers.
  */
 import type { Vantages } from "./types.ts";
 
 /** The regions that no path contains. */
 export const ELSEWHERE = "default";
 
-/** Those that speak for one place. */
+/** The servers that speak for one place. */
 export interface Speakers {
   readonly place: string;
   /** Indices: 0 is this server, the others follow in the order of their reports. */
   readonly servers: readonly number[];
 }
 
-/** What the servers of a place believe of a target. */
+/** The status of a target according to the servers of a place. */
 export interface PlaceStatus {
   readonly status: "up" | "down";
   /** Names of the servers that report this status, sorted. */
   readonly servers: readonly string[];
 }
 
-/** By place. Where the common status counts there is nothing. */
+/** By place. Places where the common status applies are missing. */
 export type PlaceStatuses = Readonly<Record<string, PlaceStatus>>;
 
-/** Of each place that a server names, sorted; none if nobody names any. */
+/**
+ * Lists the speakers of each place that any server names, sorted by place. Empty if no server names
+ * one.
+ */
 export function listSpeakers({ speaksFor, reports }: Vantages): readonly Speakers[] {
-  const all = [speaksFor, ...reports.map((report) => report.speaksFor)];
-  const places = new Set(all.flatMap((paths) => paths ?? []));
+  const pathsByServer = [speaksFor, ...reports.map((report) => report.speaksFor)];
+  const places = new Set(pathsByServer.flatMap((paths) => paths ?? []));
   if (places.size === 0) return [];
+
   return [...places.add(ELSEWHERE)].sort().map((place) => {
     const speaks = (paths: readonly string[] | undefined): boolean =>
       paths === undefined || paths.some((path) => containsPlace(path, place));
-    return { place, servers: [...all.keys()].filter((server) => speaks(all[server])) };
+    return {
+      place,
+      servers: [...pathsByServer.keys()].filter((server) => speaks(pathsByServer[server])),
+    };
   });
 }
 
@@ -58,8 +68,9 @@ function containsPlace(path: string, place: string): boolean {
 }
 
 /**
- * `votes` and `names` by server, as in Speakers; the vote of one that has other targets is undefined.
- * Gives undefined if all places agree with `common`.
+ * Computes the status of a target in each place. Returns undefined if all places agree with
+ * `common`. `votes` and `names` are by server, as in `Speakers`. The vote of a server with another
+ * list of targets is undefined.
  */
 export function placeStatuses(
   speakers: readonly Speakers[],
@@ -68,35 +79,39 @@ export function placeStatuses(
   common: "up" | "down",
   last: PlaceStatuses = {},
 ): PlaceStatuses | undefined {
-  const found: Record<string, PlaceStatus> = {};
+  const byPlace: Record<string, PlaceStatus> = {};
   let isDivided = false;
   for (const { place, servers } of speakers) {
-    // V3
+    // If all servers speak for the place, the common status applies (V3).
     if (servers.length === votes.length) continue;
-    const own = placeStatus(servers, votes, names, common, last[place]);
-    if (own === undefined) continue;
-    isDivided ||= own.status !== common;
-    found[place] = own;
+
+    const regional = countPlaceVotes(servers, votes, names, common, last[place]);
+    if (regional === undefined) continue;
+    isDivided ||= regional.status !== common;
+    byPlace[place] = regional;
   }
-  return isDivided ? found : undefined;
+  return isDivided ? byPlace : undefined;
 }
 
-/** V2; undefined if the common status counts. */
-function placeStatus(
+/** Counts the votes of one place (V2). Returns undefined if the common status applies there. */
+function countPlaceVotes(
   servers: readonly number[],
   votes: readonly (string | undefined)[],
   names: readonly string[],
   common: "up" | "down",
   last: PlaceStatus | undefined,
 ): PlaceStatus | undefined {
-  const by = (vote: string) => servers.filter((server) => votes[server] === vote);
-  const [up, down] = [by("u"), by("d")];
+  const votersFor = (vote: string) => servers.filter((server) => votes[server] === vote);
+  const [up, down] = [votersFor("u"), votersFor("d")];
   const judging = up.length + down.length;
-  if (judging === 0) return servers.some((one) => votes[one] === undefined) ? last : undefined;
-  const most = down.length > up.length ? "down" : "up";
-  const status = up.length === down.length ? common : most;
+  if (judging === 0)
+    return servers.some((server) => votes[server] === undefined) ? last : undefined;
+
+  const majority = down.length > up.length ? "down" : "up";
+  const status = up.length === down.length ? common : majority;
   const isEnough = judging >= 2 && judging * 2 > servers.length;
   if (!isEnough && status !== last?.status) return undefined;
-  const own = (status === "down" ? down : up).map((server) => names[server]!);
-  return { status, servers: own.sort() };
+
+  const reporters = (status === "down" ? down : up).map((server) => names[server]!);
+  return { status, servers: reporters.sort() };
 }

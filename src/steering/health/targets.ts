@@ -2,8 +2,9 @@
 /**
  * Derives the probe targets from a configuration, and which endpoints depend on each.
  *
- * Ten thousand names that lead to one address share one target. Its key is the normalised probe
- * itself, so sharing needs no bookkeeping, and a target disappears with its last user.
+ * A target is one request to one address and port. Ten thousand names that lead to one address
+ * share one target. Its key is the normalised probe itself, so sharing needs no bookkeeping, and a
+ * target disappears with its last user.
  *
  * The two address families of an endpoint are different targets, since they fail independently. A
  * `probeAddress` represents the whole endpoint: it decides the status of all addresses in its
@@ -37,18 +38,19 @@ import type {
 import { unresolvedStatus, unresolvedText } from "./unresolved.ts";
 
 /**
- * Keys of the targets that each way to an endpoint depends on. Null: the endpoint has no address
- * of the family. Empty: nothing is asked, so it is up. `whole` judges the endpoint in all families.
+ * The keys of the targets that an endpoint depends on. `v4` and `v6` are null if it has no address
+ * of the family, and empty if that address is not probed and so counts as up. The targets in
+ * `whole` judge the endpoint in all families.
  */
 export interface EndpointTargets {
   readonly v4: readonly string[] | null;
   readonly v6: readonly string[] | null;
   readonly whole: readonly string[];
-  /** So many probes of an address must be up; not given: all. */
+  /** How many probes of an address must be up. By default all. */
   readonly upMin?: number;
-  /** `whole` by the addresses of a CNAME target, of which one must be up. */
+  /** For a CNAME target: the keys of `whole` by address. One of the addresses must be up. */
   readonly addresses?: readonly { readonly family: 4 | 6; readonly keys: readonly string[] }[];
-  /** Its name has no address: this holds instead of probes. */
+  /** Set if its name has no address. This status then replaces that of probes. */
   readonly unresolved?: { readonly status: "up" | "unknown" | "down"; readonly reason: string };
   /** Keys of `TargetPlan.observed`; not given: none. */
   readonly observed?: readonly string[];
@@ -57,21 +59,24 @@ export interface EndpointTargets {
 export interface TargetPlan {
   /** Sorted by key. */
   readonly targets: readonly ProbeTarget[];
-  /** Of probes that only observe. They are kept apart, so that no decision can depend on them. */
+  /**
+   * The targets of probes that only observe. They are kept apart, so that no decision can depend on
+   * them.
+   */
   readonly observed: readonly ProbeTarget[];
   /** By `pool/endpoint`, for every endpoint of the configuration. */
   readonly endpoints: ReadonlyMap<string, EndpointTargets>;
 }
 
-/** What was made for an endpoint, and from what. */
-interface Made {
+/** The cached targets of an endpoint, with the inputs that they were made from. */
+interface CachedTargets {
   readonly endpoint: ProbedEndpoint;
   readonly rules: readonly unknown[];
   readonly keys: EndpointTargets;
   readonly targets: readonly ProbeTarget[];
 }
 
-const madeFor = new WeakMap<TargetPlan, ReadonlyMap<string, Made>>();
+const cacheByPlan = new WeakMap<TargetPlan, ReadonlyMap<string, CachedTargets>>();
 
 /**
  * Every target that the configuration needs. Unknown probe ids and bad addresses are passed over.
@@ -80,49 +85,56 @@ const madeFor = new WeakMap<TargetPlan, ReadonlyMap<string, Made>>();
  */
 export function planTargets(configuration: ProbedConfiguration, before?: TargetPlan): TargetPlan {
   const probes = new Map(configuration.probes.map((probe) => [probe.id, probe]));
-  const known = before && madeFor.get(before);
-  const made = new Map<string, Made>();
+  const oldCache = before && cacheByPlan.get(before);
+  const cache = new Map<string, CachedTargets>();
   const byKey = new Map<string, ProbeTarget>();
   const endpoints = new Map<string, EndpointTargets>();
+
   for (const pool of configuration.pools) {
     const rules = [configuration.probes, pool.probes, pool.probesUpMin];
     for (const endpoint of pool.endpoints) {
       const id = `${pool.id}/${endpoint.id}`;
-      let one = known?.get(id);
-      if (one?.endpoint !== endpoint || one.rules.some((rule, i) => rule !== rules[i])) {
-        const own = new Map<string, ProbeTarget>();
-        const keys = targetsOf(pool, endpoint, probes, own);
-        one = { endpoint, rules, keys, targets: [...own.values()] };
+      let entry = oldCache?.get(id);
+      if (entry?.endpoint !== endpoint || entry.rules.some((rule, i) => rule !== rules[i])) {
+        const ownTargets = new Map<string, ProbeTarget>();
+        const keys = planEndpointTargets(pool, endpoint, probes, ownTargets);
+        entry = { endpoint, rules, keys, targets: [...ownTargets.values()] };
       }
-      made.set(id, one);
-      endpoints.set(id, one.keys);
-      for (const target of one.targets) {
+
+      cache.set(id, entry);
+      endpoints.set(id, entry.keys);
+      for (const target of entry.targets) {
         // An endpoint of the operator is probed, even if a limited one shares its target.
         const shared = byKey.get(target.key);
         if (shared === undefined || shared.isLimited) byKey.set(target.key, target);
       }
     }
   }
-  const all = [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
-  const targets = all.filter(({ probe }) => !probe.observe);
-  const plan = { targets, observed: all.filter(({ probe }) => probe.observe), endpoints };
-  madeFor.set(plan, made);
+
+  const sorted = [...byKey.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+  const targets = sorted.filter(({ probe }) => !probe.observe);
+  const plan = { targets, observed: sorted.filter(({ probe }) => probe.observe), endpoints };
+  cacheByPlan.set(plan, cache);
   return plan;
 }
 
-/** The identity of a question. Settings that its kind does not use are no part of it. */
+/**
+ * The key of a target: equal keys mean equal requests. Settings that its kind does not use are not
+ * part of it.
+ */
 export function targetKey(probe: ProbeSettings, address: string, port: number): string {
   const { kind } = probe;
-  const asked = [kind, address, port];
+  const destination = [kind, address, port];
   const pace = [probe.intervalMs, probe.timeoutMs, probe.retries, probe.rise, probe.fall];
-  const more = optionalPart(probe);
-  if (!hasHeaders(kind) && !hasTls(kind)) return JSON.stringify([asked, pace, ...more]);
+  const optional = optionalPart(probe);
+  if (!hasHeaders(kind) && !hasTls(kind)) return JSON.stringify([destination, pace, ...optional]);
+
   const tls = hasTls(kind) ? [probe.verify, probe.ca] : [];
-  const line = [probe.host.toLowerCase(), probe.requestsPerConnection, ...tls];
-  const question = isHttp(probe)
+  const connection = [probe.host.toLowerCase(), probe.requestsPerConnection, ...tls];
+  const request = isHttp(probe)
     ? [probe.method, probe.path, probe.expect, ...probe.statuses.flat()]
     : [probe.service];
-  return JSON.stringify([asked, line, question, pace, ...more]);
+  return JSON.stringify([destination, connection, request, pace, ...optional]);
 }
 
 function isHttp({ kind }: ProbeSettings): boolean {
@@ -134,7 +146,10 @@ export function askedPart(key: string): string {
   return key.slice(0, key.indexOf("]") + 1);
 }
 
-/** Empty without optional settings. A digest, because they can be long, and keys are written to files. */
+/**
+ * The part of a key for optional settings; empty if there are none. It is a digest, because they
+ * can be long and keys are written to files.
+ */
 function optionalPart(probe: ProbeSettings): readonly string[] {
   const { sni, headers, withholdsSecrets, sendHex, expectHex } = probe;
   const expect = isHttp(probe) || probe.expect === "" ? undefined : probe.expect;
@@ -149,6 +164,7 @@ function optionalPart(probe: ProbeSettings): readonly string[] {
     expectHex,
     ...pickOwnSettings(probe),
   });
+
   const hash = (seed: number) => (mixHash(hashText(seed, text)) >>> 0).toString(16);
   const digest = text === "{}" ? [] : [`${hash(NAME_HASH_ROOT)}-${hash(text.length)}`];
   return probe.observe ? [...digest, `observe ${probeIdOf(probe)}`] : digest;
@@ -160,7 +176,9 @@ function pickOwnSettings(probe: ProbeSettings): object | undefined {
   return keys && Object.fromEntries(keys.map((key) => [key, probe[key as keyof ProbeSettings]]));
 }
 
-/** The id of the probe that a target was made from; of equal probes, one. */
+/**
+ * The id of the probe that a target was made from. If several probes are equal, it is one of them.
+ */
 export function probeIdOf(probe: ProbeSettings & { readonly id?: string }): string {
   return plainId(probe.id ?? "");
 }
@@ -171,7 +189,8 @@ export function addressWithPort({ address, port, family }: ProbeTarget): string 
   return family === 6 ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-function targetsOf(
+/** Adds the targets of one endpoint to `byKey`, and returns their keys. */
+function planEndpointTargets(
   pool: ProbedPool,
   endpoint: ProbedEndpoint,
   probes: ReadonlyMap<string, ProbeSettings>,
@@ -183,21 +202,25 @@ function targetsOf(
   };
   if (unresolved && unresolved.status !== "up")
     return { v4: null, v6: null, whole: [], unresolved };
+
   const choice = probeChoiceOf(pool, endpoint);
   const settings = choice.probes
     .flatMap((id) => probes.get(id) ?? [])
     .map((probe) => probeFor(probe, endpoint));
   const observed = new Set<string>();
-  const ask = (text: string): readonly string[] => {
+
+  const addTargetsFor = (text: string): readonly string[] => {
     const octets = addressFromText(text);
     const address = octets === null ? "" : addressText(octets);
     const keys = new Set<string>();
     for (const probe of settings) {
       let target = isOutside(probe.kind)
         ? outsideTarget(probe, pool.id, endpoint, address)
-        : sentTarget(probe, endpoint, address);
+        : createNetworkTarget(probe, endpoint, address);
       if (target === null) continue;
-      // Probes that differ only in `host` ask a CDN the same. Each still has its vote in `probesUpMin`.
+
+      // Probes that differ only in `host` send the same request to a CDN. Each needs its own key,
+      // to count in `probesUpMin`.
       if (choice.probesUpMin !== undefined && keys.has(target.key)) {
         target = { ...target, key: JSON.stringify([...JSON.parse(target.key), probeIdOf(probe)]) };
       }
@@ -207,16 +230,17 @@ function targetsOf(
     }
     return [...keys];
   };
+
   const isJudged = settings.some(({ observe }) => !observe);
   return {
-    ...waysOf(endpoint, ask, isJudged),
+    ...assignTargets(endpoint, addTargetsFor, isJudged),
     ...(unresolved && { unresolved }),
     ...(choice.probesUpMin !== undefined && { upMin: choice.probesUpMin }),
     ...(observed.size > 0 && { observed: [...observed] }),
   };
 }
 
-function sentTarget(
+function createNetworkTarget(
   probe: ProbeSettings,
   { probePort }: ProbedEndpoint,
   address: string,
@@ -228,22 +252,29 @@ function sentTarget(
   return { key: targetKey(probe, address, port), probe, address, port, family };
 }
 
-function waysOf(
+/** Decides which addresses of an endpoint are probed, and for which families each counts. */
+function assignTargets(
   { v4, v6, probeAddress, probeAddresses }: ProbedEndpoint,
-  ask: (address: string) => readonly string[],
+  addTargetsFor: (address: string) => readonly string[],
   isJudged: boolean,
 ): EndpointTargets {
   if (probeAddress !== null) {
     const none = (text: string | null) => (text === null ? null : []);
-    return { v4: none(v4), v6: none(v6), whole: ask(probeAddress) };
+    return { v4: none(v4), v6: none(v6), whole: addTargetsFor(probeAddress) };
   }
+
   if (probeAddresses === undefined) {
     // Verdicts from outside need no address.
-    const whole = v4 === null && v6 === null ? ask("") : [];
-    return { v4: v4 === null ? null : ask(v4), v6: v6 === null ? null : ask(v6), whole };
+    const whole = v4 === null && v6 === null ? addTargetsFor("") : [];
+    return {
+      v4: v4 === null ? null : addTargetsFor(v4),
+      v6: v6 === null ? null : addTargetsFor(v6),
+      whole,
+    };
   }
+
   const addresses = probeAddresses.map(
-    (one) => ({ family: one.includes(":") ? 6 : 4, keys: ask(one) }) as const,
+    (address) => ({ family: address.includes(":") ? 6 : 4, keys: addTargetsFor(address) }) as const,
   );
   const whole = [...new Set(addresses.flatMap(({ keys }) => keys))];
   return { v4: null, v6: null, whole, ...(isJudged && { addresses }) };

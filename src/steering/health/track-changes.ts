@@ -2,7 +2,10 @@
 /** Finds the few tracks among thousands that have changed since the last tick. */
 import type { Track } from "./track.ts";
 
-/** Equal in all that verdicts and votes depend on. Most outcomes only confirm a track. */
+/**
+ * Whether both are equal in all that verdicts and votes depend on. Most outcomes only confirm a
+ * track.
+ */
 export function areTracksAlike(a: Track | undefined, b: Track | undefined): boolean {
   if (a === b) return true;
   if (a === undefined || b === undefined) return false;
@@ -18,7 +21,10 @@ export function areTracksAlike(a: Track | undefined, b: Track | undefined): bool
 }
 
 export class TrackChanges {
-  /** Of the last call, in the order of the map: a walk is much cheaper than a lookup for each key. */
+  /**
+   * The keys and tracks of the last call, in the order of the map: a walk is much cheaper than a
+   * lookup for each key.
+   */
   #keys: string[] | null = null;
   #tracks: Track[] = [];
 

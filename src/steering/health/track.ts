@@ -48,15 +48,18 @@ export interface Track {
   readonly fallen: boolean;
   /** When it last came up after having been down; null if it never did. */
   readonly recoveredAt: number | null;
-  /** K4: recent changes to down, counted at `since`. The count decays with time. */
+  /** The recent changes to down, as counted at `since` (K4). The count decays with time. */
   readonly falls: number;
-  /** K5: no outcome of its own yet. */
+  /** The status is inherited, and the target has had no outcome of its own yet (K5). */
   readonly provisional: boolean;
   /** The status "down" is from before a start or an edit; see inherited-down above. */
   readonly isInheritedDown?: boolean;
   /** The prober could not send the last probe. */
   readonly abstained: boolean;
-  /** It is unknown by K7, and not for lack of outcomes. */
+  /**
+   * It is unknown because an external verdict is missing or has expired (K7), and not for lack of
+   * outcomes.
+   */
   readonly noVerdict?: boolean;
   /** Validity of the last TLS certificate that the target sent; null if it sent none. */
   readonly certificate: CertificateDates | null;
@@ -67,7 +70,7 @@ export const RTT_LAMBDA = 0.85;
 export const RTT_INTERVAL_MS = 3000;
 /** One fall is forgotten in this time. */
 export const FLAP_LEAK_MS = 300_000;
-/** K4 never requires more consecutive passes than this. */
+/** A flapping target never needs more consecutive passes than this (K4). */
 export const RISE_MAX = 16;
 /** A track without an outcome for this many periods is unknown. */
 const LEASE_PERIODS = 3;
@@ -160,7 +163,7 @@ export function computeRoundPeriod(probe: ProbeSettings): number {
 }
 
 /**
- * The track as it stands at `now`: unknown, if the lease of the last outcome has run out (K3).
+ * Returns the track at `now`: unknown, if the lease of the last outcome has run out (K3).
  * `periodMs` comes from `computeRoundPeriod`.
  */
 export function expireTrack(track: Track, now: number, periodMs: number): Track {
@@ -179,7 +182,10 @@ export function expireTrack(track: Track, now: number, periodMs: number): Track 
   };
 }
 
-/** K4: how many consecutive passes a target that is down needs at the time `at`. */
+/**
+ * How many consecutive passes a target that is down needs at the time `at`. It grows with flapping
+ * (K4).
+ */
 export function riseNeeded(track: Track, rule: Thresholds, at: number): number {
   const extra = Math.max(0, Math.ceil(countRecentFalls(track, at)) - 1);
   return Math.max(rule.rise, Math.min(RISE_MAX, rule.rise * 2 ** extra));

@@ -17,32 +17,35 @@ export type { ProbeSettings, Thresholds } from "../../base/common/probe.ts";
 export const healthStatuses = ["unknown", "up", "degraded", "down", "draining"] as const;
 
 /**
- * unknown: no outcome yet, or none of late. degraded: one address family is down, another is not.
- * draining: an operator takes it out of service; says nothing about its health.
+ * `unknown`: no outcome yet, or no recent one. `degraded`: one address family is down, another is
+ * not. `draining`: it is being taken out of service, whatever its health.
  */
 export type HealthStatus = (typeof healthStatuses)[number];
 
 /** One thing that is probed, however many endpoints depend on it. */
 export interface ProbeTarget {
-  /** Normalised address, port and settings: equal keys are equal questions. */
+  /** The normalised address, port and settings. Equal keys mean equal requests. */
   readonly key: string;
   readonly probe: ProbeSettings;
   /** Canonical text (RFC 5952). */
   readonly address: string;
   readonly port: number;
   readonly family: 4 | 6;
-  /** Only callers with rights have asked for it, so it is not probed at an address of this machine. */
+  /**
+   * Only API users with limited rights have configured it, so it is not probed at an address of
+   * this machine.
+   */
   readonly isLimited?: true;
   /** It is asked for its load, and not whether it works. */
   readonly load?: LoadQuery;
-  /** Of the kinds `push` and `file`: verdicts about these count for it (outside.ts). */
+  /** For the kinds `push` and `file`: the subjects whose verdicts apply to it (outside.ts). */
   readonly subjects?: readonly string[];
 }
 
 /** An address in another network, which a server with a healthy connection always reaches. */
 export type ControlTarget = Pick<ProbeTarget, "address" | "port" | "family">;
 
-/** How a control target was found last. */
+/** The last result of probing a control target. */
 export interface ControlStatus {
   /** `192.0.2.1:443` */
   readonly address: string;
@@ -53,13 +56,13 @@ export interface ControlStatus {
 
 /** What is read out of the answer of an endpoint that is asked for its load. */
 export interface LoadQuery {
-  /** `push`: nobody asks, the endpoint sends it. */
+  /** With `push` the endpoint sends its load, and is not polled. */
   readonly format: "agent" | "json" | "prometheus" | "push";
   /** A number of the agent, a path in JSON, or a metric. */
   readonly load: string;
   /** It is a counter: its growth per second is the load. */
   readonly rate: boolean;
-  /** The same kind of name; "" if the endpoint does not report its capacity. */
+  /** The name of the capacity, in the same form. "" if the endpoint does not report it. */
   readonly capacity: string;
   /** Further numbers, by their names; not given: none. */
   readonly resources?: Readonly<Record<string, Pick<LoadQuery, "load" | "rate" | "capacity">>>;
@@ -70,7 +73,10 @@ export interface LoadQuery {
   readonly key?: string;
 }
 
-/** A number as an endpoint sent it. A text is one that should have been a number; null: there is none. */
+/**
+ * A number as an endpoint sent it. It is a string if the endpoint sent something else, and null if
+ * it sent nothing.
+ */
 export type Figure = number | string | null;
 
 export interface LoadFigures {
@@ -89,7 +95,7 @@ export interface LoadFigures {
 export interface ClientLatencies {
   /** When they were measured: UNIX time by the clock of the endpoint, milliseconds. */
   readonly at: number;
-  /** Networks, which may be no valid ones, and milliseconds. */
+  /** Pairs of a network, not yet validated, and its round trip in milliseconds. */
   readonly networks: readonly (readonly [string, number])[];
 }
 
@@ -114,20 +120,23 @@ export interface CertificateDates {
 export interface Outcome {
   readonly key: string;
   readonly passed: boolean;
-  /** Request to answer, milliseconds; of a failed attempt, how long it took to fail. */
+  /** Milliseconds from request to answer. For a failed attempt, the time until it failed. */
   readonly rttMs: number;
   /** For people: "200", "connection refused", "no answer within 500 ms". */
   readonly reason: string;
   readonly at: number;
   /** The prober could not probe: see `reason`; `passed` has no meaning. */
   readonly abstained?: boolean;
-  /** Nobody has a verdict about it, so it is unknown; `passed` has no meaning. */
+  /** No external verdict exists for it, so it is unknown. `passed` has no meaning. */
   readonly noVerdict?: boolean;
-  /** Then the last status holds until the prober can judge again; not given: it expires. */
+  /**
+   * With `abstained`: the last status stays until the prober can judge again. By default it
+   * expires.
+   */
   readonly holds?: boolean;
   /** This server lacks something that the probe needs, such as a secret. */
   readonly blocked?: true;
-  /** Of the endpoint's certificate, if it showed one. */
+  /** The validity of the endpoint's certificate, if it sent one. */
   readonly certificate?: CertificateDates | null;
 }
 
@@ -141,21 +150,24 @@ export interface ProberStats {
   readonly failures: number;
   /** Attempts without a result for the target, because the prober itself failed. */
   readonly abstained: number;
-  /** Address families that it judges no endpoint of (abstain.ts, src/features/probes/controls.ts). */
+  /**
+   * The address families in which it judges no endpoint (abstain.ts,
+   * src/features/probes/controls.ts).
+   */
   readonly cutFamilies: readonly ProbeTarget["family"][];
   /** Why some probes cannot be sent until the operator acts; not given: all can. */
   readonly obstacles?: readonly string[];
-  /** Not given: there are none. */
+  /** The results of the control targets. Absent if there are none. */
   readonly controls?: readonly ControlStatus[];
 }
 
-/** What the control thread gets of a prober. */
+/** The messages that a prober sends to the control thread. */
 export type ProberReport =
   | { readonly kind: "outcomes"; readonly outcomes: readonly Outcome[] }
   | { readonly kind: "loads"; readonly readings: readonly LoadReading[] }
   | ({ readonly kind: "stats" } & ProberStats);
 
-/** What the room needs of a configuration; DesiredState fits. */
+/** The parts of a configuration that this folder needs. `DesiredState` has this shape. */
 export interface ProbedConfiguration {
   readonly pools: readonly ProbedPool[];
   readonly probes: readonly (ProbeSettings & { readonly id: string })[];
@@ -178,7 +190,7 @@ export interface ProbedPool extends ProbeChoice {
   readonly id: string;
   readonly endpoints: readonly ProbedEndpoint[];
   readonly probes: readonly string[];
-  /** Id of how its endpoints are asked for their load; none if not given. */
+  /** The id of the load source for its endpoints. Absent if they report no load. */
   readonly load?: string | null;
 }
 
@@ -193,22 +205,25 @@ export interface ProbedEndpoint extends ProbeChoice {
   readonly probeAddress: string | null;
   /** Why its name has given no address; not given: it has some, or needs none. */
   readonly unresolved?: "pending" | "missing" | "empty" | "refused";
-  /** Of a member that was added from outside. */
+  /**
+   * For an endpoint that was not configured directly: the host endpoint or discovery source that it
+   * came from.
+   */
   readonly from?: { readonly endpoint: string } | { readonly source: string };
   /** The addresses of `target`. */
   readonly probeAddresses?: readonly string[];
   readonly probe?: EndpointProbe;
   readonly probePort: number;
-  /** Port of load requests instead of that of the source; 0 or not given for that. */
+  /** The port for load requests. If it is 0 or absent, that of the load source is used. */
   readonly loadPort?: number;
-  /** Its capacity; 0 if not reported. */
+  /** Its configured capacity. 0 if none is set. */
   readonly capacity?: number;
   readonly capacities?: Readonly<Record<string, number>>;
 }
 
-/** What one server believes: a letter for each target, in the order of their keys. */
+/** The votes of one server: a letter for each target, in the order of their keys. */
 export interface VantageReport {
-  /** Of the list of targets (G3). */
+  /** The digest of the list of targets that the letters refer to (agree.ts G3). */
   readonly digest: string;
   /** `u` up, `d` down, `n` without a verdict, `-` not judged. */
   readonly statuses: string;
@@ -220,7 +235,7 @@ export interface VantageReport {
   readonly name?: string;
 }
 
-/** How long the probes of a server take. */
+/** The round trips that the probes of one server measure. */
 export interface PlacedLatencies {
   /** Location path of the server. */
   readonly location: string;
@@ -228,18 +243,18 @@ export interface PlacedLatencies {
   readonly ms: Readonly<Record<string, number>>;
 }
 
-/** All targets, in their order. */
+/** The sorted keys of all targets, and a digest by which servers recognize the same list. */
 export interface TargetList {
   readonly keys: readonly string[];
   readonly digest: string;
 }
 
-/** What is known of the others. */
+/** The reports of the other servers of the cluster. Each server is one vantage point. */
 export interface Vantages {
-  /** Servers of the cluster, this one too. */
+  /** The number of servers in the cluster, including this one. */
   readonly servers: number;
   readonly reports: readonly VantageReport[];
-  /** Of this server, as in its own report. */
+  /** The name and (`speaksFor`) the regions of this server, as in its own report. */
   readonly name?: string;
   readonly speaksFor?: readonly string[];
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What follows for an endpoint whose `host` or `target` has given no address (src/steering/discovery/hosts.ts). */
+/**
+ * The status and warnings of an endpoint whose `host` or `target` has resolved to no address
+ * (src/steering/discovery/hosts.ts).
+ */
 import type { ProbedEndpoint, ProbedPool } from "./types.ts";
 
 const WORDS = {
@@ -9,7 +12,7 @@ const WORDS = {
   refused: "has only addresses that `allowAddresses` does not allow",
 } as const;
 
-/** Endpoints that one warning names. */
+/** The most endpoints that the warnings name. */
 const NAMED_MAX = 3;
 
 /** `lb.example. does not exist`; "" if it has addresses. */
@@ -19,7 +22,7 @@ export function unresolvedText({ host, target, unresolved }: ProbedEndpoint): st
 
 /**
  * Clients resolve a CNAME target themselves, so one that merely cannot be probed from here stays in
- * service. A host has nothing to answer with.
+ * service. A host endpoint without addresses has nothing to answer with.
  */
 export function unresolvedStatus({ host, unresolved }: ProbedEndpoint): "up" | "unknown" | "down" {
   if (unresolved === "missing" || unresolved === "empty") return "down";
@@ -30,17 +33,17 @@ export function unresolvedStatus({ host, unresolved }: ProbedEndpoint): "up" | "
 const warnings = new WeakMap<readonly ProbedPool[], readonly string[]>();
 
 export function unresolvedWarnings(pools: readonly ProbedPool[]): readonly string[] {
-  if (!warnings.has(pools)) warnings.set(pools, warningsOf(pools));
+  if (!warnings.has(pools)) warnings.set(pools, buildWarnings(pools));
   return warnings.get(pools)!;
 }
 
-function warningsOf(pools: readonly ProbedPool[]): readonly string[] {
+function buildWarnings(pools: readonly ProbedPool[]): readonly string[] {
   const lines = pools.flatMap((pool) =>
-    pool.endpoints.flatMap((one) => {
-      if (one.unresolved === undefined) return [];
+    pool.endpoints.flatMap((endpoint) => {
+      if (endpoint.unresolved === undefined) return [];
       const effect =
-        unresolvedStatus(one) === "up" ? "is in service without probes" : "gets no clients";
-      return [`endpoint ${pool.id}/${one.id} ${effect}: ${unresolvedText(one)}`];
+        unresolvedStatus(endpoint) === "up" ? "is in service without probes" : "gets no clients";
+      return [`endpoint ${pool.id}/${endpoint.id} ${effect}: ${unresolvedText(endpoint)}`];
     }),
   );
   const more = lines.length - NAMED_MAX;

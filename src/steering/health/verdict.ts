@@ -32,11 +32,11 @@ export interface ForcedState {
   /** The status of each of these endpoints, in all its address families. */
   readonly state: "draining" | "down" | "up";
   /**
-   * verb: by the command line or the API. configuration: `drain: true`. agent: the machine itself wants
-   * no new clients.
+   * `verb`: a command or the API. `configuration`: `drain: true`. `agent`: the machine itself wants
+   * no new clients. `discovery`: its discovery source drains it.
    */
   readonly source: "verb" | "configuration" | "agent" | "discovery";
-  /** The user that ran the verb; "" otherwise. */
+  /** The user that ran the command; "" for other sources. */
   readonly author: string;
   /** Free text; "" if none was given. */
   readonly reason: string;
@@ -44,7 +44,7 @@ export interface ForcedState {
   readonly since: number | null;
   /** UNIX time in milliseconds; null: without end. */
   readonly until: number | null;
-  /** A drain with which clients leave bit by bit; not given: at once. */
+  /** Set for a gradual drain. Without it, clients leave at once. */
   readonly leaving?: Leaving;
   /** All servers of the cluster have it; not given: this server alone. */
   readonly shared?: true;
@@ -70,7 +70,7 @@ const BROWSERS = "browsers:";
 /** The place under which an endpoint is down for the browsers of a region. */
 export const browsersPlace = (region: string): string => BROWSERS + region;
 
-/** The reverse; null for a place that servers speak for. */
+/** The region of a place made by `browsersPlace`. Null for a place that servers report for. */
 export const browsersRegion = (place: string): string | null =>
   place.startsWith(BROWSERS) ? place.slice(BROWSERS.length) : null;
 
@@ -101,7 +101,9 @@ export interface EndpointVerdict {
   readonly downFor?: Readonly<Record<string, PlaceDown>>;
   /** Its source is adding or removing it, so its absence is no failure. */
   readonly phase?: "starting" | "leaving";
-  /** It was added to its pool and has never been up, so `minUpRatio` does not miss it. */
+  /**
+   * It was added to its pool and has never been up, so `minUpRatio` does not count it as failed.
+   */
   readonly isNew?: true;
   /** The reason of the first target that is not up; "" if the endpoint is up. */
   readonly reason: string;
@@ -158,20 +160,23 @@ function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>)
   if (unresolved !== undefined && unresolved.status !== "up")
     return { ...VERDICT_UNPROBED, ...unresolved };
 
-  const judgeFamily = (own: readonly string[] | null): AddressHealth | null =>
-    own === null ? null : judgeAddress([...own, ...whole], upMin, tracks);
+  const judgeFamily = (familyKeys: readonly string[] | null): AddressHealth | null =>
+    familyKeys === null ? null : judgeAddress([...familyKeys, ...whole], upMin, tracks);
   const [v4Health, v6Health] = [judgeFamily(targets.v4), judgeFamily(targets.v6)];
-  const ways = [v4Health, v6Health].filter((way) => way !== null);
+  const healths = [v4Health, v6Health].filter((way) => way !== null);
   // Neither family: a CNAME target.
-  if (ways.length === 0) {
-    ways.push(addresses ? judgeName(addresses, upMin, tracks) : judgeAddress(whole, upMin, tracks));
+  if (healths.length === 0) {
+    healths.push(
+      addresses ? judgeName(addresses, upMin, tracks) : judgeAddress(whole, upMin, tracks),
+    );
   }
 
   // An endpoint that served in one family throughout has not returned, and needs no slow start.
-  const up = ways.filter((way) => way.status === "up");
-  const since = up.map((way) => findLastRecovery(way.decisive, tracks));
-  const returnedAt = since.length === 0 ? findLastRecovery(whole, tracks) : since.reduce(earlier);
-  const keys = ways.flatMap((way) => way.decisive);
+  const up = healths.filter((way) => way.status === "up");
+  const recoveries = up.map((way) => findLastRecovery(way.decisive, tracks));
+  const returnedAt =
+    recoveries.length === 0 ? findLastRecovery(whole, tracks) : recoveries.reduce(earlier);
+  const keys = healths.flatMap((way) => way.decisive);
   const recoveredAt = findLastRecovery(keys, tracks);
 
   let suspect = false;
@@ -185,7 +190,7 @@ function judgeAnew(targets: EndpointTargets, tracks: ReadonlyMap<string, Track>)
     if (reason === "" && track.status !== "up") reason = track.reason;
   }
 
-  const status = combineFamilies(ways.map((way) => way.status));
+  const status = combineFamilies(healths.map((way) => way.status));
   // An unknown family is not reported while the other one is up.
   if (status === "up") reason = "";
   const [v4, v6] = [v4Health?.status ?? null, v6Health?.status ?? null];
@@ -244,16 +249,18 @@ function judgeName(
   upMin: number | undefined,
   tracks: ReadonlyMap<string, Track>,
 ): AddressHealth {
-  const ways = addresses.map(({ family, keys }) => ({
+  const healths = addresses.map(({ family, keys }) => ({
     family,
     ...judgeAddress(keys, upMin, tracks),
   }));
-  const up = ways.filter(({ status }) => status === "up");
+  const up = healths.filter(({ status }) => status === "up");
   if (up.length > 0) return up.sort((a, b) => bySteadiness(a.decisive, b.decisive, tracks))[0]!;
 
-  const families = [...Map.groupBy(ways, ({ family }) => family).values()];
-  const lost = families.find((all) => all.every(({ status }) => status === "down"));
-  const decisive = (lost ?? ways).flatMap((way) => way.decisive);
+  const families = [...Map.groupBy(healths, ({ family }) => family).values()];
+  const lost = families.find((familyHealths) =>
+    familyHealths.every(({ status }) => status === "down"),
+  );
+  const decisive = (lost ?? healths).flatMap((way) => way.decisive);
   return { status: lost === undefined ? "unknown" : "down", decisive };
 }
 
