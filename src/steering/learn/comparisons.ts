@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The figures of all regions, by browsers and by agents, and where clients should try other POPs. */
+/**
+ * Compares POPs by the round trips that browsers and agents measure, for all regions. It yields a
+ * "figure" (the latency that steering uses) for each region and POP, and lists where a "trial" is
+ * wanted: sending a few client networks to another POP, so that its agents can measure them. A
+ * region's "usual POP" is the one that serves most of its clients, and a "level" is the plain
+ * latency of all its networks at a POP.
+ */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { clientSources } from "../geo/latency.ts";
 import { PAIRS_MAX } from "./difference.ts";
@@ -27,7 +33,10 @@ export interface WantedTrials {
   readonly pops: readonly string[];
   /** By `map region`, for those with enough traffic: the POPs that need no trial. */
   readonly settled: Readonly<Record<string, readonly string[]>>;
-  /** By `map region`: former winners, which are tried before all others. A leader of 0.5.0 does not give it. */
+  /**
+   * By `map region`: POPs that were once the fastest, which are tried before all others. A leader
+   * of 0.5.0 does not send it.
+   */
   readonly urgent?: Readonly<Record<string, readonly string[]>>;
 }
 
@@ -41,16 +50,28 @@ export interface Levels {
   findSmoothing(map: string): number;
 }
 
-/** Anybody can report for a browser, but not for an agent. */
+/**
+ * The networks needed for a comparison. Browsers need more, because anybody can send their reports.
+ */
 const NETWORKS_MIN = { agents: 8, browsers: 20 } as const;
 const REGIONS_MAX = 8192;
+/** The networks whose samples are kept: in all, and the bounds of one region's part. */
 const NETWORKS = { all: 131_072, regionMin: 48, regionMax: 2048 } as const;
-/** With fewer samples a trial would take more than two days, and cost more than it can find. */
+/**
+ * Samples per hour at which trials start and stop. With fewer, a trial would take more than two
+ * days, and cost more than it can find.
+ */
 const BUSY_PER_HOUR = { start: 12, stop: 6 } as const;
-/** Agents report each minute. A machine that was replaced must not count as a witness for long. */
+/**
+ * Agents report each minute. One that is silent this long, as on a replaced machine, no longer
+ * counts.
+ */
 const AGENT_SILENCE_MAX_MS = HOUR_MS / 4;
 
-/** A trial goes on if its first networks leave the result open. */
+/**
+ * The networks that a trial needs in all. It needs more if its first networks leave the result
+ * open.
+ */
 export function countNeededNetworks(compared: number): number {
   return compared < NETWORKS_MIN.agents ? NETWORKS_MIN.agents : Math.max(compared, PAIRS_MAX);
 }
@@ -74,7 +95,7 @@ export class Comparisons {
   constructor(kept: readonly ComparedLatency[], now: number) {
     this.#settledAt = now;
     for (const { pop, ms, at, win, ...place } of kept)
-      this.#hear(place, at)?.known.figures.set(pop, createFigure(ms, at, win));
+      this.#touchRegion(place, at)?.known.figures.set(pop, createFigure(ms, at, win));
   }
 
   hearAgent(pop: string, at: number): void {
@@ -87,10 +108,13 @@ export class Comparisons {
 
     const share = NETWORKS.all / (this.#regions.size + 1);
     const networksMax = Math.min(Math.max(share, NETWORKS.regionMin), NETWORKS.regionMax);
-    this.#hear(place, at)?.known.samples.add(network, sample, networksMax);
+    this.#touchRegion(place, at)?.known.samples.add(network, sample, networksMax);
   }
 
-  /** Brings the figures up to date. A region without any report for a day returns to the map. */
+  /**
+   * Brings the figures up to date. A region without any report for a day is forgotten, so distance
+   * decides for it again.
+   */
   settle(levels: Levels, now: number): void {
     const minutes = (now - this.#settledAt) / 60_000;
     this.#settledAt = now;
@@ -117,6 +141,7 @@ export class Comparisons {
     }
   }
 
+  /** Lists the figures of all regions for steering. */
   list(): readonly ComparedLatency[] {
     return [...this.#regions.values()].flatMap(({ place, known: { figures, successor } }) => {
       const listed = Array.from(figures, ([pop, figure]) => {
@@ -124,7 +149,8 @@ export class Comparisons {
         return { ...place, pop, ms: ms - findGuessedMs(figure), at, ...(win && { win }) };
       });
 
-      // The level lags behind a sudden change. The differences count, so all are raised alike.
+      // The level lags behind a sudden change, so a figure may be too low. Only differences matter,
+      // so all are raised equally.
       const findLeastMs = (pop: string): number => (pop === successor?.pop ? successor.ms : 0.1);
       const raiseMs = Math.max(0, ...listed.map(({ pop, ms }) => findLeastMs(pop) - ms));
       for (const row of listed) row.ms = Math.round(10 * (row.ms + raiseMs)) / 10;
@@ -165,8 +191,11 @@ export class Comparisons {
     return { pops: pops.sort(), settled, urgent };
   }
 
-  /** Null if there is no room for one more region. */
-  #hear({ map, region, source }: MeasuredRegion, at: number): Entry | null {
+  /**
+   * Finds or creates the entry of a region, and notes that it has new samples. Null if there is no
+   * room for one more.
+   */
+  #touchRegion({ map, region, source }: MeasuredRegion, at: number): Entry | null {
     const key = `${source} ${map} ${region}`;
     if (this.#regions.size >= REGIONS_MAX && !this.#regions.has(key)) return null;
 

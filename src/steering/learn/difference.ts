@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How much slower one POP is than another, for networks that were measured at both. Their last mile is the same
- * at both POPs, so a few networks tell more than the means of thousands.
+ * Computes how much slower one POP is than another, from networks that were measured at both (a
+ * `Pair` of samples). Their last mile is the same at both POPs, so a few such networks are better
+ * evidence than the means of thousands. The "usual POP" is the one that serves the region and that
+ * all others are compared with.
  */
 import { DAY_MS, type Sample, type Samples } from "./samples.ts";
 
@@ -11,12 +13,13 @@ export interface Difference {
   /** The median of all networks of the region is between these, with about 99 % confidence. */
   readonly lowMs: number;
   readonly highMs: number;
-  /** Enough of the networks were measured at both POPs since then. */
+  /** At least `networksMin` of the networks were measured at both POPs since this time. */
   readonly at: number;
-  /** Half of the networks were measured at the usual POP since then. */
+  /** Half of the networks were measured at the usual POP since this time. */
   readonly usualAt: number;
 }
 
+/** What a source of measurements requires before a difference counts. */
 export interface Evidence {
   readonly networksMin: number;
   /** False for browsers, which measure other POPs without being sent there. */
@@ -26,17 +29,23 @@ export interface Evidence {
 }
 
 export interface Pair {
-  /** At the usual POP, and at the other. */
+  /** The samples of one network at the usual POP and at the other. */
   readonly samples: readonly [Sample, Sample];
+  /** The round trip at the other POP minus that at the usual one. */
   readonly ms: number;
+  /** The time of the older sample. */
   readonly at: number;
 }
 
 export const PAIRS_MAX = 48;
 /** A network that is so much slower than its region is probably somewhere else. */
 const MISPLACED = { ratio: 1.5, ms: 15 } as const;
-/** A faster POP would hardly ever begin so. Giving up moves nobody, so it needs fewer networks than a move. */
+/**
+ * A trial is given up if this many networks are slower by `ms`, and none is faster. That moves no
+ * clients, so it needs fewer networks than a move.
+ */
 const HOPELESS = { networks: 3, ms: 5 } as const;
+/** The pairs that must remain when the samples of any one agent are ignored. */
 const WITNESSED_PAIRS_MIN = 3;
 
 /** By POP: the networks that were also measured at the usual one, the newest first. */
@@ -53,13 +62,13 @@ export function listPairs(
     if (pop === usualPop) continue;
 
     const pairs: Pair[] = [];
-    for (const [network, there] of other) {
-      const here = usual.get(network);
-      if (here === undefined || here.ms > slowestMs) continue;
+    for (const [network, atOther] of other) {
+      const atUsual = usual.get(network);
+      if (atUsual === undefined || atUsual.ms > slowestMs) continue;
       pairs.push({
-        samples: [here, there],
-        ms: there.ms - here.ms,
-        at: Math.min(here.at, there.at),
+        samples: [atUsual, atOther],
+        ms: atOther.ms - atUsual.ms,
+        at: Math.min(atUsual.at, atOther.at),
       });
     }
     pairsByPop.set(
@@ -72,24 +81,32 @@ export function listPairs(
 
 /** The other POP minus the usual one. Null without enough networks. */
 export function measureDifference(
-  all: readonly Pair[],
+  allPairs: readonly Pair[],
   evidence: Evidence,
   now: number,
 ): Difference | null {
   const { networksMin } = evidence;
-  const pairs = all.filter(({ at }, i) => i < networksMin || (i < PAIRS_MAX && at > now - DAY_MS));
+  const pairs = allPairs.filter(
+    ({ at }, i) => i < networksMin || (i < PAIRS_MAX && at > now - DAY_MS),
+  );
   if (pairs.length < networksMin) return null;
 
-  // A sign test: the bounds hold however the networks are distributed, and whatever a few of them report.
+  // A sign test: the bounds hold however the networks are distributed, and whatever a few of them
+  // report. For example, of 20 sorted differences the 3 lowest and the 3 highest are dropped, and
+  // the next ones are the bounds.
   const sorted = sortTimes(pairs);
-  const outside = Math.max(0, Math.floor((sorted.length - 1 - 2.5 * Math.sqrt(sorted.length)) / 2));
-  const witnessed = listWithoutEachAgent(pairs, evidence);
-  if (witnessed === null) return null;
+  const droppedPerSide = Math.max(
+    0,
+    Math.floor((sorted.length - 1 - 2.5 * Math.sqrt(sorted.length)) / 2),
+  );
+  const partialMedians = listWithoutEachAgent(pairs, evidence);
+  if (partialMedians === null) return null;
 
-  const lowMs = Math.min(sorted[outside]!, ...witnessed);
-  const highMs = Math.max(sorted.at(-1 - outside)!, ...witnessed);
+  const lowMs = Math.min(sorted[droppedPerSide]!, ...partialMedians);
+  const highMs = Math.max(sorted.at(-1 - droppedPerSide)!, ...partialMedians);
   const ms = lowMs > 0 || highMs < 0 ? sorted[sorted.length >> 1]! : 0;
-  const usualTimes = new Float64Array(pairs.map(({ samples: [here] }) => here.at)).sort();
+
+  const usualTimes = new Float64Array(pairs.map(({ samples: [atUsual] }) => atUsual.at)).sort();
   const usualAt = usualTimes[(pairs.length - 1) >> 1]!;
   return { ms, lowMs, highMs, at: pairs[networksMin - 1]!.at, usualAt };
 }
@@ -97,7 +114,7 @@ export function measureDifference(
 /** Whether the first few networks already show that a trial is not worth finishing. */
 export function isHopeless(pairs: readonly Pair[], usualMs: number): boolean {
   // The usual POP may have become slower since these networks were last seen there.
-  if (pairs.every(({ samples: [, there] }) => there.ms < usualMs)) return false;
+  if (pairs.every(({ samples: [, atOther] }) => atOther.ms < usualMs)) return false;
 
   const slower = pairs.filter(({ ms }) => ms > HOPELESS.ms).length;
   return slower >= HOPELESS.networks && pairs.every(({ ms }) => ms > 0);

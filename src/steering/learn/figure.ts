@@ -1,22 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The latency of one POP for one region.
+ * A "figure" is the latency of one POP for one region, as steering compares it.
  *
- * It is the level of the region's usual POP plus a difference, so it moves with that level. This keeps the noise of
- * the level out of comparisons. But a clear change of the level may concern the usual POP alone. If ams goes from
- * 12 to 150 ms, and fra had 50, nobody has measured 188 at fra. So fra keeps its 50 until it is compared again.
+ * It is the level (the plain latency) of the region's usual POP plus a measured difference, so it
+ * moves with that level. This keeps the noise of the level out of comparisons. But a clear change
+ * of the level may concern the usual POP alone. If ams goes from 12 to 150 ms, and fra had 50, then
+ * 188 for fra would be a guess. So fra keeps its 50 until it is compared again.
  */
 import { DAY_MS } from "./samples.ts";
 
-/** A region leaves the POP that the map gives it only for so much. */
+/** A region leaves the POP that the map gives it only for a gain of at least this much. */
 export const CLEAR_GAIN_MS = 3;
 
 export const FIGURE_AGE_MAX_MS = 7 * DAY_MS;
-/** A smaller change of a figure may be the luck of the networks that were measured. */
+/** A smaller change of a figure may be chance, from which networks were measured. */
 const CLEAR_CHANGE = { ms: 5, ratio: 0.1 } as const;
 
 export interface Figure {
-  /** It follows `targetMs`, so that one bad minute changes little. */
+  /** The smoothed figure. It follows `targetMs`, so that one bad minute changes little. */
   ms: number;
   targetMs: number;
   /** `targetMs` when measurements last confirmed it, and when that was. */
@@ -26,7 +27,10 @@ export interface Figure {
   noiseMs: number;
   comparedAt: number;
   win: Win | undefined;
-  /** As a former winner it is being measured anew, or was until `retriedAt`. */
+  /**
+   * Whether it is a former winner that is being measured again. `retriedAt` is when that last
+   * ended.
+   */
   isRetrying: boolean;
   retriedAt: number;
 }
@@ -75,7 +79,7 @@ export function noteWin(figure: Figure, ms: number, now: number): void {
   figure.win = { ms: Math.min(earlierMs, ms), at: now };
 }
 
-/** It has lost by becoming slower, and would win again if it recovered. */
+/** Whether a POP has lost its clients by becoming slower, and would win again if it recovered. */
 export function isFormerWinner(figure: Figure, winner: Figure, now: number): boolean {
   const { win } = figure;
   if (figure === winner || win === undefined || win.at < now - FIGURE_AGE_MAX_MS) return false;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which results an operator wants forgotten. */
+/**
+ * Selects the measured latencies that an operator wants the server to forget, by map, region and
+ * POP.
+ */
 
 /** Plain data: the servers of a cluster share it. A part that is not given selects all. */
 export interface Selection {

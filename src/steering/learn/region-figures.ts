@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The latencies of one region that steering may compare: that of its usual POP, and for each other POP the same
- * plus the difference that the same networks see.
+ * Keeps the "figures" of one region: the latencies of its POPs that steering may compare. The
+ * "usual POP" is the one that is measured most, normally because it serves the region. Its figure
+ * follows its "level", the plain latency of all networks. Each other POP has that figure plus the
+ * difference that the same networks measure there. The "winner" is the fastest POP. A "trial" sends
+ * a few networks to another POP to measure it; this class decides which POPs need one.
  *
  * Invariants
  *   paired-only  A POP that shares too few networks with the usual one has no figure.
@@ -34,7 +37,10 @@ import { DAY_MS, HOUR_MS, MINUTE_MS, RegionSamples, type Samples } from "./sampl
 
 const NOISE_MS = 1;
 const LEVEL_TOLERANCE_RATIO = 0.1;
-/** A level is made of about so many of the latest networks (src/steering/planning/latencies.ts). */
+/**
+ * A level is computed from about this many of the latest networks
+ * (src/steering/planning/latencies.ts).
+ */
 const LEVEL_NETWORKS = 64;
 /** A POP is tried again after a day if it was nearly as fast, or else after four. */
 const RETRY = { nearMs: 10, nearAfterMs: DAY_MS, farAfterMs: 4 * DAY_MS } as const;
@@ -50,9 +56,14 @@ export class RegionFigures {
   urgentPops: readonly string[] = [];
   /** By POP that is not settled: the networks that its trial has compared so far. */
   progress: ReadonlyMap<string, number> = new Map();
-  /** A POP that has taken over, with what it measures, while the lagging level of the usual one makes its figure too low. */
+  /**
+   * A winner other than the usual POP, with its own median, while the lagging level of the usual
+   * POP makes its figure too low.
+   */
   successor: { readonly pop: string; readonly ms: number } | undefined;
+  /** When the last sample arrived. */
   heardAt: number;
+  /** When the figures were last tied to a usual POP. */
   #linkedAt: number;
 
   constructor(heardAt: number, now: number) {
@@ -60,31 +71,38 @@ export class RegionFigures {
     this.#linkedAt = now;
   }
 
-  /** `findLevel`: the latency of all networks at a POP; null while they are too few. */
+  /**
+   * Updates the figures from the samples. `findLevel` gives the latency of all networks at a POP,
+   * or null while they are too few.
+   */
   compare(findLevel: (pop: string) => number | null, evidence: Evidence, now: number): void {
     const { samples, figures } = this;
     for (const [pop, { comparedAt }] of figures)
       if (comparedAt < now - FIGURE_AGE_MAX_MS) figures.delete(pop);
 
+    // Choose the usual POP, and measure each other one against it.
     const byPop = samples.list(now);
     const usualPop = this.#chooseUsualPop([...byPop.keys()], findLevel, now);
     if (usualPop === undefined) return;
 
     const pairs = listPairs(byPop, usualPop);
     const differences = new Map<string, Difference>();
-    for (const [pop, ofPop] of pairs) {
-      const difference = measureDifference(ofPop, evidence, now);
+    for (const [pop, popPairs] of pairs) {
+      const difference = measureDifference(popPairs, evidence, now);
       if (difference !== null) differences.set(pop, difference);
     }
 
+    // A new usual POP first needs a figure that fits the known ones.
     const levelMs = findLevel(usualPop)!;
-    const usual = figures.get(usualPop) ?? this.#link(levelMs, differences, now);
+    const usual = figures.get(usualPop) ?? this.#createUsualFigure(levelMs, differences, now);
     if (usual === null) return;
+
     const isNewUsual = samples.usualPop !== usualPop;
     samples.usualPop = usualPop;
     figures.set(usualPop, usual);
     usual.comparedAt = this.#linkedAt = now;
 
+    // Move all figures with the level, then correct each by its difference.
     this.#shiftAll(levelMs, usual);
     confirmFigure(usual, now);
     for (const [pop, difference] of differences) {
@@ -116,7 +134,7 @@ export class RegionFigures {
     this.progress = new Map([...this.progress].filter(([other]) => other !== pop));
   }
 
-  /** `keptRatio`: the part of the way to the targets that is left afterwards. */
+  /** Moves each figure towards its target. `keptRatio` is the part of the distance that remains. */
   follow(keptRatio: number): void {
     for (const figure of this.figures.values()) {
       const leftMs = (figure.ms - figure.targetMs) * keptRatio;
@@ -124,16 +142,19 @@ export class RegionFigures {
     }
   }
 
-  /** The fastest of those that are measured most. */
+  /**
+   * Chooses the fastest of the POPs with at least half as many recent samples as the most measured
+   * one.
+   */
   #chooseUsualPop(pops: readonly string[], findLevel: (pop: string) => number | null, now: number) {
     const count = (pop: string): number => this.samples.countPerHour(pop, now);
     const findMs = (pop: string): number => {
       const figure = this.figures.get(pop);
       return figure === undefined ? Number.MAX_VALUE : findMeasuredMs(figure);
     };
-    const most = Math.max(...pops.map(count));
+    const highestCount = Math.max(...pops.map(count));
     return pops
-      .filter((pop) => count(pop) >= most / 2 && findLevel(pop) !== null)
+      .filter((pop) => count(pop) >= highestCount / 2 && findLevel(pop) !== null)
       .sort((a, b) => findMs(a) - findMs(b) || findLevel(a)! - findLevel(b)!)[0];
   }
 
@@ -144,11 +165,18 @@ export class RegionFigures {
     return this.figures.entries().reduce((a, b) => (findMs(b) < findMs(a) ? b : a));
   }
 
-  /** The figure of a new usual POP. Null while it is better to wait for reports of the known ones. */
-  #link(levelMs: number, differences: ReadonlyMap<string, Difference>, now: number): Figure | null {
+  /**
+   * Creates the figure of a new usual POP, from its difference to a known POP. Without one, it
+   * returns null for up to an hour, and then starts afresh.
+   */
+  #createUsualFigure(
+    levelMs: number,
+    differences: ReadonlyMap<string, Difference>,
+    now: number,
+  ): Figure | null {
     for (const [pop, { ms }] of differences) {
-      const known = this.figures.get(pop);
-      if (known !== undefined) return createFigure(known.targetMs - ms, now);
+      const knownFigure = this.figures.get(pop);
+      if (knownFigure !== undefined) return createFigure(knownFigure.targetMs - ms, now);
     }
     if (this.figures.size > 1 && now < this.#linkedAt + HOUR_MS) return null;
 
@@ -156,7 +184,10 @@ export class RegionFigures {
     return createFigure(levelMs, now);
   }
 
-  /** Keeps the differences while the usual POP follows its level. */
+  /**
+   * Shifts all figures when the level of the usual POP has moved clearly, so that their differences
+   * stay.
+   */
   #shiftAll(levelMs: number, usual: Figure): void {
     const shiftMs = Math.round(levelMs - usual.targetMs);
     if (Math.abs(shiftMs) <= LEVEL_TOLERANCE_RATIO * levelMs) return;
@@ -167,6 +198,10 @@ export class RegionFigures {
     }
   }
 
+  /**
+   * Updates the figure of a POP, but only if the known difference is outside the measured bounds
+   * (at-rest).
+   */
   #takeDifference(pop: string, difference: Difference, usual: Figure, now: number): Figure {
     const { ms, lowMs, highMs, at } = difference;
     const figure = this.figures.get(pop) ?? createFigure(usual.targetMs + ms, at);
@@ -181,6 +216,9 @@ export class RegionFigures {
     return figure;
   }
 
+  /**
+   * Sorts the POPs into those that need no trial, former winners to retry, and trials in progress.
+   */
   #planTrials(
     pairs: ReadonlyMap<string, readonly Pair[]>,
     differences: ReadonlyMap<string, Difference>,
@@ -228,13 +266,14 @@ export class RegionFigures {
     const isPromising = isNear || isFormerWinner(figure, winner, now);
     const since = Math.max(now - (isPromising ? RETRY.nearAfterMs : RETRY.farAfterMs), validFrom);
 
-    // The usual POP has lost its lead since the comparison.
+    // The usual POP has become clearly slower since the comparison.
     const isOutdated = isNear && findGuessedMs(figure) > 0;
     return isOutdated ? Math.max(since, figure.confirmedAt + 1) : since;
   }
 
+  /** Whether a POP has been compared well enough since `since` to need no trial. */
   #isSettled(pop: string, difference: Difference | undefined, since: number): boolean {
-    // More networks would not help. These may still have to be measured at the usual POP.
+    // More networks would not help, although these may still have to be measured at the usual POP.
     if (countSince(this.samples.pops.get(pop)?.samples, since) >= PAIRS_MAX) return true;
 
     const figure = this.figures.get(pop);
@@ -244,6 +283,7 @@ export class RegionFigures {
     return !mayBeFaster || this.#findSlowerMs(figure) <= -CLEAR_GAIN_MS;
   }
 
+  /** How much slower a POP is than the usual one. */
   #findSlowerMs(figure: Figure): number {
     return findMeasuredMs(figure) - this.figures.get(this.samples.usualPop)!.targetMs;
   }
@@ -268,7 +308,10 @@ function measureAbove(figure: Figure, samples: Samples | undefined): number | nu
   return ownMs > figureMs && isClearChange(figureMs, ownMs, figure.noiseMs) ? ownMs : null;
 }
 
-/** Whether pairs of this time include whatever has changed the level of the POP with these samples. */
+/**
+ * Whether pairs measured at the time `at` are as recent as the networks that make up the level of
+ * this POP.
+ */
 function isAsNewAsLevel(at: number, samples: Samples): boolean {
   return countSince(samples, at + 1) <= LEVEL_NETWORKS;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The latest round trip of some networks of one region to each POP. A network is known by a checksum. */
+/**
+ * Stores, for a bounded number of client networks of one region, the latest round trip to each POP.
+ * A network is identified by a checksum.
+ */
 import { getOrCompute } from "../../base/common/remembered.ts";
 
 export const MINUTE_MS = 60_000;
@@ -20,7 +23,7 @@ export type Samples = ReadonlyMap<number, Sample>;
 
 interface PopFacts {
   readonly samples: Map<number, Sample>;
-  /** Its samples of about the last hour. */
+  /** A decaying count of its samples, which covers about the last hour. */
   recent: number;
   heardAt: number;
   /** Earlier samples do not count: the POP has become slower since, or is measured anew. */
@@ -30,15 +33,25 @@ interface PopFacts {
   slowerSince: number;
 }
 
-/** So that one bad report cannot outweigh the minutes around it. */
+/**
+ * A sample differs from the previous one of its network by at most this factor, so that one bad
+ * report cannot dominate.
+ */
 const JUMP_FACTOR_MAX = 3;
+/**
+ * A POP has become slower when `slowerScore` reaches `networks`. A network counts as slower above
+ * `ratio` times its last sample plus `ms`.
+ */
 const SLOWER = { ratio: 1.2, ms: 5, networks: 8 } as const;
 
 export class RegionSamples {
   readonly pops = new Map<string, PopFacts>();
   /** The POP with which all others are compared; "" before there is one. */
   usualPop = "";
-  /** Networks that were seen at other POPs are rare, and the others must not push them out. The newest last. */
+  /**
+   * The kept networks, the newest last. Those measured at a POP other than the usual one are rare
+   * and valuable, so they have a set of their own, from which the common ones cannot push them out.
+   */
   readonly #rare = new Set<number>();
   readonly #common = new Set<number>();
 
@@ -66,7 +79,7 @@ export class RegionSamples {
     }
   }
 
-  /** By POP. */
+  /** Drops the samples that are too old, and returns the rest by POP. */
   list(now: number): ReadonlyMap<string, Samples> {
     const byPop = new Map<string, Samples>();
     for (const [pop, { samples, validFrom, heardAt }] of this.pops) {
@@ -105,6 +118,7 @@ function createPopFacts(at: number): PopFacts {
   };
 }
 
+/** Invalidates the earlier samples of a POP once many networks have become slower there. */
 function watchForJump(facts: PopFacts, { ms, at }: Sample, beforeMs: number): void {
   if (facts.slowerScore === 0) facts.slowerSince = at;
   const isSlower = ms > SLOWER.ratio * beforeMs + SLOWER.ms;
