@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connects the parts of the agent: measurements, HTTP server, configuration.
+ * Runs the agent, a small program on a served machine that reports that machine's load to the name
+ * servers. This file connects its parts: the periodic measurement, the HTTP server (`Door`), the
+ * push of reports, the fetch of a remote file, and the reload of the configuration.
  *
  * Invariant
  *   A1  A configuration comes into force as a whole. One with an error, or with an address that
@@ -29,29 +31,33 @@ interface State {
   readonly configFile: string;
   readonly pages: RequestListener;
   readonly log: AgentLog;
+  /** Logs when a part begins to fail (a reason) and when it recovers (null). */
   readonly trouble: ReturnType<typeof createTroubles>;
   options: AgentOptions;
   sampler: Sampler;
+  /** The listening HTTP server. */
   door: Door;
+  /** The token that requests must carry. "" if none is required; null refuses every request. */
   token: string | null;
   closed: boolean;
   readonly timers: { sample?: NodeJS.Timeout; fetch?: NodeJS.Timeout };
 }
 
-/** Options of a text, or an error with every fault of it. */
+/** Parses the text of the configuration file. Throws an error that lists all its faults. */
 export function readOptions(configFile: string, text: string): AgentOptions {
-  const found = parseOptions(text, (path) => resolve(dirname(configFile), path));
-  if ("listen" in found) return found;
-  const lines = found.map(({ line, text: why }) => `${configFile}:${line}: ${why}`);
+  const parsed = parseOptions(text, (path) => resolve(dirname(configFile), path));
+  if ("listen" in parsed) return parsed;
+
+  const lines = parsed.map(({ line, text: why }) => `${configFile}:${line}: ${why}`);
   throw new Error(lines.join("\n"));
 }
 
-/** Rejects if it cannot begin. `text` is what the file has; "" for defaults. */
+/** Rejects if the agent cannot start. `text` is the content of the file; "" gives the defaults. */
 export async function startAgent(configFile: string, text: string, log: AgentLog): Promise<Agent> {
   const trouble = createTroubles(log);
   const options = readOptions(configFile, text);
   const pages = createPages(
-    () => reportOf(state),
+    () => buildReport(state),
     () => state.token,
   );
   const state: State = {
@@ -66,13 +72,15 @@ export async function startAgent(configFile: string, text: string, log: AgentLog
     door: await openDoor(options, pages),
     token: options.tokenFile === "" ? "" : null,
   };
+
   await measure(state);
-  follow(state);
+  startFetching(state);
+
   return {
     port: () => state.door.port,
     async reload() {
-      await apply(state, readOptions(configFile, readFileSync(configFile, "utf8")));
-      follow(state);
+      await applyOptions(state, readOptions(configFile, readFileSync(configFile, "utf8")));
+      startFetching(state);
     },
     async close() {
       state.closed = true;
@@ -83,21 +91,22 @@ export async function startAgent(configFile: string, text: string, log: AgentLog
   };
 }
 
-/** A1 */
-async function apply(state: State, next: AgentOptions): Promise<void> {
-  state.door = await movedDoor(state, next);
+/** Switches to new options. The server moves first, so that its failure changes nothing (A1). */
+async function applyOptions(state: State, next: AgentOptions): Promise<void> {
+  state.door = await reopenServer(state, next);
   state.options = next;
   state.sampler = createSampler({ options: next, trouble: state.trouble });
   state.token = next.tokenFile === "" ? "" : null;
   await measure(state);
 }
 
-/** Measures once, and again after the interval. */
+/** Reloads the token and certificate, measures once, and schedules the next measurement. */
 async function measure(state: State): Promise<void> {
   const { sampler, door, options, timers, trouble } = state;
   clearTimeout(timers.sample);
-  const before = process.cpuUsage();
-  state.token = tokenOf(options, state.token, trouble);
+  const cpuBefore = process.cpuUsage();
+
+  state.token = readToken(options, state.token, trouble);
   try {
     door.renew();
     trouble("certificate", null);
@@ -107,20 +116,24 @@ async function measure(state: State): Promise<void> {
       `the new certificate cannot be loaded, and the old one stays in use: ${reasonOf(error)}`,
     );
   }
+
   const isFirst = sampler.last() === null;
   await sampler.sample();
-  const { user, system } = process.cpuUsage(before);
+  const { user, system } = process.cpuUsage(cpuBefore);
   const pauseMs = pauseAfter((user + system) / 1000, options.intervalMs);
+
   if (state.closed || sampler !== state.sampler) return;
-  if (options.push !== null) void push(state, options.push);
+  if (options.push !== null) void pushCurrentReport(state, options.push);
   // Rates need a second measurement.
-  timers.sample = setTimeout(measure, isFirst ? SECOND_MS : pauseMs, state);
+  timers.sample = setTimeout(measure, isFirst ? SECOND_SAMPLE_DELAY_MS : pauseMs, state);
 }
 
-/** Never waits for a name server before the next measurement. */
-async function push(state: State, options: PushOptions): Promise<void> {
+/**
+ * Pushes the report. It is not awaited, so a slow name server never delays the next measurement.
+ */
+async function pushCurrentReport(state: State, options: PushOptions): Promise<void> {
   try {
-    const report = reportOf(state);
+    const report = buildReport(state);
     if (report === null) return;
     await pushReport(options, report);
     state.trouble("push", null);
@@ -129,17 +142,19 @@ async function push(state: State, options: PushOptions): Promise<void> {
   }
 }
 
-/** Fetches what the configuration wants to be fetched, now and after each interval. */
-function follow(state: State): void {
+/** Polls the `fetch` URL, at once and after each interval. A new agent configuration is applied. */
+function startFetching(state: State): void {
   const { configFile, log, timers, trouble } = state;
   clearTimeout(timers.fetch);
   const { fetch } = state.options;
   if (fetch === null || state.closed) return;
-  const isOwn = fetch.file === "" || fetch.file === resolve(configFile);
-  const file = isOwn ? resolve(configFile) : fetch.file;
-  const fetched = createFetched({ ...fetch, file }, async (fresh) => {
-    if (isOwn) await apply(state, readOptions(configFile, fresh));
+
+  const isAgentConfig = fetch.file === "" || fetch.file === resolve(configFile);
+  const file = isAgentConfig ? resolve(configFile) : fetch.file;
+  const fetched = createFetched({ ...fetch, file }, async (newText) => {
+    if (isAgentConfig) await applyOptions(state, readOptions(configFile, newText));
   });
+
   const poll = async (): Promise<void> => {
     try {
       const changed = await fetched.poll();
@@ -149,51 +164,64 @@ function follow(state: State): void {
     } catch (error) {
       trouble("fetch", `the file was not updated: ${reasonOf(error)}`);
     }
-    // A new configuration may say otherwise.
-    if (state.options.fetch !== fetch) follow(state);
+    // A new configuration may have changed the fetch options.
+    if (state.options.fetch !== fetch) startFetching(state);
     else if (!state.closed) timers.fetch = setTimeout(poll, fetch.intervalMs);
   };
   void poll();
 }
 
-/** From the first measurement to the second. */
-const SECOND_MS = 500;
+/** Delay between the first measurement and the second. */
+const SECOND_SAMPLE_DELAY_MS = 500;
 
-/** The drain is looked up for each request: it should not wait for a measurement. */
-function reportOf({ sampler, options }: State): Report | null {
+/** The drain file is checked for each request, so that a drain need not wait for a measurement. */
+function buildReport({ sampler, options }: State): Report | null {
   const last = sampler.last();
   return last === null ? null : { ...last, draining: existsSync(options.drainFile) };
 }
 
-/** A1: the same one if nothing about it changes. */
-async function movedDoor({ options: old, door, pages }: State, next: AgentOptions): Promise<Door> {
-  const keyOf = (one: AgentOptions) =>
-    JSON.stringify([one.listen, one.certificate, one.key, one.clientCa]);
-  if (keyOf(old) === keyOf(next)) return door;
+/**
+ * Returns a server for the new options: the running one if its address and TLS files are the same.
+ * If the new one cannot listen, the old one keeps serving (A1).
+ */
+async function reopenServer(
+  { options: old, door, pages }: State,
+  next: AgentOptions,
+): Promise<Door> {
+  const serializeServerOptions = (options: AgentOptions) =>
+    JSON.stringify([options.listen, options.certificate, options.key, options.clientCa]);
+  if (serializeServerOptions(old) === serializeServerOptions(next)) return door;
+
   if (JSON.stringify(old.listen) !== JSON.stringify(next.listen)) {
     const opened = await openDoor(next, pages);
     await door.close();
     return opened;
   }
-  // Two cannot have one address: the old one comes back if the new one cannot open.
+
+  // Two servers cannot listen on one address. Close the old one, and reopen it if the new one
+  // fails.
   await door.close();
   try {
     return await openDoor(next, pages);
   } catch (error) {
-    await openDoor(old, pages).then((again) => Object.assign(door, again));
+    await openDoor(old, pages).then((reopened) => Object.assign(door, reopened));
     throw error;
   }
 }
 
 const TOKEN = /^[A-Za-z0-9._~+/-]+=*$/;
 
-/** The token of the file; a last good one stays, and without any nobody is let in. */
-function tokenOf(
+/**
+ * Reads the token file. On failure it returns the previous token; if that is null, all requests are
+ * refused.
+ */
+function readToken(
   { tokenFile }: AgentOptions,
-  before: string | null,
+  previousToken: string | null,
   trouble: (what: string, reason: string | null) => void,
 ): string | null {
   if (tokenFile === "") return "";
+
   try {
     const token = readFileSync(tokenFile, "utf8").trim();
     if (!TOKEN.test(token)) throw new Error("the file does not contain a token");
@@ -201,6 +229,6 @@ function tokenOf(
     return token;
   } catch (error) {
     trouble("tokenFile", reasonOf(error));
-    return before;
+    return previousToken;
   }
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the text of agent.yaml to keys with a text each.
+ * Parses the text of agent.yaml into a flat list of keys and text values, which options.ts
+ * validates.
  *
- * It is YAML. But released versions took the rest of each line as it was written, and files rely on
- * that: `listen: *:8080` is no YAML, and `fetchCheck: [ -s "$FILE" ]` would be a list. So a file
- * of only such lines is read that way first.
+ * The format is YAML, with one exception. Released versions took the rest of each line literally,
+ * and existing files rely on that: `listen: *:8080` is not valid YAML, and `fetchCheck: [ -s
+ * "$FILE" ]` would be a list. So a file of only unindented lines is first read line by line, and
+ * then as YAML.
  */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
 
@@ -22,6 +24,7 @@ export interface Entry {
   readonly value: string;
 }
 
+/** The result of one way of parsing the file: line by line, or as YAML. */
 export interface Reading {
   readonly entries: readonly Entry[];
   readonly faults: readonly AgentFault[];
@@ -31,7 +34,7 @@ const LIST_KEYS: readonly string[] = ["ports", "interfaces", "push"];
 const GROUP_KEYS: readonly string[] = ["number", "capacity"];
 const LINE = /^([A-Za-z][\w.-]*)\s*:(?:\s+(.*))?$/;
 
-/** The first one without an error counts. */
+/** Parses the text in each way that applies. The caller uses the first reading without an error. */
 export function readingsOf(written: string): readonly Reading[] {
   const text = written.replace(/^\uFEFF/, "");
   const lines = text.split(/\r?\n/);
@@ -42,15 +45,17 @@ export function readingsOf(written: string): readonly Reading[] {
 function readYaml(text: string): Reading {
   const lineCounter = new LineCounter();
   const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
-  // To YAML, an address with a star is an alias, and one in brackets a list.
+  // YAML would read `*:8080` as an alias and `[::1]:8080` as a list, so the address is quoted
+  // first.
   const quoted = text.replace(/^(listen: +)((?:\*|\[[\w:.]+\]):\d+)/m, '$1"$2"');
   const document = parseDocument(quoted, { lineCounter, prettyErrors: false, uniqueKeys: false });
   const faults = document.errors.map(({ pos, message }) => ({
     line: lineAt(pos[0]),
     text: message,
   }));
+
   const entries: Entry[] = [];
-  const resolved = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
+  const resolveAlias = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
 
   const readMapping = (mapping: unknown, prefix: string): void => {
     if (!isMap(mapping))
@@ -61,24 +66,26 @@ function readYaml(text: string): Reading {
     for (const pair of mapping.items) {
       const key = `${prefix}${scalarText(pair.key) ?? "?"}`;
       const line = lineAt(isScalar(pair.key) ? pair.key.range?.[0] : 0);
-      const node = resolved(pair.value);
+      const node = resolveAlias(pair.value);
       if (GROUP_KEYS.includes(key) && isMap(node)) {
         readMapping(node, `${key}.`);
         continue;
       }
+
       const isList = LIST_KEYS.includes(key);
-      const texts = (isList && isSeq(node) ? node.items.map(resolved) : [node]).map(scalarText);
-      const wanted = isList ? "a list of values" : "one value; put it in quotes";
-      if (texts.includes(null)) faults.push({ line, text: `${key}: must be ${wanted}` });
+      const texts = (isList && isSeq(node) ? node.items.map(resolveAlias) : [node]).map(scalarText);
+      const expected = isList ? "a list of values" : "one value; put it in quotes";
+      if (texts.includes(null)) faults.push({ line, text: `${key}: must be ${expected}` });
       else entries.push({ key, line, value: texts.join(" ") });
     }
   };
+
   if (faults.length === 0 && scalarText(document.contents) !== "")
     readMapping(document.contents, "");
   return { entries, faults };
 }
 
-/** As it is written, so that a name such as `1e3` stays a name; null if it is no scalar. */
+/** Returns a scalar as written, so that a name such as `1e3` stays a name. Null for other nodes. */
 function scalarText(node: unknown): string | null {
   if (node === null) return "";
   if (!isScalar(node)) return null;
@@ -90,16 +97,20 @@ function readLines(lines: readonly string[]): Reading {
   const entries = lines.flatMap((written, i): readonly Entry[] => {
     const plain = withoutComment(written);
     const [, key, value = ""] = LINE.exec(plain) ?? [];
+
     const line = i + 1;
     if (key === undefined) {
       if (plain !== "") faults.push({ line, text: "this line must have the form `key: value`" });
       return [];
     }
-    // As they are written these mean nothing: a list, and quotes around what looks like a comment.
+
+    // Two values make no sense literally, and are parsed as YAML: a list, and a quoted text that
+    // was cut off at a `#` inside the quotes.
     const isList = LIST_KEYS.includes(key) && value.startsWith("[");
     const isCut = /^(?:"[^"]*|'[^']*)$/.test(value);
     const asYaml = isList || isCut ? readYaml(written) : null;
     if (isList) faults.push(...asYaml!.faults.map(({ text }) => ({ line, text })));
+
     const literal = /^(["'])(.*)\1$/.exec(value)?.[2] ?? value;
     return [{ key, line, value: asYaml?.entries[0]?.value ?? literal }];
   });

@@ -14,13 +14,13 @@ import { outputOf, readPage } from "./sources.ts";
 
 export interface Fetched {
   /**
-   * Polls once. Null if nothing is new; rejects with the reason if that was refused.
-   * `hookError`: why the hook failed, if it did.
+   * Polls once. Resolves to null if the file is unchanged, and rejects if the new text is refused.
+   * `hookError` is the reason why the hook failed, if it did.
    */
   poll(): Promise<{ readonly hookError: string | null } | null>;
 }
 
-/** `accept` throws or rejects with a reason if the text is broken; then the old one is in force. */
+/** `accept` validates a new text. If it throws or rejects, the old file stays. */
 export function createFetched(
   options: FetchOptions & { readonly file: string },
   accept: (text: string) => Promise<void>,
@@ -30,24 +30,26 @@ export function createFetched(
   return {
     async poll() {
       const text = await readPage(url, FILE_SIZE_MAX);
-      if (text === currentText(file)) {
+      if (text === readCurrentText(file)) {
         refused = null;
         return null;
       }
       if (text === refused?.text) throw refused.error;
-      const next = `${file}.new`;
+
+      const tempFile = `${file}.new`;
       try {
         if (text.trim() === "") throw new Error("the new file is empty");
-        writeFileSync(next, text, { mode: modeOf(file) });
-        chmodSync(next, modeOf(file));
-        if (check !== "") await outputOf(check, { FILE: next }, COMMAND_MS);
+        writeFileSync(tempFile, text, { mode: chooseFileMode(file) });
+        chmodSync(tempFile, chooseFileMode(file));
+        if (check !== "") await outputOf(check, { FILE: tempFile }, COMMAND_TIMEOUT_MS);
         await accept(text);
-        renameSync(next, file);
+        renameSync(tempFile, file);
       } catch (error) {
         refused = { text, error };
-        rmSync(next, { force: true });
+        rmSync(tempFile, { force: true });
         throw error;
       }
+
       refused = null;
       const hookError = await runHook(hook, file);
       return { hookError };
@@ -56,19 +58,19 @@ export function createFetched(
 }
 
 const FILE_SIZE_MAX = 1024 * 1024;
-const COMMAND_MS = 30_000;
+const COMMAND_TIMEOUT_MS = 30_000;
 
-/** F3 */
+/** Returns the reason of a failure instead of throwing it, because the file stays replaced (F3). */
 async function runHook(hook: string, file: string): Promise<string | null> {
   try {
-    if (hook !== "") await outputOf(hook, { FILE: file }, COMMAND_MS);
+    if (hook !== "") await outputOf(hook, { FILE: file }, COMMAND_TIMEOUT_MS);
     return null;
   } catch (error) {
     return reasonOf(error);
   }
 }
 
-function currentText(file: string): string | null {
+function readCurrentText(file: string): string | null {
   try {
     return readFileSync(file, "utf8");
   } catch {
@@ -76,7 +78,10 @@ function currentText(file: string): string | null {
   }
 }
 
-/** A new file is for its owner alone: it may hold secrets. */
-function modeOf(file: string): number {
+/**
+ * Keeps the mode of an existing file. A new file is readable only by its owner: it may hold
+ * secrets.
+ */
+function chooseFileMode(file: string): number {
   return (statSync(file, { throwIfNoEntry: false })?.mode ?? 0o600) & 0o777;
 }

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Measures the latency of clients by their network, without asking them: Linux knows the round trip
- * time of each TCP connection, and `ss` of iproute2 prints it.
+ * Measures the latency of this machine's clients, by network (/24 or /48), without sending them
+ * anything. Linux knows the round trip time of each TCP connection, and `ss` of iproute2 prints it.
+ * A file or a command of the operator can be the source instead.
  *
- * Of each connection the shortest round trip of the last minutes counts (`minrtt`). The smoothed one
- * also has the delayed confirmations of the client, and the queue that its own downloads fill.
+ * For each connection it uses the shortest round trip of the last minutes (`minrtt`). The smoothed
+ * time would include the client's delayed ACKs, and the queue that its own downloads fill.
  *
  * Invariants
- *   T1  Work and memory have a bound: CONNECTIONS_MAX lines are read, and `ss` is ended then. Linux
- *       lists the connections of one family by a hash, so the first ones are no special ones.
- *   T2  A report has at most NETWORKS_MAX networks, other ones each time, and never an address.
- *   T3  A measurement without any network has a problem that gives the reason.
+ *   T1  Work and memory are bounded: `ss` is killed after CONNECTIONS_MAX connections. Linux lists
+ *       the connections of one family in hash order, so the first ones are a fair sample.
+ *   T2  A report has at most NETWORKS_MAX networks, chosen at random each time, and never an
+ *       address.
+ *   T3  A measurement that finds no network has a `latencyProblem` with the reason.
  */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import type { LatencyProblem } from "../../base/common/latency-problem.ts";
@@ -21,24 +23,24 @@ import type { NetworkLatencies, Report } from "./report.ts";
 export const CONNECTIONS_MAX = 4000;
 export const NETWORKS_MAX = 256;
 const PERCENTILE = 0.95;
-/** What takes longer was no measurement of a network. */
+/** A longer round trip is not a plausible network latency, and is ignored. */
 const MS_MAX = 10_000;
 const TIMEOUT_MS = 5000;
-/** Older figures of a file are those of another day. */
+/** A file that has not changed for this long is stale. */
 const FILE_AGE_MAX_MS = 600_000;
-/** The newest lines of a log are its last ones. */
+/** Only this many octets at the end of a file are read: the newest lines of a log are its last. */
 const FILE_END_SIZE = 40_000;
-/** Fewer unusable lines may be a heading. */
+/** This many unusable lines indicate a wrong format. Fewer may just be a heading. */
 const UNUSABLE_LINES_MIN = 3;
 /** Characters that are kept of a program's error output. */
-const COMPLAINT_MAX = 200;
+const ERROR_OUTPUT_MAX = 200;
 
 export type Measurement = Pick<Report, "latencies" | "latencyProblem">;
 
 type Problem = Omit<LatencyProblem, "at">;
 
-const fault = (reason: string): Problem => ({ reason, mayBeIdle: false });
-const silence = (reason: string): Problem => ({ reason, mayBeIdle: true });
+const faultProblem = (reason: string): Problem => ({ reason, mayBeIdle: false });
+const idleProblem = (reason: string): Problem => ({ reason, mayBeIdle: true });
 
 /** Never rejects. If the source cannot be read there is no list, not even an empty one. */
 export async function measureLatencies(
@@ -50,23 +52,26 @@ export async function measureLatencies(
   const reader = createReader();
   try {
     if (source.kind === "file" && at - statSync(source.file).mtimeMs > FILE_AGE_MAX_MS) {
-      const problem = silence(`${source.file} has not changed for ten minutes`);
+      const problem = idleProblem(`${source.file} has not changed for ten minutes`);
       return { latencyProblem: { at, ...problem } };
     }
 
-    const complaint = await readSource(source, ports, reader);
+    const errorOutput = await readSource(source, ports, reader);
     const latencies = { at, ms: reader.result(random) };
     if (Object.keys(latencies.ms).length > 0) return { latencies };
 
-    const problem = await explainEmptyList(source, ports, complaint, reader.countUnusable());
+    const problem = await explainEmptyList(source, ports, errorOutput, reader.countUnusable());
     return { latencies, latencyProblem: { at, ...problem } };
   } catch (error) {
     const place = source.kind === "file" ? `${source.file}: ` : "";
-    return { latencyProblem: { at, ...fault(place + reasonOf(error)) } };
+    return { latencyProblem: { at, ...faultProblem(place + reasonOf(error)) } };
   }
 }
 
-/** Returns the error output of a command that has succeeded. */
+/**
+ * Feeds the source's lines to `reader`. Returns the error output of a command that succeeded, else
+ * "".
+ */
 async function readSource(
   source: LatencySource,
   ports: readonly number[],
@@ -76,129 +81,149 @@ async function readSource(
     return runProgram("the command", ["/bin/sh", "-c", source.command], reader.take);
 
   if (source.kind === "file") {
-    readFile(source.file, reader);
+    readFileEnd(source.file, reader);
     return "";
   }
 
-  // In one list, all of IPv4 comes first, and a busy machine would never reach IPv6.
+  // Ask for each family separately: in one list IPv4 comes first, and a busy machine would never
+  // reach IPv6.
   for (const family of ["-4", "-6"]) {
     reader.begin(CONNECTIONS_MAX / 2);
-    const words = ["ss", family, "-tinH", "state", "established", filterPorts(ports)];
+    const words = ["ss", family, "-tinH", "state", "established", buildPortFilter(ports)];
     await runProgram("ss", words, reader.take);
   }
   return "";
 }
 
-function filterPorts(ports: readonly number[]): string {
+function buildPortFilter(ports: readonly number[]): string {
   return `( ${ports.map((port) => `sport = :${port}`).join(" or ")} )`;
 }
 
-/** T3 */
+/** Finds the reason why a measurement has no network (T3). */
 async function explainEmptyList(
   source: LatencySource,
   ports: readonly number[],
-  complaint: string,
+  errorOutput: string,
   unusableCount: number,
 ): Promise<Problem> {
   if (source.kind === "ss") {
-    const named = `port ${ports.join(" or ")}`;
+    const portsText = `port ${ports.join(" or ")}`;
     const remedy = "check `ports`, and whether the web server runs in a container";
     return (await listListeners(ports)) === ""
-      ? fault(`nothing listens on ${named} in the agent's network namespace: ${remedy}`)
-      : silence(`ss shows no connections to ${named}: ${remedy}`);
+      ? faultProblem(`nothing listens on ${portsText} in the agent's network namespace: ${remedy}`)
+      : idleProblem(`ss shows no connections to ${portsText}: ${remedy}`);
   }
 
   // A pipe has the exit code of its last command, so only this shows that an earlier one has failed.
-  if (complaint !== "") return fault(`the command gives no measurements: ${complaint}`);
+  if (errorOutput !== "") return faultProblem(`the command gives no measurements: ${errorOutput}`);
 
   const name = source.kind === "file" ? source.file : "the output of the command";
-  if (unusableCount < UNUSABLE_LINES_MIN) return silence(`${name} has no measurements`);
-  return fault(
+  if (unusableCount < UNUSABLE_LINES_MIN) return idleProblem(`${name} has no measurements`);
+  return faultProblem(
     `no line in ${name} has an address and up to ${MS_MAX} milliseconds: check the format and the unit`,
   );
 }
 
-/** The lines of `ss` for sockets that listen on these ports. `withPrograms` adds those that the user may see. */
+/**
+ * Returns the output of `ss` for the sockets that listen on these ports. `withPrograms` adds the
+ * names of their programs, as far as the user may see them.
+ */
 export async function listListeners(
   ports: readonly number[],
   withPrograms = false,
 ): Promise<string> {
   let lines = "";
-  await runProgram("ss", ["ss", withPrograms ? "-tlnHp" : "-tlnH", filterPorts(ports)], (text) => {
-    lines += text;
-    return lines.length < FILE_END_SIZE;
-  });
+  await runProgram(
+    "ss",
+    ["ss", withPrograms ? "-tlnHp" : "-tlnH", buildPortFilter(ports)],
+    (text) => {
+      lines += text;
+      return lines.length < FILE_END_SIZE;
+    },
+  );
   return lines.trim();
 }
 
 interface LineReader {
-  /** Another output begins, of which so many measurements are taken. */
+  /** Starts a new output, of which at most `countMax` measurements are used. */
   begin(countMax: number): void;
-  /** False if it has enough. */
+  /** Consumes a piece of output. Returns false once enough measurements were read. */
   readonly take: (text: string) => boolean;
-  /** Lines that gave no time. It means nothing for `ss`, which has two lines for a connection. */
+  /**
+   * Counts the lines without a valid time. Meaningless for `ss`, which has two lines for a
+   * connection.
+   */
   countUnusable(): number;
+  /** Ends the input, and returns the 95th percentile of each chosen network (T2). */
   readonly result: (random: () => number) => NetworkLatencies["ms"];
 }
 
 /**
- * Reads lines of `ss`, where that with the addresses comes before that with the times, and lines with an
- * address or network and milliseconds. Others are left out.
+ * Collects round trips from lines of two formats: those of `ss`, where a line with the addresses
+ * precedes one with the times, and lines with an address or network and milliseconds. Other lines
+ * are skipped.
  */
 export function createReader(): LineReader {
   const networks = new Map<string, number[]>();
-  let rest = "";
+  let partialLine = "";
   let peer: string | null = null;
-  let room = CONNECTIONS_MAX;
+  let remaining = CONNECTIONS_MAX;
   let unusableCount = 0;
-  const note = (network: string | null, text: string | undefined): void => {
+
+  const recordTime = (network: string | null, text: string | undefined): void => {
     const ms = Number(text);
     if (!(ms > 0 && ms <= MS_MAX)) return;
     unusableCount -= 1;
     if (network === null) return;
 
-    const all = networks.get(network);
-    if (all === undefined) networks.set(network, [ms]);
-    else all.push(ms);
-    room -= 1;
+    const times = networks.get(network);
+    if (times === undefined) networks.set(network, [ms]);
+    else times.push(ms);
+    remaining -= 1;
   };
+
   const takeLine = (line: string): void => {
     if (line.trim() === "") return;
-    // Until `note` finds a time in it.
+    // The line counts as unusable until `recordTime` finds a time in it.
     unusableCount += 1;
 
-    const plain = PLAIN.exec(line);
+    const plain = PLAIN_LINE.exec(line);
     if (plain !== null) {
-      note(networkOf(plain[1]!), plain[2]);
+      recordTime(networkOf(plain[1]!), plain[2]);
       return;
     }
-    const pair = PAIR.exec(line);
+
+    const pair = ADDRESS_PAIR.exec(line);
     if (pair !== null) peer = networkOf(pair[1] ?? pair[2]!);
     const ms = /\sminrtt:([\d.]+)/.exec(line) ?? /\srtt:([\d.]+)/.exec(line);
     if (ms === null) return;
-    note(peer, ms[1]);
+    recordTime(peer, ms[1]);
     peer = null;
   };
+
   return {
     begin(countMax) {
-      [rest, peer, room] = ["", null, countMax];
+      [partialLine, peer, remaining] = ["", null, countMax];
     },
     countUnusable: () => unusableCount,
     take(text) {
-      const lines = (rest + text).split("\n");
-      rest = lines.pop()!;
-      for (const line of lines) if (room > 0) takeLine(line);
-      return room > 0;
+      const lines = (partialLine + text).split("\n");
+      partialLine = lines.pop()!;
+      for (const line of lines) if (remaining > 0) takeLine(line);
+      return remaining > 0;
     },
     result(random) {
-      if (room > 0) takeLine(rest);
+      if (remaining > 0) takeLine(partialLine);
+
       const chosen = [...networks];
+      // A partial Fisher-Yates shuffle picks the networks to report.
       for (let i = 0; i < Math.min(NETWORKS_MAX, chosen.length); i += 1) {
         const other = i + Math.floor(random() * (chosen.length - i));
         [chosen[i], chosen[other]] = [chosen[other]!, chosen[i]!];
       }
-      const rows = chosen.slice(0, NETWORKS_MAX).map(([network, all]) => {
-        const sorted = all.sort((a, b) => a - b);
+
+      const rows = chosen.slice(0, NETWORKS_MAX).map(([network, times]) => {
+        const sorted = times.sort((a, b) => a - b);
         return [network, sorted[Math.ceil(sorted.length * PERCENTILE) - 1]!] as const;
       });
       return Object.fromEntries(rows);
@@ -207,22 +232,23 @@ export function createReader(): LineReader {
 }
 
 /** `192.0.2.7 12.5`, also with a comma, a semicolon or a prefix length. */
-const PLAIN = /^"?([\da-f]*[.:][\da-f.:]+)(?:\/\d+)?"?[\s,;]+([\d.]+)\s*$/i;
-/** Own address and port, then those of the client: `[::1]:443 [2001:db8::7]:50312`. */
-const PAIR = /\S:\d+\s+(?:\[([\da-f.:]+)(?:%[^\s\]]*)?\]|([\d.]+)):\d+(?:\s|$)/i;
+const PLAIN_LINE = /^"?([\da-f]*[.:][\da-f.:]+)(?:\/\d+)?"?[\s,;]+([\d.]+)\s*$/i;
+/** The local address and port, then those of the client: `[::1]:443 [2001:db8::7]:50312`. */
+const ADDRESS_PAIR = /\S:\d+\s+(?:\[([\da-f.:]+)(?:%[^\s\]]*)?\]|([\d.]+)):\d+(?:\s|$)/i;
 
 /** The /24 or /48 of an address; null if it is none, or of a special kind. */
 export function networkOf(address: string): string | null {
   const [, a, b, c] = /^(?:::ffff:)?(\d+)\.(\d+)\.(\d+)\.\d+$/i.exec(address) ?? [];
   if (c !== undefined) return `${a}.${b}.${c}.0/24`;
-  // The zeros that `::` stands for are at least two groups, and those after it are no part of the /48.
+
+  // `::` stands for at least two groups of zeros, so the groups after it are not part of the /48.
   const [head = ""] = address.split("::");
   const groups = [...head.split(":"), "0", "0"].slice(0, 3);
   if (!/^[\da-f]{1,4}$/i.test(groups[0]!)) return null;
   return `${groups.join(":")}::/48`;
 }
 
-function readFile(file: string, reader: LineReader): void {
+function readFileEnd(file: string, reader: LineReader): void {
   const { size } = statSync(file);
   const fd = openSync(file, "r");
   try {
@@ -244,7 +270,7 @@ function runProgram(
   [program, ...words]: readonly string[],
   take: (text: string) => boolean,
 ): Promise<string> {
-  // As in server.ts, not imported as a module.
+  // Loaded without `import` to save memory; see server.ts.
   const { spawn } = process.getBuiltinModule("node:child_process");
   return new Promise((resolve, reject) => {
     const child = spawn(program!, words, { stdio: ["ignore", "pipe", "pipe"] });
@@ -255,9 +281,9 @@ function runProgram(
       child.stderr.destroy();
       child.kill("SIGKILL");
 
-      const complaint = errors.trim().split("\n", 1)[0]!;
-      if (failure === null) resolve(complaint);
-      else reject(new Error(complaint === "" ? failure : `${failure}: ${complaint}`));
+      const errorLine = errors.trim().split("\n", 1)[0]!;
+      if (failure === null) resolve(errorLine);
+      else reject(new Error(errorLine === "" ? failure : `${failure}: ${errorLine}`));
     };
     const timer = setTimeout(end, TIMEOUT_MS, `${name} took too long`);
 
@@ -265,7 +291,7 @@ function runProgram(
       if (!take(text)) end(null);
     });
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
-      errors = (errors + text).slice(0, COMPLAINT_MAX);
+      errors = (errors + text).slice(0, ERROR_OUTPUT_MAX);
     });
     child.on("error", () =>
       end(`${name} cannot be run${name === "ss" ? ": install iproute2" : ""}`),

@@ -18,19 +18,19 @@ export function writeLogText(text: string): void {
 }
 
 /**
- * Says what is wrong with each thing when it begins to be, and when it is over: a source that fails
- * every few seconds would fill the disk.
+ * Returns a function that takes the current failure of a part, or null if it works. It logs only
+ * changes, because a source that fails every few seconds would otherwise fill the disk.
  */
 export function createTroubles(log: AgentLog): (what: string, trouble: string | null) => void {
-  const known = new Map<string, string>();
-  return (what, trouble) => {
-    if ((known.get(what) ?? null) === trouble) return;
+  const activeTroubles = new Map<string, string>();
+  return (part, trouble) => {
+    if ((activeTroubles.get(part) ?? null) === trouble) return;
     if (trouble === null) {
-      known.delete(what);
-      log("info", `${what}: works again`);
+      activeTroubles.delete(part);
+      log("info", `${part}: works again`);
     } else {
-      known.set(what, trouble);
-      log("warn", `${what}: ${trouble}`);
+      activeTroubles.set(part, trouble);
+      log("warn", `${part}: ${trouble}`);
     }
   };
 }

@@ -1,29 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth agent`: runs until it is stopped. SIGHUP makes it read its configuration again. */
+/**
+ * The command `azimuth agent`, which reports the load of a machine. It runs until it is stopped,
+ * and reloads its configuration on SIGHUP.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { reasonOf } from "../../base/common/reason.ts";
 import { readOptions, startAgent } from "./agent.ts";
 import { createAgentLog, writeLogText } from "./log.ts";
 
-/** Read if no file is named and it exists. */
+/** The default configuration file. It need not exist. */
 const AGENT_CONFIG = "/etc/azimuth/agent.yaml";
 
 /**
- * The optimizing compilers take a quarter of the memory of a process that does next to nothing, and save
- * it half a millisecond for each request.
+ * Turns off V8's optimizing compilers. They take a quarter of the memory of this nearly idle
+ * process, and save only half a millisecond for each request.
  */
 const FLAGS = ["--no-opt", "--no-maglev", "--optimize-for-size"];
 
-/** `write` takes the lines of the log. Gives the exit code of the process. */
+/** `write` receives the lines of the log. Resolves to the exit code of the process. */
 export async function runAgent(
   file: string | undefined,
   write?: (line: string) => void,
 ): Promise<number> {
   for (const flag of FLAGS) setFlagsFromString(flag);
+
   const configFile = file ?? AGENT_CONFIG;
   const log = createAgentLog(write);
   const ended = Promise.withResolvers<void>();
+
   try {
     const agent = await startAgent(configFile, readConfigText(file), log);
     process.on("SIGHUP", () => {
@@ -34,6 +39,7 @@ export async function runAgent(
     });
     for (const signal of ["SIGTERM", "SIGINT"] as const) process.once(signal, ended.resolve);
     log("info", `listening on port ${agent.port()}`);
+
     await ended.promise;
     await agent.close();
     return 0;
@@ -42,7 +48,7 @@ export async function runAgent(
   }
 }
 
-/** `azimuth agent --check`. Gives the exit code. */
+/** `azimuth agent --check`: validates the configuration. Returns the exit code. */
 export function checkAgent(file: string | undefined): number {
   try {
     readOptions(file ?? AGENT_CONFIG, readConfigText(file));

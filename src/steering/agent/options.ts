@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The configuration of the agent, and the table from which its reference page is generated.
+ * Validates the agent's configuration (agent.yaml) and turns it into `AgentOptions`. The table
+ * `agentRows` lists every option; the manual's reference page is generated from it.
  *
  * Invariant
  *   O1  A text with an error gives no options, and every error is reported with its line.
@@ -10,9 +11,9 @@ import { type AgentFault, type Entry, readingsOf } from "./entries.ts";
 import type { PushOptions } from "./push.ts";
 
 export interface AgentRow {
-  /** `<name>` stands for a name of the operator's own. */
+  /** `<name>` is a placeholder for a name that the operator chooses. */
   readonly key: string;
-  /** As it is written; "" if the option may be left out. */
+  /** The default, as it would be written in the file; "" if there is none. */
   readonly default: string;
   readonly doc: string;
 }
@@ -132,7 +133,7 @@ export type LatencySource = { readonly kind: "ss" } | Extract<Source, { kind: "f
 export interface AgentOptions {
   /** `host` is "" for every address. */
   readonly listen: { readonly host: string; readonly port: number };
-  /** "" for none, as all paths. Absolute. */
+  /** This and the following paths are absolute, or "" if not set. */
   readonly tokenFile: string;
   readonly certificate: string;
   readonly key: string;
@@ -148,7 +149,7 @@ export interface AgentOptions {
   readonly intervalMs: number;
   /** Null if nothing is fetched. */
   readonly fetch: FetchOptions | null;
-  /** Null if name servers ask. */
+  /** Null if the agent only waits to be polled. */
   readonly push: PushOptions | null;
 }
 
@@ -162,11 +163,14 @@ export interface FetchOptions {
 }
 
 /** Loads that the agent measures by itself. */
-const ownLoads = ["cpu", "memory", "connections", "requests", "bandwidth"] as const;
+const builtInLoads = ["cpu", "memory", "connections", "requests", "bandwidth"] as const;
 
-/** A configuration has commands in it: nobody on the way may change it. */
-const FETCHED = /^(?:https:\/\/[^\s/]|http:\/\/(?:127\.0\.0\.1|\[::1\]|localhost)(?:[:/]|$))/;
-const NAMED = /^(number|capacity)\.([A-Za-z_][A-Za-z0-9_]*)$/;
+/**
+ * URLs that cannot be tampered with in transit: https, or http to this machine. A fetched
+ * configuration contains commands.
+ */
+const SECURE_URL = /^(?:https:\/\/[^\s/]|http:\/\/(?:127\.0\.0\.1|\[::1\]|localhost)(?:[:/]|$))/;
+const NAMED_KEY = /^(number|capacity)\.([A-Za-z_][A-Za-z0-9_]*)$/;
 
 /** `resolve` makes a path absolute. */
 export function parseOptions(
@@ -174,18 +178,18 @@ export function parseOptions(
   resolve: (path: string) => string,
 ): AgentOptions | readonly AgentFault[] {
   const results = readingsOf(text).map(({ entries, faults }) => {
-    const all = [...faults];
-    return decodeOptions(knownEntries(entries, all), resolve, all);
+    const allFaults = [...faults];
+    return decodeOptions(indexEntries(entries, allFaults), resolve, allFaults);
   });
-  return results.find((one) => "listen" in one) ?? results[0]!;
+  return results.find((result) => "listen" in result) ?? results[0]!;
 }
 
-/** By key. */
-function knownEntries(entries: readonly Entry[], faults: AgentFault[]): ReadonlyMap<string, Entry> {
+/** Indexes the entries by key. Unknown and repeated keys are added to `faults`. */
+function indexEntries(entries: readonly Entry[], faults: AgentFault[]): ReadonlyMap<string, Entry> {
   const known = new Map<string, Entry>();
   for (const entry of entries) {
     const { key, line } = entry;
-    const isKnown = agentRows.some((row) => row.key === key) || NAMED.test(key);
+    const isKnown = agentRows.some((row) => row.key === key) || NAMED_KEY.test(key);
     if (!isKnown) faults.push({ line, text: `${key} is unknown` });
     else if (known.has(key)) faults.push({ line, text: `${key} appears twice` });
     else known.set(key, entry);
@@ -194,57 +198,60 @@ function knownEntries(entries: readonly Entry[], faults: AgentFault[]): Readonly
 }
 
 function decodeOptions(
-  lines: ReadonlyMap<string, Entry>,
+  entries: ReadonlyMap<string, Entry>,
   resolve: (path: string) => string,
   faults: AgentFault[],
 ): AgentOptions | readonly AgentFault[] {
   const refuse = (key: string, reason: string): void => {
-    const line = lines.get(key)?.line ?? 0;
+    const line = entries.get(key)?.line ?? 0;
     faults.push({ line, text: `${key}: ${reason}` });
   };
-  const textOf = (key: string): string => {
-    const row = agentRows.find((one) => one.key === key);
-    return lines.get(key)?.value ?? row?.default ?? "";
+  const readText = (key: string): string => {
+    const row = agentRows.find((candidate) => candidate.key === key);
+    return entries.get(key)?.value ?? row?.default ?? "";
   };
-  const pathOf = (key: string): string => (textOf(key) === "" ? "" : resolve(textOf(key)));
-  const integer = (key: string, min: number, max: number): number => {
-    const value = Number(textOf(key));
+  const readPath = (key: string): string => (readText(key) === "" ? "" : resolve(readText(key)));
+  const readInteger = (key: string, min: number, max: number): number => {
+    const value = Number(readText(key));
     if (Number.isInteger(value) && value >= min && value <= max) return value;
     refuse(key, `must be a whole number from ${min} to ${max}`);
     return min;
   };
-  const source = (key: string): Source => {
-    const found = parseSource(textOf(key), resolve);
-    if (typeof found !== "string") return found;
-    refuse(key, found);
+  const readSource = (key: string): Source => {
+    const parsed = parseSource(readText(key), resolve);
+    if (typeof parsed !== "string") return parsed;
+    refuse(key, parsed);
     return { kind: "constant", value: 0 };
   };
-  const named = (group: string): ReadonlyMap<string, Source> =>
+  const readNamedSources = (group: string): ReadonlyMap<string, Source> =>
     new Map(
-      [...lines.keys()].flatMap((key) => {
-        const [, kind, name] = NAMED.exec(key) ?? [];
-        return kind === group ? [[name!, source(key)] as const] : [];
+      [...entries.keys()].flatMap((key) => {
+        const [, kind, name] = NAMED_KEY.exec(key) ?? [];
+        return kind === group ? [[name!, readSource(key)] as const] : [];
       }),
     );
+
   const options = {
-    tokenFile: pathOf("tokenFile"),
-    drainFile: pathOf("drainFile"),
-    certificate: pathOf("certificate"),
-    key: pathOf("key"),
-    clientCa: pathOf("clientCa"),
-    ports: words(textOf("ports")).map(Number),
-    interfaces: words(textOf("interfaces")),
-    requests: textOf("requests") === "" ? null : source("requests"),
-    numbers: named("number"),
-    capacities: named("capacity"),
-    latencies: latenciesOf(textOf("latencies"), resolve, refuse),
-    intervalMs: integer("intervalMs", 500, 60_000),
-    push: pushOf(textOf, pathOf, refuse),
+    tokenFile: readPath("tokenFile"),
+    drainFile: readPath("drainFile"),
+    certificate: readPath("certificate"),
+    key: readPath("key"),
+    clientCa: readPath("clientCa"),
+    ports: splitWords(readText("ports")).map(Number),
+    interfaces: splitWords(readText("interfaces")),
+    requests: readText("requests") === "" ? null : readSource("requests"),
+    numbers: readNamedSources("number"),
+    capacities: readNamedSources("capacity"),
+    latencies: decodeLatencySource(readText("latencies"), resolve, refuse),
+    intervalMs: readInteger("intervalMs", 500, 60_000),
+    push: decodePush(readText, readPath, refuse),
   };
+
   const isGuarded = options.tokenFile !== "" || options.clientCa !== "";
-  const written = textOf("listen") || (isGuarded ? "*:8080" : "127.0.0.1:8080");
-  const listen = parseAddress(written);
+  const listenText = readText("listen") || (isGuarded ? "*:8080" : "127.0.0.1:8080");
+  const listen = parseAddress(listenText);
   if (listen === null) refuse("listen", "must be an address and a port, such as *:8080");
+
   if (!options.ports.every(isPort)) refuse("ports", "must be port numbers separated by spaces");
   if ((options.certificate === "") !== (options.key === "")) {
     refuse(
@@ -255,78 +262,92 @@ function decodeOptions(
   if (options.clientCa !== "" && options.certificate === "")
     refuse("clientCa", "needs certificate");
   for (const name of options.numbers.keys()) {
-    if (ownLoads.some((own) => own === name))
+    if (builtInLoads.some((builtIn) => builtIn === name))
       refuse(`number.${name}`, "this name is reserved for a load that the agent measures itself");
   }
+
   if (options.latencies !== null && !isGuarded && !/^(?:127\.|::1$)/.test(listen?.host ?? "")) {
     refuse(
       "latencies",
       "needs tokenFile or clientCa: otherwise anybody could read the networks of your clients",
     );
   }
-  const fetch = fetchOf(textOf, pathOf, refuse, integer("fetchIntervalMs", 1000, 86_400_000));
+
+  const fetch = decodeFetch(
+    readText,
+    readPath,
+    refuse,
+    readInteger("fetchIntervalMs", 1000, 86_400_000),
+  );
   if (faults.length > 0) return faults.sort((a, b) => a.line - b.line);
   return { ...options, listen: listen!, fetch };
 }
 
-function fetchOf(
-  textOf: (key: string) => string,
-  pathOf: (key: string) => string,
+function decodeFetch(
+  readText: (key: string) => string,
+  readPath: (key: string) => string,
   refuse: (key: string, reason: string) => void,
   intervalMs: number,
 ): FetchOptions | null {
-  const url = textOf("fetch");
+  const url = readText("fetch");
   if (url === "") return null;
-  if (!FETCHED.test(url)) refuse("fetch", "must be a URL with https, or with http on this machine");
-  const file = pathOf("fetchFile");
-  return { url, file, intervalMs, check: textOf("fetchCheck"), hook: textOf("hook") };
+
+  if (!SECURE_URL.test(url))
+    refuse("fetch", "must be a URL with https, or with http on this machine");
+  const file = readPath("fetchFile");
+  return { url, file, intervalMs, check: readText("fetchCheck"), hook: readText("hook") };
 }
 
-function pushOf(
-  textOf: (key: string) => string,
-  pathOf: (key: string) => string,
+function decodePush(
+  readText: (key: string) => string,
+  readPath: (key: string) => string,
   refuse: (key: string, reason: string) => void,
 ): PushOptions | null {
-  const urls = words(textOf("push"));
+  const urls = splitWords(readText("push"));
   if (urls.length === 0) return null;
-  const endpoint = textOf("pushEndpoint");
-  if (!urls.every((url) => FETCHED.test(url))) {
+
+  const endpoint = readText("pushEndpoint");
+  if (!urls.every((url) => SECURE_URL.test(url))) {
     refuse("push", "must be URLs with https, or with http on this machine");
   }
   if (endpoint === "") refuse("push", "needs pushEndpoint");
+
   return {
     urls,
     endpoint,
-    load: textOf("pushLoad"),
-    resources: words(textOf("pushResources")),
-    tokenFile: pathOf("pushTokenFile"),
+    load: readText("pushLoad"),
+    resources: splitWords(readText("pushResources")),
+    tokenFile: readPath("pushTokenFile"),
   };
 }
 
-function latenciesOf(
+function decodeLatencySource(
   text: string,
   resolve: (path: string) => string,
   refuse: (key: string, reason: string) => void,
 ): LatencySource | null {
   if (text === "") return null;
   if (text === "ss") return { kind: "ss" };
+
   const source = parseSource(text, resolve);
-  const isList =
+  const isFileOrCommand =
     typeof source !== "string" && (source.kind === "file" || source.kind === "command");
-  if (isList) return source;
+  if (isFileOrCommand) return source;
   refuse("latencies", "must be `ss`, `file PATH` or `command …`");
   return null;
 }
 
 /** A returned string is the error message. */
 function parseSource(text: string, resolve: (path: string) => string): Source | string {
-  const [kind = "", ...rest] = words(text);
+  const [kind = "", ...rest] = splitWords(text);
   const argument = text.slice(kind.length).trim();
   if (/^\d/.test(text) && Number.isFinite(Number(text))) {
     return { kind: "constant", value: Number(text) };
   }
+
   if (kind === "file" && argument !== "") return { kind, file: resolve(argument) };
   if (kind === "command" && argument !== "") return { kind, command: argument };
+
   const [url = ""] = rest;
   const metric = argument.slice(url.length).trim();
   if (kind === "metric" && /^https?:\/\//.test(url) && parseSelector(metric) !== null) {
@@ -337,10 +358,10 @@ function parseSource(text: string, resolve: (path: string) => string): Source | 
 
 /** `*:8080`, `192.0.2.1:8080`, `[::1]:8080`. */
 function parseAddress(text: string): AgentOptions["listen"] | null {
-  const found = /^(?:\[([0-9a-f:.]+)\]|([\d.]+|\*)):(\d+)$/i.exec(text);
-  const port = Number(found?.[3]);
-  if (found === null || !(port === 0 || isPort(port))) return null;
-  const host = found[1] ?? found[2]!;
+  const match = /^(?:\[([0-9a-f:.]+)\]|([\d.]+|\*)):(\d+)$/i.exec(text);
+  const port = Number(match?.[3]);
+  if (match === null || !(port === 0 || isPort(port))) return null;
+  const host = match[1] ?? match[2]!;
   return { host: host === "*" ? "" : host, port };
 }
 
@@ -348,6 +369,6 @@ function isPort(port: number): boolean {
   return Number.isInteger(port) && port > 0 && port < 65_536;
 }
 
-function words(text: string): readonly string[] {
+function splitWords(text: string): readonly string[] {
   return text.split(/[\s,]+/).filter((word) => word !== "");
 }

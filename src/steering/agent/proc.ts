@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Parses figures of the machine from the text files in /proc. sampler.ts reads the files, so there
- * is no I/O here.
+ * Parses the machine's processor, memory, traffic and connection figures from the text files in
+ * /proc. sampler.ts reads the files, so there is no I/O here.
  */
 
 /** Processor time since the start of the machine, in ticks. */
@@ -10,23 +10,27 @@ export interface CpuTimes {
   readonly total: number;
 }
 
-/** The first line of /proc/stat; null if there is none. */
+/** Parses the first line of /proc/stat. Null if it is missing. */
 export function cpuTimes(stat: string): CpuTimes | null {
   const fields = /^cpu +([\d ]+)/.exec(stat)?.[1]?.trim().split(/ +/).map(Number) ?? [];
-  // user nice system idle iowait irq softirq steal; what guests take is in `user` already.
-  const own = fields.slice(0, 8);
-  if (own.length < 4) return null;
-  const total = own.reduce((sum, ticks) => sum + ticks, 0);
-  return { busy: total - own[3]! - (own[4] ?? 0), total };
+  // The fields are user, nice, system, idle, iowait, irq, softirq, steal. Guest time is part of
+  // `user`.
+  const times = fields.slice(0, 8);
+  if (times.length < 4) return null;
+  const total = times.reduce((sum, ticks) => sum + ticks, 0);
+  return { busy: total - times[3]! - (times[4] ?? 0), total };
 }
 
-/** The share of processor time that was used between two moments, 0 to 1; null if there was none. */
+/**
+ * The share of processor time that was used between two samples, 0 to 1. Null if no time has
+ * passed.
+ */
 export function cpuShare(before: CpuTimes, after: CpuTimes): number | null {
   const total = after.total - before.total;
   return total <= 0 ? null : Math.min(1, Math.max(0, (after.busy - before.busy) / total));
 }
 
-/** The share of memory that programs could not get, 0 to 1, from /proc/meminfo. */
+/** The share of memory that is not available to programs, 0 to 1, from /proc/meminfo. */
 export function memoryShare(meminfo: string): number | null {
   const kibOf = (name: string) =>
     Number(new RegExp(`^${name}: +(\\d+) kB`, "m").exec(meminfo)?.[1]);
@@ -52,16 +56,19 @@ const COLON = 0x3a;
 const ZERO = 0x30;
 const ONE = 0x31;
 
-/** Counts lines of /proc/net/tcp that come in pieces. */
+/** Counts lines of /proc/net/tcp, which is read in chunks. */
 export interface ConnectionCounter {
-  /** What was left over of the piece before stands at the beginning; gives how much is left over. */
+  /**
+   * Counts the complete lines in the first `size` octets. Moves an incomplete last line to the
+   * start of the buffer, and returns its length; the caller appends the next chunk to it.
+   */
   take(octets: Uint8Array, size: number): number;
   readonly count: () => number;
 }
 
 /**
- * Established connections to these local ports. A busy edge has a hundred thousand lines, 15 MB of text,
- * so no text is made of them.
+ * Counts the established connections to these local ports. It works on octets and builds no
+ * strings, because a busy edge server has a hundred thousand lines, 15 MB of text.
  */
 export function countConnections(ports: ReadonlySet<number>): ConnectionCounter {
   let count = 0;
@@ -81,7 +88,10 @@ export function countConnections(ports: ReadonlySet<number>): ConnectionCounter 
   };
 }
 
-/** `   0: 0100007F:0050 0200007F:C350 01 …`: number, local address, other address, state. */
+/**
+ * A line is `0: 0100007F:0050 0200007F:C350 01 …`: number, local address, remote address, state.
+ * Ports are hexadecimal, and state 01 is ESTABLISHED.
+ */
 function isEstablished(
   octets: Uint8Array,
   start: number,
@@ -90,15 +100,17 @@ function isEstablished(
 ): boolean {
   const local = octets.indexOf(COLON, start) + 2;
   const portAt = octets.indexOf(COLON, local) + 1;
-  const other = octets.indexOf(SPACE, portAt) + 1;
-  const state = octets.indexOf(SPACE, other) + 1;
+  const remote = octets.indexOf(SPACE, portAt) + 1;
+  const state = octets.indexOf(SPACE, remote) + 1;
+
   // The heading has no such fields.
-  if (local < 2 || portAt === 0 || other !== portAt + 5 || state === 0 || state + 2 > end)
+  if (local < 2 || portAt === 0 || remote !== portAt + 5 || state === 0 || state + 2 > end)
     return false;
   if (octets[state] !== ZERO || octets[state + 1] !== ONE) return false;
+
   let port = 0;
-  for (let at = portAt; at < portAt + 4; at += 1) {
-    const digit = octets[at]! - ZERO;
+  for (let offset = portAt; offset < portAt + 4; offset += 1) {
+    const digit = octets[offset]! - ZERO;
     port = port * 16 + (digit > 9 ? digit - 7 : digit);
   }
   return ports.has(port);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The report of the agent, as JSON for name servers and as Prometheus text for everybody else.
+ * Formats the agent's report of the machine's load: as JSON for name servers, and as Prometheus
+ * text for monitoring.
  *
  * A load that could not be measured is left out, because any number would be read as a real load.
  * src/steering/plugins/load-http/read.ts reads the JSON.
@@ -10,15 +11,15 @@ import type { LatencyProblem } from "../../base/common/latency-problem.ts";
 export interface Report {
   /** When it was measured: UNIX time, milliseconds. */
   readonly at: number;
-  /** No new clients are wanted. */
+  /** The machine wants no new clients. */
   readonly draining: boolean;
   /** By name: `cpu` and `memory` 0 to 1, `requests` per second, `bandwidth` bits per second. */
   readonly load: Readonly<Record<string, number>>;
   /** How much of each load the machine can take, where that is known. */
   readonly capacity: Readonly<Record<string, number>>;
-  /** Not given if the operator has not asked for it. */
+  /** Absent unless the operator has configured `latencies`. */
   readonly latencies?: NetworkLatencies;
-  /** Given if they are asked for, but missing or empty. Name servers up to 0.5.0 ignore it. */
+  /** Why the configured latencies are missing or empty. Name servers up to 0.5.0 ignore it. */
   readonly latencyProblem?: LatencyProblem;
 }
 
@@ -45,18 +46,19 @@ export const agentMetrics = {
   azimuth_agent_draining: { labels: [], help: "1 while the machine wants no new clients." },
 } as const;
 
-/** Times are left out: Prometheus takes that of the request. */
+/** The samples have no timestamps: Prometheus uses the time of its request. */
 export function metricsReport({ draining, load, capacity }: Report): string {
-  const byName = (samples: Readonly<Record<string, number>>): readonly string[] =>
+  const formatSamples = (samples: Readonly<Record<string, number>>): readonly string[] =>
     Object.entries(samples).map(([key, value]) => `{name="${key}"} ${value}`);
-  const family = (name: keyof typeof agentMetrics, samples: readonly string[]): string => {
+  const formatFamily = (name: keyof typeof agentMetrics, samples: readonly string[]): string => {
     if (samples.length === 0) return "";
     const lines = samples.map((sample) => `${name}${sample}\n`).join("");
     return `# HELP ${name} ${agentMetrics[name].help}\n# TYPE ${name} gauge\n${lines}`;
   };
+
   return [
-    family("azimuth_agent_load", byName(load)),
-    family("azimuth_agent_capacity", byName(capacity)),
-    family("azimuth_agent_draining", [` ${draining ? 1 : 0}`]),
+    formatFamily("azimuth_agent_load", formatSamples(load)),
+    formatFamily("azimuth_agent_capacity", formatSamples(capacity)),
+    formatFamily("azimuth_agent_draining", [` ${draining ? 1 : 0}`]),
   ].join("");
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The HTTP server of the agent: its two pages, and access checks.
+ * The agent's HTTP(S) server. It serves the last report at /load (JSON) and /metrics (Prometheus),
+ * and checks the token or the client certificate.
  *
  * Invariants
  *   H1  If a token or a certificate authority for clients is configured, other clients learn
@@ -17,8 +18,8 @@ import type { AgentOptions } from "./options.ts";
 import { jsonReport, metricsReport, type Report } from "./report.ts";
 
 /**
- * Not imported as modules: every export would be made, and one of them loads a whole HTTP client, which
- * takes a quarter of the memory that the agent may use.
+ * These modules are loaded without `import`, which would evaluate every export. One export loads a
+ * whole HTTP client, which takes a quarter of the memory that the agent may use.
  */
 const http = () => process.getBuiltinModule("node:http");
 const https = () => process.getBuiltinModule("node:https");
@@ -30,14 +31,21 @@ const REQUEST_MS = 10_000;
 
 export type DoorOptions = Pick<AgentOptions, "listen" | "certificate" | "key" | "clientCa">;
 
+/** A listening server. */
 export interface Door {
   readonly port: number;
-  /** Uses certificates that were renewed; throws if they cannot be used, and keeps the old ones. */
+  /**
+   * Loads the certificate files if they have changed. If they are unusable, it throws and keeps the
+   * old ones.
+   */
   renew(): void;
   close(): Promise<void>;
 }
 
-/** Answers requests. `token` gives the one that is wanted now, "" for none; null lets nobody in. */
+/**
+ * Creates the request handler. `token` returns the required token: "" if none is required, null to
+ * refuse every request.
+ */
 export function createPages(
   report: () => Report | null,
   token: () => string | null,
@@ -47,27 +55,29 @@ export function createPages(
       send(response, 401, "text/plain", "a token is needed\n", { "www-authenticate": "Bearer" });
       return;
     }
+
     const [path] = (request.url ?? "").split("?");
     const isRead = request.method === "GET" || request.method === "HEAD";
-    const found = report();
+    const lastReport = report();
+
     if ((path !== "/load" && path !== "/metrics") || !isRead) {
       send(response, isRead ? 404 : 405, "text/plain", "the pages are /load and /metrics\n");
-    } else if (found === null) {
+    } else if (lastReport === null) {
       send(response, 503, "text/plain", "nothing is measured yet\n");
     } else if (path === "/load") {
-      send(response, 200, "application/json", jsonReport(found));
+      send(response, 200, "application/json", jsonReport(lastReport));
     } else {
-      send(response, 200, "text/plain; version=0.0.4", metricsReport(found));
+      send(response, 200, "text/plain; version=0.0.4", metricsReport(lastReport));
     }
   };
 }
 
-/** H2: digests have one length, whatever was sent. */
+/** Compares digests, because they have the same length whatever was sent (H2). */
 function isAllowed({ headers }: IncomingMessage, token: string | null): boolean {
   if (token === "") return true;
-  const given = /^Bearer +(\S+)$/i.exec(headers.authorization ?? "")?.[1] ?? "";
+  const sentToken = /^Bearer +(\S+)$/i.exec(headers.authorization ?? "")?.[1] ?? "";
   const digest = (text: string) => createHash("sha256").update(text).digest();
-  return timingSafeEqual(digest(given), digest(token ?? "")) && token !== null;
+  return timingSafeEqual(digest(sentToken), digest(token ?? "")) && token !== null;
 }
 
 function send(
@@ -75,14 +85,14 @@ function send(
   status: number,
   type: string,
   body: string,
-  more: Readonly<Record<string, string>> = {},
+  extraHeaders: Readonly<Record<string, string>> = {},
 ): void {
   const length = Buffer.byteLength(body);
   response.writeHead(status, {
     "content-type": type,
     "content-length": length,
     "cache-control": "no-store",
-    ...more,
+    ...extraHeaders,
   });
   response.end(body);
 }
@@ -94,9 +104,10 @@ export async function openDoor(options: DoorOptions, pages: RequestListener): Pr
   const server: Server | TlsServer =
     certificate === ""
       ? http().createServer(limits, pages)
-      : https().createServer({ ...limits, ...tlsOf(options) }, pages);
+      : https().createServer({ ...limits, ...readTlsOptions(options) }, pages);
   server.keepAliveTimeout = IDLE_MS;
   server.maxConnections = CONNECTIONS_MAX;
+
   await new Promise<void>((resolve, reject) => {
     const { host, port } = listen;
     server.once("error", (error) => {
@@ -104,14 +115,15 @@ export async function openDoor(options: DoorOptions, pages: RequestListener): Pr
     });
     server.listen(host === "" ? { port } : { host, port }, resolve);
   });
-  let stamp = stampOf(options);
+
+  let stamp = readFileStamp(options);
   return {
     port: (server.address() as AddressInfo).port,
     renew() {
-      const next = stampOf(options);
+      const next = readFileStamp(options);
       if (next === stamp) return;
       stamp = next;
-      (server as TlsServer).setSecureContext(tlsOf(options));
+      (server as TlsServer).setSecureContext(readTlsOptions(options));
     },
     close: () =>
       new Promise((resolve) => {
@@ -121,14 +133,14 @@ export async function openDoor(options: DoorOptions, pages: RequestListener): Pr
   };
 }
 
-function tlsOf({ certificate, key, clientCa }: DoorOptions) {
+function readTlsOptions({ certificate, key, clientCa }: DoorOptions) {
   const pair = { cert: readFileSync(certificate), key: readFileSync(key) };
   if (clientCa === "") return pair;
   return { ...pair, ca: readFileSync(clientCa), requestCert: true, rejectUnauthorized: true };
 }
 
-/** Changes with the files of the certificates. */
-function stampOf({ certificate, key, clientCa }: DoorOptions): string {
+/** Returns a text that changes when one of the certificate files is modified. */
+function readFileStamp({ certificate, key, clientCa }: DoorOptions): string {
   const files = [certificate, key, clientCa].filter((file) => file !== "");
   return files.map((file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0).join();
 }

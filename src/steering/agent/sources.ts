@@ -23,24 +23,24 @@ export async function readSource(source: Source): Promise<number | Error> {
       case "constant":
         return source.value;
       case "file":
-        return numberOf(readStart(source.file));
+        return parseNumber(readStart(source.file));
       case "command":
-        return numberOf(await outputOf(source.command));
+        return parseNumber(await outputOf(source.command));
       case "metric":
-        return metricOf(await readPage(source.url), source.metric);
+        return extractMetric(await readPage(source.url), source.metric);
     }
   } catch (error) {
     return new Error(reasonOf(error));
   }
 }
 
-function numberOf(text: string): number | Error {
+function parseNumber(text: string): number | Error {
   const trimmed = text.trim();
   const value = /^\+?[\d.]/.test(trimmed) ? Number(trimmed) : Number.NaN;
   return Number.isFinite(value) ? value : new Error("the text must be a single number, 0 or more");
 }
 
-function metricOf(page: string, metric: string): number | Error {
+function extractMetric(page: string, metric: string): number | Error {
   const sum = sumSeries(page, parseSelector(metric)!);
   if (sum === null) return new Error(`the page has no metric ${metric}`);
   return Number.isFinite(sum.value) && sum.value >= 0
@@ -59,19 +59,19 @@ function readStart(file: string): string {
   }
 }
 
-/** What a command prints; rejects if it fails or takes too long. */
+/** Runs a shell command and returns its output. Rejects if it fails or takes too long. */
 export async function outputOf(
   command: string,
-  more: Readonly<Record<string, string>> = {},
+  extraEnv: Readonly<Record<string, string>> = {},
   timeoutMs = SOURCE_TIMEOUT_MS,
 ): Promise<string> {
   const { execFile } = process.getBuiltinModule("node:child_process");
-  const how = {
+  const execOptions = {
     ...({ timeout: timeoutMs, killSignal: "SIGKILL", maxBuffer: TEXT_SIZE_MAX } as const),
-    env: { ...process.env, ...more },
+    env: { ...process.env, ...extraEnv },
   };
   return new Promise((resolve, reject) => {
-    execFile("/bin/sh", ["-c", command], how, (error, stdout) => {
+    execFile("/bin/sh", ["-c", command], execOptions, (error, stdout) => {
       if (error === null) resolve(stdout);
       else if (error.killed === true) reject(new Error("the command took too long"));
       else reject(new Error(`the command exited with ${error.code ?? error.signal}`));
@@ -79,18 +79,24 @@ export async function outputOf(
   });
 }
 
-/** The body of a page; rejects if it has not the status 200, is too large or comes too late. */
+/**
+ * Fetches the body of a page. Rejects if the status is not 200, or the page is too large or too
+ * late.
+ */
 export async function readPage(url: string, sizeMax = PAGE_SIZE_MAX): Promise<string> {
-  // As in server.ts, not imported as modules.
-  const ask = process.getBuiltinModule(url.startsWith("https:") ? "node:https" : "node:http").get;
+  // Loaded without `import` to save memory; see server.ts.
+  const httpGet = process.getBuiltinModule(
+    url.startsWith("https:") ? "node:https" : "node:http",
+  ).get;
   return new Promise((resolve, reject) => {
-    const answered = (response: IncomingMessage): void => {
+    const onResponse = (response: IncomingMessage): void => {
       const chunks: Buffer[] = [];
       let size = 0;
       const refuse = (reason: string): void => {
         reject(new Error(reason));
-        asked.destroy();
+        request.destroy();
       };
+
       response.on("error", reject);
       response.on("data", (chunk: Buffer) => {
         size += chunk.length;
@@ -100,10 +106,11 @@ export async function readPage(url: string, sizeMax = PAGE_SIZE_MAX): Promise<st
       response.on("end", () => resolve(Buffer.concat(chunks).toString("utf8")));
       if (response.statusCode !== 200) refuse(`status ${response.statusCode}`);
     };
+
     const signal = AbortSignal.timeout(SOURCE_TIMEOUT_MS);
     const headers = { "accept-encoding": "identity", "user-agent": "azimuth-agent" };
-    const asked = ask(url, { agent: false, headers, signal }, answered);
-    asked.on("error", (error) => {
+    const request = httpGet(url, { agent: false, headers, signal }, onResponse);
+    request.on("error", (error) => {
       reject(error.name === "AbortError" ? new Error("no answer in time") : error);
     });
   });
