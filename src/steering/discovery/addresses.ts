@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The filter for addresses from outside. Whoever controls a host name or a source could otherwise
- * direct probes, with their tokens, at the inner network, and have its addresses served.
+ * Filters the addresses that discovery finds, in DNS or in an outside list. Private, loopback and
+ * other special addresses are refused unless `allowAddresses` lists them. Otherwise the owner of a
+ * host name or a list could direct probes, with their tokens, at the internal network, and have its
+ * addresses served.
  *
- * RFC 6890 special addresses; RFC 6052 NAT64; RFC 3056 6to4. Those for documentation pass.
+ * See RFC 6890 (special addresses), RFC 6052 (NAT64) and RFC 3056 (6to4). Documentation addresses
+ * are allowed.
  */
 import { addressFromText, addressText } from "../../base/common/address.ts";
 import { contains, type Prefix, parsePrefix } from "../geo/prefix.ts";
 import type { FindLookup, Found, Target } from "./types.ts";
 
-const prefixes = (texts: readonly string[]): Prefix[] =>
+const parsePrefixes = (texts: readonly string[]): Prefix[] =>
   texts.map((text) => parsePrefix(text) as Prefix);
 
-/** The first that matches counts. */
+/** Special networks by kind. The first match decides. */
 const SPECIAL = Object.entries({
   unspecified: ["0.0.0.0/8", "::/128"],
   loopback: ["127.0.0.0/8", "::1/128"],
@@ -21,9 +24,9 @@ const SPECIAL = Object.entries({
   "shared (CGNAT)": ["100.64.0.0/10"],
   multicast: ["224.0.0.0/4", "ff00::/8"],
   reserved: ["192.0.0.0/24", "240.0.0.0/4", "::/96", "64:ff9b:1::/48", "100::/64", "2001::/32"],
-}).map(([kind, texts]) => ({ kind, networks: prefixes(texts) }));
+}).map(([kind, texts]) => ({ kind, networks: parsePrefixes(texts) }));
 
-/** Networks whose addresses contain one of IPv4, and the octet at which it begins. */
+/** IPv6 networks whose addresses embed an IPv4 address, and the octet at which that begins. */
 const EMBEDDING = Object.entries({
   "::ffff:0:0/96": 12,
   "::ffff:0:0:0/96": 12,
@@ -31,29 +34,36 @@ const EMBEDDING = Object.entries({
   "2002::/16": 2,
 }).map(([text, at]) => ({ network: parsePrefix(text) as Prefix, at }));
 
-/** `allowAddresses` of a state. */
+/** The setting `allowAddresses`: special networks that the operator permits. */
 export type Allowed = readonly string[] | undefined;
 
 const NONE: readonly string[] = [];
-const parsed = new WeakMap<readonly string[], readonly Prefix[]>();
+const parsedAllowLists = new WeakMap<readonly string[], readonly Prefix[]>();
 
-/** The kind of an address that may not be used, such as "private"; null if it may. */
+/** Returns why an address is refused, such as "private". Null if it may be used. */
 export function addressRefusal(address: string, allowed: Allowed = NONE): string | null {
   const octets = addressFromText(address);
   if (octets === null) return "invalid";
-  const judged = unwrapAddress(octets);
-  const special = SPECIAL.find(({ networks }) => networks.some((one) => contains(one, judged)));
+
+  const unwrapped = unwrapAddress(octets);
+  const special = SPECIAL.find(({ networks }) =>
+    networks.some((network) => contains(network, unwrapped)),
+  );
   if (special === undefined) return null;
-  if (!parsed.has(allowed)) parsed.set(allowed, prefixes(allowed));
-  const isListed = parsed.get(allowed)!.some((n) => contains(n, octets) || contains(n, judged));
+
+  if (!parsedAllowLists.has(allowed)) parsedAllowLists.set(allowed, parsePrefixes(allowed));
+  const isListed = parsedAllowLists
+    .get(allowed)!
+    .some((network) => contains(network, octets) || contains(network, unwrapped));
   return isListed ? null : special.kind;
 }
 
 const OWN_KINDS = ["unspecified", "loopback", "link-local"];
 
 /**
- * The kind of an address that leads to this machine or its link, such as "loopback"; else null. `own`: the
- * addresses of its interfaces. `allowAddresses` makes no exception here.
+ * Returns the kind of an address that leads to this machine or its link, such as "loopback"; else
+ * null. `own` holds the addresses of the machine's interfaces. `allowAddresses` makes no exception
+ * here.
  */
 export function findOwnKind(address: string, own: ReadonlySet<string>): string | null {
   const octets = addressFromText(address);
@@ -67,71 +77,79 @@ export function findOwnKind(address: string, own: ReadonlySet<string>): string |
 
 /** The IPv4 address that an IPv6 address contains, or else the address itself. */
 function unwrapAddress(octets: Uint8Array): Uint8Array {
-  const at = EMBEDDING.find(({ network }) => contains(network, octets))?.at;
-  return at === undefined ? octets : octets.subarray(at, at + 4);
+  const offset = EMBEDDING.find(({ network }) => contains(network, octets))?.at;
+  return offset === undefined ? octets : octets.subarray(offset, offset + 4);
 }
 
 export interface Filtered extends Found {
-  /** Such as `10.0.0.1 is private`. Not given: none. */
+  /** Why addresses were removed, such as `10.0.0.1 is private`. Absent if none was. */
   readonly refusals?: readonly string[];
 }
 
-interface Judged {
+/** The cached result of filtering one target with one allow list. */
+interface FilteredTarget {
   readonly allowed: Allowed;
-  /** Null if nothing is left of it. */
+  /** The target without its refused addresses. Null if it has no address or host left. */
   readonly target: Target | null;
   readonly refused: readonly string[];
 }
 
-const judgedTargets = new WeakMap<Target, Judged>();
+const filteredTargets = new WeakMap<Target, FilteredTarget>();
 
-function judge(target: Target, allowed: Allowed): Judged {
-  const known = judgedTargets.get(target);
-  if (known !== undefined && known.allowed === allowed) return known;
-  const left = { ...target };
+function filterTarget(target: Target, allowed: Allowed): FilteredTarget {
+  const cached = filteredTargets.get(target);
+  if (cached !== undefined && cached.allowed === allowed) return cached;
+
+  const stripped = { ...target };
   const refused: string[] = [];
   for (const family of ["v4", "v6"] as const) {
     const address = target[family];
     const kind = address === undefined ? null : addressRefusal(address, allowed);
     if (kind === null) continue;
     refused.push(`${address} is ${kind}`);
-    delete left[family];
+    delete stripped[family];
   }
-  const rest = (left.v4 ?? left.v6 ?? left.host) === undefined ? null : left;
-  const judged = { allowed, target: refused.length === 0 ? target : rest, refused };
-  judgedTargets.set(target, judged);
-  return judged;
+
+  const usable = (stripped.v4 ?? stripped.v6 ?? stripped.host) === undefined ? null : stripped;
+  const result = { allowed, target: refused.length === 0 ? target : usable, refused };
+  filteredTargets.set(target, result);
+  return result;
 }
 
-/** Some address of it may be used, or it is a name. */
+/** Whether the target has a usable address, or a host name. */
 export const isAllowed = (target: Target, allowed: Allowed = NONE): boolean =>
-  judge(target, allowed).target !== null;
+  filterTarget(target, allowed).target !== null;
 
-const filtered = new WeakMap<Found, WeakMap<readonly string[], Filtered>>();
+const filteredResults = new WeakMap<Found, WeakMap<readonly string[], Filtered>>();
 
-/** Without the addresses that may not be used. The same object for the same arguments. */
+/**
+ * Removes the refused addresses from a lookup's result. The same arguments give the same object.
+ */
 export function allowedPart(found: Found, allowed: Allowed = NONE): Filtered {
-  const byRules = filtered.get(found) ?? new WeakMap<readonly string[], Filtered>();
-  const known = byRules.get(allowed);
-  if (known !== undefined) return known;
+  const byAllowList = filteredResults.get(found) ?? new WeakMap<readonly string[], Filtered>();
+  const cached = byAllowList.get(allowed);
+  if (cached !== undefined) return cached;
+
   let targets: Map<string, Target> | undefined;
   const refused: string[] = [];
-  for (const [id, one] of found.targets) {
-    const judged = judge(one, allowed);
-    if (judged.target === one) continue;
+  for (const [id, target] of found.targets) {
+    const filtered = filterTarget(target, allowed);
+    if (filtered.target === target) continue;
     targets ??= new Map(found.targets);
-    refused.push(...judged.refused);
-    if (judged.target === null) targets.delete(id);
-    else targets.set(id, judged.target);
+    refused.push(...filtered.refused);
+    if (filtered.target === null) targets.delete(id);
+    else targets.set(id, filtered.target);
   }
+
   const result =
     targets === undefined
       ? found
       : { ...found, targets, refused: refused.length, refusals: refused };
-  filtered.set(found, byRules.set(allowed, result));
+  filteredResults.set(found, byAllowList.set(allowed, result));
   return result;
 }
 
+/** Wraps `find`, so that its results contain only allowed addresses. */
 export function onlyAllowed(
   find: FindLookup,
   allowed: Allowed,

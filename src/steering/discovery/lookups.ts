@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The key of a lookup, and what is kept about it beside its targets. */
+/**
+ * Keys and stored state of lookups. A lookup is a host name, or a source's list of endpoints, that
+ * the server keeps asking for outside. Beside its targets, the server keeps its last failure and
+ * its hold.
+ */
 import type { Found, Lookup, LookupFacts, Target } from "./types.ts";
 
 const SOURCE = "source ";
 
-/** Equal on all servers. It has no control characters. */
+/** The key is the same on all servers, and has no control characters. */
 export function lookupKey(lookup: Lookup): string {
   if (lookup.kind !== "host") return SOURCE + lookup.key;
   const { name, subnet, isEndpoint } = lookup;
-  // Keys are stored, so the last word stays as version 0.3 wrote it.
+  // `steady` marks the lookup of an endpoint. Keys are stored, so the word is that of version 0.3.
   return `host ${name}${subnet === undefined ? "" : ` ${subnet}`}${isEndpoint ? " steady" : ""}`;
 }
 
@@ -17,32 +21,35 @@ export function sourceOfKey(key: string): string | null {
   return key.startsWith(SOURCE) ? key.split(" ")[1]! : null;
 }
 
-/** `source eu`, `lb.example.` or `lb.example. 192.0.2.0/24`. */
+/** Formats a key for display: `source eu`, `lb.example.` or `lb.example. 192.0.2.0/24`. */
 export function lookupText(key: string): string {
   const source = sourceOfKey(key);
   return source === null ? key.replace(/^host | steady$/g, "") : SOURCE + source;
 }
 
-/** Times are UNIX times in milliseconds. */
+/** An ongoing failure of a lookup. `sinceMs` is UNIX time, here and in `Hold`. */
 export interface Failure {
   readonly sinceMs: number;
   readonly reason: string;
 }
 
-/** The list has shrunk too much, and the missing targets stay. */
+/** The list has shrunk suspiciously, so its missing targets are kept in service (see watch.ts). */
 export interface Hold {
   readonly sinceMs: number;
-  /** Usable targets of the list before, and now. */
+  /** Number of usable targets before the list shrank, and in the current list. */
   readonly before: number;
   readonly listed: number;
-  /** Targets that stay. */
+  /** Number of missing targets that are kept. */
   readonly held: number;
-  /** An operator has accepted the list. The server that looks it up removes the others. */
+  /**
+   * An operator has accepted the shorter list. The server that makes the lookup removes the held
+   * targets.
+   */
   readonly isAccepted?: true;
 }
 
 export interface LookupState {
-  /** False: it has only failed so far. */
+  /** False while the lookup has only failed. */
   readonly isAnswered: boolean;
   readonly facts: LookupFacts;
   readonly failure?: Failure | undefined;
@@ -55,7 +62,7 @@ export interface Known {
   readonly targets: ReadonlyMap<string, Target>;
 }
 
-/** A copy that later changes do not reach. */
+/** Takes a snapshot that later changes do not affect. Null if the lookup has no answer yet. */
 export function foundOf({ state, targets }: Known): Found | null {
   if (!state.isAnswered) return null;
   const failing = state.failure && { failingSinceMs: state.failure.sinceMs };

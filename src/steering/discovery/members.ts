@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes endpoints of the targets of a source: their ids, and POP, weight and capacity from labels. */
+/**
+ * Turns the targets that a discovery source lists into endpoints of a pool (its *members*). It
+ * derives each id, and reads POP, weight and capacity from the target's labels.
+ */
 import { hashText, mixHash, NAME_HASH_ROOT } from "../../base/common/hash.ts";
 import { plainId } from "../../base/common/staged-id.ts";
 import { WEIGHT_MAX } from "../../base/layout/limits.ts";
@@ -13,7 +16,7 @@ export interface Members {
   readonly endpoints: readonly Endpoint[];
   /** One line for each target that has no endpoint because of its labels. */
   readonly leftOut: readonly string[];
-  /** Number of targets that have none because they are starting or gone. */
+  /** Number of targets that have no endpoint because they are starting or gone. */
   readonly idle: number;
 }
 
@@ -21,7 +24,10 @@ const ID_SIZE_MAX = 100;
 const CAPACITY_MAX = 1e12;
 const SHOWN_SIZE_MAX = 64;
 
-/** `eu:cache-7`. No written id has a colon. An id that had to be changed gets a hash of the original. */
+/**
+ * Builds an id such as `eu:cache-7`; no configured id has a colon. If the target's id has to be
+ * shortened or escaped, a hash of the original is appended.
+ */
 export function memberId(source: string, target: string): string {
   const safe = target.replace(/[^\w.:-]/g, "_").slice(0, ID_SIZE_MAX);
   if (safe === target) return `${plainId(source)}:${target}`;
@@ -29,22 +35,26 @@ export function memberId(source: string, target: string): string {
   return `${plainId(source)}:${safe}-${hash.toString(36)}`;
 }
 
-/** A target without the label of `identity` keeps its own id. */
+/**
+ * Names the endpoint by the source's `identity`: its address or a label. Without that, by the
+ * target's id.
+ */
 export function endpointIdOf({ id, identity }: DiscoverySource, target: Target): string {
   const { v4, v6, host, labels = {} } = target;
-  const own =
+  const identityValue =
     identity === "address"
       ? (v4 ?? v6 ?? host?.slice(0, -1))
-      : identity && entryOf(labels, identity);
-  return memberId(id, own || target.id);
+      : identity && readOwnProperty(labels, identity);
+  return memberId(id, identityValue || target.id);
 }
 
-const made = new WeakMap<DiscoverySource, WeakMap<Target, Endpoint | string>>();
+const memberCache = new WeakMap<DiscoverySource, WeakMap<Target, Endpoint | string>>();
 
-/** An unchanged target gives the same object. */
+/** Builds the endpoints of a source's list. An unchanged target gives the same object. */
 export function membersOf(source: DiscoverySource, found: Found, pops: readonly Pop[]): Members {
-  const known = made.get(source) ?? new WeakMap<Target, Endpoint | string>();
-  made.set(source, known);
+  const cache = memberCache.get(source) ?? new WeakMap<Target, Endpoint | string>();
+  memberCache.set(source, cache);
+
   const popIds = new Set(pops.map(({ id }) => id));
   const endpoints: Endpoint[] = [];
   const leftOut: string[] = [];
@@ -54,37 +64,43 @@ export function membersOf(source: DiscoverySource, found: Found, pops: readonly 
       idle += 1;
       continue;
     }
-    let member = known.get(target);
-    if (member === undefined) known.set(target, (member = memberOf(source, target)));
+
+    let member = cache.get(target);
+    if (member === undefined) cache.set(target, (member = buildMember(source, target)));
     if (typeof member === "string") leftOut.push(`${memberId(source.id, target.id)}: ${member}`);
     else if (popIds.has(member.pop)) endpoints.push(member);
-    else leftOut.push(`${member.id}: there is no POP ${shown(member.pop)}`);
+    else leftOut.push(`${member.id}: there is no POP ${quoteLabel(member.pop)}`);
   }
+
   return { endpoints, leftOut, idle };
 }
 
 export function hasMember(source: DiscoverySource, target: Target, pops: readonly Pop[]): boolean {
-  const member = memberOf(source, target);
+  const member = buildMember(source, target);
   return typeof member !== "string" && resourceOf(pops, member.pop) !== undefined;
 }
 
-/** A text if it has none. */
-function memberOf(source: DiscoverySource, target: Target): Endpoint | string {
+/** Returns the endpoint, or the reason why the target's labels give none. */
+function buildMember(source: DiscoverySource, target: Target): Endpoint | string {
   const { labels, pops } = source;
-  const label = (name: string): string | undefined =>
-    entryOf(target.labels ?? {}, name) || undefined;
-  const place = label(labels.pop);
-  const pop = place === undefined ? source.pop : (entryOf(pops, place) ?? place);
+  const readLabel = (name: string): string | undefined =>
+    readOwnProperty(target.labels ?? {}, name) || undefined;
+
+  const popLabel = readLabel(labels.pop);
+  const pop = popLabel === undefined ? source.pop : (readOwnProperty(pops, popLabel) ?? popLabel);
   if (pop === null) return `it has no label ${labels.pop}, and the source has no pop`;
-  const usual = Math.min(WEIGHT_MAX, source.weight * (target.weightFactor ?? 1));
-  const weight = numberOf(label(labels.weight), usual);
+
+  const defaultWeight = Math.min(WEIGHT_MAX, source.weight * (target.weightFactor ?? 1));
+  const weight = parseLabelNumber(readLabel(labels.weight), defaultWeight);
   if (!Number.isInteger(weight) || weight > WEIGHT_MAX) {
-    return `the weight ${shown(label(labels.weight)!)} is not an integer from 0 to ${WEIGHT_MAX}`;
+    return `the weight ${quoteLabel(readLabel(labels.weight)!)} is not an integer from 0 to ${WEIGHT_MAX}`;
   }
-  const capacity = numberOf(label(labels.capacity), source.capacity);
+
+  const capacity = parseLabelNumber(readLabel(labels.capacity), source.capacity);
   if (!(capacity <= CAPACITY_MAX)) {
-    return `the capacity ${shown(label(labels.capacity)!)} is not a number from 0 to ${CAPACITY_MAX}`;
+    return `the capacity ${quoteLabel(readLabel(labels.capacity)!)} is not a number from 0 to ${CAPACITY_MAX}`;
   }
+
   const phase = phaseOf(target);
   return {
     id: endpointIdOf(source, target),
@@ -105,17 +121,19 @@ function memberOf(source: DiscoverySource, target: Target): Endpoint | string {
   };
 }
 
-const entryOf = (table: Readonly<Record<string, string>>, key: string): string | undefined =>
-  Object.hasOwn(table, key) ? table[key] : undefined;
+const readOwnProperty = (
+  table: Readonly<Record<string, string>>,
+  key: string,
+): string | undefined => (Object.hasOwn(table, key) ? table[key] : undefined);
 
-function numberOf(text: string | undefined, otherwise: number): number {
-  if (text === undefined) return otherwise;
+function parseLabelNumber(text: string | undefined, fallback: number): number {
+  if (text === undefined) return fallback;
   return /^\d+(\.\d+)?(e\+?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
 }
 
-const shown = (text: string): string => JSON.stringify(printable(text, SHOWN_SIZE_MAX));
+const quoteLabel = (text: string): string => JSON.stringify(printable(text, SHOWN_SIZE_MAX));
 
-/** Text from outside, fit for a log or a terminal. */
+/** Shortens text from outside and replaces all but printable ASCII, for a log or a terminal. */
 export function printable(text: string, sizeMax: number): string {
   const cut = text.length > sizeMax ? `${text.slice(0, sizeMax - 3)}...` : text;
   return cut.replace(/[^ -~]/g, "?");

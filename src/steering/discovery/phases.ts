@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The life cycle of a target, as its source reports it.
+ * The phases of a target (a machine or process that a discovery source lists), and what each means
+ * for its endpoint.
  *
  *   starting ─► ready ─► leaving ─► gone
  *                ▲ │
@@ -16,7 +17,10 @@
  */
 import type { Phase, Target } from "./types.ts";
 
-/** Version 0.3 stores `drain` alone, and serves such a target as a last resort. */
+/**
+ * Version 0.3 stores only `drain`, and serves such a target as a last resort, which equals
+ * `leaving`.
+ */
 export function phaseOf({ phase, drain }: Target): Phase {
   return phase ?? (drain ? "leaving" : "ready");
 }
@@ -26,17 +30,20 @@ export function hasEndpoint(target: Target): boolean {
   return phase !== "starting" && phase !== "gone";
 }
 
-/** It is meant to have clients. */
+/** Whether the target is meant to serve clients. */
 export function isInService(target: Target): boolean {
   const phase = phaseOf(target);
   return phase === "ready" || phase === "failing";
 }
 
-/** Sources only know that a target is not ready. If it has been ready before, that is a failure. */
+/**
+ * A source reports any target that is not ready as `starting`. If it was in service before, at the
+ * same address or host, it is marked as `failing`.
+ */
 export function withHistory(target: Target, before: Target | undefined): Target {
   if (target.phase !== "starting" || before === undefined || !isInService(before)) return target;
-  const isSame = (["v4", "v6", "host"] as const).some(
+  const hasSameAddress = (["v4", "v6", "host"] as const).some(
     (key) => target[key] && target[key] === before[key],
   );
-  return isSame ? { ...target, phase: "failing" } : target;
+  return hasSameAddress ? { ...target, phase: "failing" } : target;
 }

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds what is known from outside to the pools of a state: the targets of their sources, and then
- * the addresses of host names.
+ * Adds the results of lookups to the pools of the configuration (`DesiredState`): first the
+ * endpoints that their discovery sources list, then the addresses of endpoints that are given by
+ * host name. Results are cached by object identity.
  *
  * Invariants
- *   P1  The result depends only on the state and on what `find` gives, so all servers have the same.
- *   P2  A state, a pool and an endpoint stay the same objects until they change.
- *   P3  Each call asks `find` for all lookups that the state needs.
+ *   P1  The result depends only on the state and on the results of `find`, so it is equal on all
+ *       servers.
+ *   P2  An expanded state, pool or endpoint stays the same object until its content changes.
+ *   P3  Each call passes all lookups that the state needs to `find`, which keeps them watched.
  */
 
 import { isOutside } from "../../base/common/probe.ts";
@@ -20,9 +22,10 @@ import { expandHosts } from "./hosts.ts";
 import { membersOf } from "./members.ts";
 import type { FindLookup, Found, Lookup } from "./types.ts";
 
-type Rules = Pick<DesiredState, "pops" | "probes" | "sources" | "allowAddresses">;
+type ExpansionSettings = Pick<DesiredState, "pops" | "probes" | "sources" | "allowAddresses">;
 
-interface Expanded extends Rules {
+/** A cached expansion of a pool, with the settings and the lookup results that it was made from. */
+interface Expanded extends ExpansionSettings {
   readonly asked: readonly (readonly [Lookup, Found | null])[];
   readonly result: Pool;
 }
@@ -33,13 +36,14 @@ const expandedStates = new WeakMap<DesiredState, DesiredState>();
 
 export function expandPools<S extends DesiredState>(state: S, find: FindLookup): S {
   const before = expandedLists.get(state.pools) ?? state.pools;
-  const made = state.pools.map((pool) => expandPool(pool, state, find));
-  const pools = made.every((pool, i) => pool === before[i]) ? before : made;
+  const expanded = state.pools.map((pool) => expandPool(pool, state, find));
+  const pools = expanded.every((pool, i) => pool === before[i]) ? before : expanded;
   if (pools === state.pools) return state;
+
   expandedLists.set(state.pools, pools);
-  const known = expandedStates.get(state);
+  const cached = expandedStates.get(state);
   const result =
-    known?.pools === pools ? known : { ...state, pools, policies: markPending(state, pools) };
+    cached?.pools === pools ? cached : { ...state, pools, policies: markPending(state, pools) };
   expandedStates.set(state, result);
   return result as S;
 }
@@ -48,11 +52,11 @@ const keptPools = new WeakMap<Pool, Pool>();
 const keptLists = new WeakMap<readonly Pool[], readonly Pool[]>();
 
 /**
- * A pool that has nothing but new sources without an answer keeps the addresses that it had in
- * `before`. A typo in a source would be an outage otherwise.
+ * A pool whose only sources are new and have not answered yet keeps the addresses that it had in
+ * `before`. Otherwise a typo in a source would cause an outage.
  */
 export function keepUnanswered(state: DesiredState, before: readonly Pool[]): DesiredState {
-  const made = state.pools.map((pool) => {
+  const pools = state.pools.map((pool) => {
     if (!pool.isPending || pool.discover === undefined || pool.endpoints.length > 0) return pool;
     if (!keptPools.has(pool)) {
       const old = resourceOf(before, pool.id)?.endpoints ?? [];
@@ -63,54 +67,63 @@ export function keepUnanswered(state: DesiredState, before: readonly Pool[]): De
     }
     return keptPools.get(pool)!;
   });
-  if (made.every((pool, i) => pool === state.pools[i])) return state;
-  if (!keptLists.has(state.pools)) keptLists.set(state.pools, made);
+
+  if (pools.every((pool, i) => pool === state.pools[i])) return state;
+  if (!keptLists.has(state.pools)) keptLists.set(state.pools, pools);
   return { ...state, pools: keptLists.get(state.pools)! };
 }
 
 const pendingPolicies = new WeakMap<Policy, Policy>();
 
+/** Marks each policy that uses a pool which still waits for the first answer of a lookup. */
 export function markPending({ policies }: DesiredState, pools: readonly Pool[]): readonly Policy[] {
   const pending = new Set(pools.filter(({ isPending }) => isPending).map(({ id }) => id));
   if (pending.size === 0) return policies;
-  const all = new Map(policies.map((one) => [one.id, one]));
+
+  const policiesById = new Map(policies.map((policy) => [policy.id, policy]));
   return policies.map((policy) => {
-    if (![...reachOf(policy, all).pools].some((id) => pending.has(id))) return policy;
+    if (![...reachOf(policy, policiesById).pools].some((id) => pending.has(id))) return policy;
     if (!pendingPolicies.has(policy)) pendingPolicies.set(policy, { ...policy, isPending: true });
     return pendingPolicies.get(policy)!;
   });
 }
 
-function expandPool(pool: Pool, rules: Rules, find: FindLookup): Pool {
-  const { pops, probes, sources, allowAddresses } = rules;
-  const known = expandedPools.get(pool);
-  const isAlike =
-    known?.pops === pops &&
-    known.probes === probes &&
-    known.sources === sources &&
-    known.allowAddresses === allowAddresses;
-  if (isAlike && known.asked.every(([lookup, found]) => find(lookup) === found))
-    return known.result;
+function expandPool(pool: Pool, settings: ExpansionSettings, find: FindLookup): Pool {
+  const { pops, probes, sources, allowAddresses } = settings;
+  const cached = expandedPools.get(pool);
+  const hasSameSettings =
+    cached?.pops === pops &&
+    cached.probes === probes &&
+    cached.sources === sources &&
+    cached.allowAddresses === allowAddresses;
+  if (hasSameSettings && cached.asked.every(([lookup, found]) => find(lookup) === found))
+    return cached.result;
+
   const asked: [Lookup, Found | null][] = [];
-  const noting: FindLookup = (lookup) => {
+  const findAndRecord: FindLookup = (lookup) => {
     asked.push([lookup, find(lookup)]);
     return asked.at(-1)![1];
   };
-  const allowed = onlyAllowed(noting, pool.allowAddresses ?? allowAddresses);
+  const findAllowed = onlyAllowed(findAndRecord, pool.allowAddresses ?? allowAddresses);
   const isSent = (id: string): boolean => !isOutside(resourceOf(probes, id)?.kind ?? "tcp");
-  const expanded = expandHosts(withDiscovered(pool, rules, allowed), allowed, isSent);
+  const expanded = expandHosts(withDiscovered(pool, settings, findAllowed), findAllowed, isSent);
   if (asked.length === 0) return expanded;
+
   const isPending =
     asked.some(([{ kind }, found]) => kind !== "host" && found === null) ||
     expanded.endpoints.some(({ host, unresolved }) => host && unresolved === "pending");
-  const endpoints = reusing(known?.result.endpoints ?? [], expanded.endpoints);
+  const endpoints = reuseEqualEndpoints(cached?.result.endpoints ?? [], expanded.endpoints);
   const next: Pool = { ...expanded, endpoints, ...(isPending && { isPending }) };
-  const result = known !== undefined && sameValue(known.result, next) ? known.result : next;
+  const result = cached !== undefined && sameValue(cached.result, next) ? cached.result : next;
   expandedPools.set(pool, { pops, probes, sources, allowAddresses, asked, result } as Expanded);
   return result;
 }
 
-function withDiscovered(pool: Pool, { pops, sources = [] }: Rules, find: FindLookup): Pool {
+function withDiscovered(
+  pool: Pool,
+  { pops, sources = [] }: ExpansionSettings,
+  find: FindLookup,
+): Pool {
   if (pool.discover === undefined) return pool;
   const members = pool.discover.flatMap((id) => {
     const source = resourceOf(sources, id);
@@ -123,41 +136,46 @@ function withDiscovered(pool: Pool, { pops, sources = [] }: Rules, find: FindLoo
   };
   const added = withoutRepeats(
     pool.endpoints,
-    members.sort((a, b) => byId(a, b) || byCode(placeOf(a), placeOf(b))),
+    members.sort((a, b) => byId(a, b) || byCode(addressSortKey(a), addressSortKey(b))),
   ).map(withRecords);
   return { ...pool, endpoints: [...pool.endpoints, ...added].sort(byId) };
 }
 
 /**
- * A machine that is listed twice, as with two ports, is one endpoint. A written one counts first,
- * then one that takes clients: a new process may have the address or the identity of one that is ending.
+ * Removes duplicates: a machine that is listed twice, as with two ports, is one endpoint. A
+ * configured endpoint wins, then one that takes clients, because a new process may have the address
+ * or identity of one that is ending.
  */
-function withoutRepeats(written: readonly Endpoint[], members: readonly Endpoint[]): Endpoint[] {
+function withoutRepeats(configured: readonly Endpoint[], members: readonly Endpoint[]): Endpoint[] {
   const taken = new Set<string | null | undefined>();
-  const isFirst = ({ id, v4, v6, host }: Endpoint): boolean => {
-    const places = [`id ${id}`, v4, v6, host].filter(Boolean);
-    if (places.some((place) => taken.has(place))) return false;
-    for (const place of places) taken.add(place);
+  const claimIfNew = ({ id, v4, v6, host }: Endpoint): boolean => {
+    const identities = [`id ${id}`, v4, v6, host].filter(Boolean);
+    if (identities.some((identity) => taken.has(identity))) return false;
+    for (const identity of identities) taken.add(identity);
     return true;
   };
-  written.forEach(isFirst);
+
+  configured.forEach(claimIfNew);
   const { serving = [], ending = [] } = Object.groupBy(members, ({ drain }) =>
     drain ? "ending" : "serving",
   );
-  return [...serving, ...ending].filter(isFirst);
+  return [...serving, ...ending].filter(claimIfNew);
 }
 
-/** `next` by id, with the objects of `before` where they are equal. */
-function reusing(before: readonly Endpoint[], next: readonly Endpoint[]): readonly Endpoint[] {
-  let at = 0;
-  return next.toSorted(byId).map((one) => {
-    while (at < before.length && before[at]!.id < one.id) at += 1;
-    return sameValue(before[at], one) ? before[at]! : one;
+/** Sorts `next` by id, and reuses the objects of `before` that are equal (P2). */
+function reuseEqualEndpoints(
+  before: readonly Endpoint[],
+  next: readonly Endpoint[],
+): readonly Endpoint[] {
+  let index = 0;
+  return next.toSorted(byId).map((endpoint) => {
+    while (index < before.length && before[index]!.id < endpoint.id) index += 1;
+    return sameValue(before[index], endpoint) ? before[index]! : endpoint;
   });
 }
 
-/** Orders targets of one identity alike on all servers. */
-const placeOf = ({ v4, v6, host, probePort }: Endpoint): string =>
+/** A tie-breaker that sorts targets with one identity in the same order on all servers. */
+const addressSortKey = ({ v4, v6, host, probePort }: Endpoint): string =>
   `${v4} ${v6} ${host} ${probePort}`;
 
 const byId = (a: Endpoint, b: Endpoint): number => byCode(a.id, b.id);

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What is asked of the outside, what comes back, and the interface of all that is asked.
+ * The types of discovery. A `Lookup` is a request to the outside: the addresses of a host name, or
+ * a list of endpoints. A `Source` watches it, and reports the listed `Target`s to a `Sink`.
  *
- * Host names, targets of ALIAS and lists of endpoints take one way: a `Source` reports targets for a
- * `Lookup`, the store keeps them, and pure functions add them to the desired state.
+ * Host names, ALIAS targets and lists of endpoints all take the same path: the source reports
+ * targets, the store keeps them, and pure functions add them to the desired state.
  */
 import type { ListLookup } from "../resource/types-sources.ts";
 
@@ -12,43 +13,46 @@ export interface HostLookup {
   readonly kind: "host";
   /** Absolute, in lower case. */
   readonly name: string;
-  /** The client subnet to ask with; not given: none. */
+  /** The client subnet to send with the query, if any. */
   readonly subnet?: string;
-  /** Of an endpoint, not of an ALIAS. There are few of these, so each change is reported at once. */
+  /**
+   * The name belongs to an endpoint, not to an ALIAS. There are few of these, so each change is
+   * reported at once.
+   */
   readonly isEndpoint?: true;
 }
 
-/** Plain data. Equal lookups are made once, whoever wants them. */
+/** Plain data. Equal lookups are made only once, however many users they have. */
 export type Lookup = HostLookup | ListLookup;
 
-/** Of the life cycle in phases.ts, the most useful first. */
+/** The phases of a target (see phases.ts), the most useful first. */
 export const phases = ["ready", "leaving", "failing", "starting", "gone"] as const;
 export type Phase = (typeof phases)[number];
 
-/** One thing that a source lists. */
+/** One machine, process or address that a source lists. */
 export interface Target {
-  /** Unique in its lookup, and the same for as long as the thing lives. */
+  /** Unique in its lookup, and stable for the lifetime of the target. */
   readonly id: string;
   readonly v4?: string;
   readonly v6?: string;
   /** Instead of addresses: a name that has to be looked up in turn. Absolute, in lower case. */
   readonly host?: string;
   readonly port?: number;
-  /** Without a label for its weight, it has this multiple of the weight of its source. */
+  /** Without a weight label, the target's weight is this multiple of its source's weight. */
   readonly weightFactor?: number;
-  /** Not given: ready. */
+  /** Absent if the target is ready. */
   readonly phase?: Exclude<Phase, "ready">;
   /** Stored with every `phase`, for servers of version 0.3. The server sets it, not the source. */
   readonly drain?: true;
-  /** The source lists others, but not this one any more (W7 of watch.ts). */
+  /** The target is held: the source lists others, but no longer this one (W7 in watch.ts). */
   readonly isHeld?: true;
-  /** Only those that the lookup asks for. */
+  /** Only the labels that the lookup asks for. */
   readonly labels?: Readonly<Record<string, string>>;
   /** UNIX time in milliseconds at which it was first listed. The server sets it, not the source. */
   readonly sinceMs?: number;
 }
 
-/** What a source says about a lookup as a whole. */
+/** Facts that a source reports about the lookup as a whole. */
 export interface LookupFacts {
   /** The full TTL of a DNS answer. */
   readonly ttlSecs?: number;
@@ -62,13 +66,13 @@ export interface LookupFacts {
   readonly warning?: string;
 }
 
-/** Where a source reports to. */
+/** Receives the reports of a source. */
 export interface Sink {
-  /** All targets. It ends a failure. */
+  /** Reports the complete list of targets. This ends a failure. */
   replace(targets: readonly Target[], facts?: LookupFacts): void;
-  /** A difference to what was reported before. */
+  /** Reports a change to the previous list. */
   change(put: readonly Target[], removed: readonly string[], facts?: LookupFacts): void;
-  /** Nothing is known at the moment. The last targets stay, and the source tries again by itself. */
+  /** Reports that the lookup fails. The last targets stay, and the source retries by itself. */
   fail(reason: string): void;
 }
 
@@ -80,23 +84,26 @@ export type Source<L extends Pick<Lookup, "kind"> = Lookup> = (
   context: SourceContext,
 ) => void;
 
-/** What belongs to this server, and not to the lookup. */
+/** Settings and knowledge of this server, which are not part of the lookup. */
 export interface SourceContext {
-  /** `node.resolvers`, with ports; empty: those of the system. */
+  /** `node.resolvers`, with ports. If empty, the system's resolvers are used. */
   readonly resolvers: readonly string[];
-  /** What was known of the lookup before the source started. */
+  /** The last known result of the lookup before the source started. */
   readonly last?: Found | null;
 }
 
-/** What is known of a lookup. It stays the same object until it changes. */
+/** The current result of a lookup. It stays the same object until it changes. */
 export interface Found extends LookupFacts {
   /** By id. */
   readonly targets: ReadonlyMap<string, Target>;
-  /** UNIX time in milliseconds since which the source fails; not given: it works. */
+  /** UNIX time in milliseconds since which the source has been failing. Absent while it works. */
   readonly failingSinceMs?: number;
   /** Number of addresses that were left out because they are not allowed. */
   readonly refused?: number;
 }
 
-/** Null: nothing is known yet. Asking for a lookup is what makes a server watch it. */
+/**
+ * Returns the result of a lookup, or null if there is none yet. The call also makes the server
+ * watch the lookup.
+ */
 export type FindLookup = (lookup: Lookup) => Found | null;

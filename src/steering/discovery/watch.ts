@@ -1,17 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One lookup that this server makes: what its source reports, and which of that is believed.
+ * Tracks the targets of one lookup as its source reports them, and protects against a list that
+ * suddenly shrinks. Targets that vanish from such a list are *held*: they stay in service until the
+ * list recovers, probes find them down, the hold expires, or an operator accepts the list.
  *
  * Invariants
  *   W1  A failure removes no target.
- *   W2  A list that falls below a part of its recent size removes no target. New targets count
- *       meanwhile, and targets that were removed before stay removed.
+ *   W2  A list that falls below `holdBelowRatio` of its recent size removes no target. New targets
+ *       are still added, and targets that were removed before stay removed.
  *   W3  A hold keeps at most as many targets as there were before it.
- *   W4  Only targets that give an endpoint count. A list that has lost its labels, or has private
- *       addresses all at once, is as good as empty.
- *   W5  A target that was announced as leaving is never held, and the list has not shrunk by it.
- *   W6  A list of new targets that work is a replacement, and ends the hold. A truncated one has old ones.
- *   W7  Held targets are marked while the source lists others. If they fail then, they were scaled down.
+ *   W4  Only targets that give an endpoint are counted. A list that has lost its labels, or
+ *       suddenly has only private addresses, is treated as empty.
+ *   W5  A target that was announced as leaving is never held, and does not count as shrinkage.
+ *   W6  A list of only new targets, one of which is up, is a replacement and ends the hold. A
+ *       truncated list still has old ones.
+ *   W7  Held targets are marked `isHeld` while the source lists others. If they then fail, they
+ *       were scaled down.
  *   W8  After a rollback the stored targets may be an hour old. They are held only if the list is empty.
  */
 import { sameValue } from "../../base/common/same-value.ts";
@@ -20,51 +24,61 @@ import type { Known, LookupState } from "./lookups.ts";
 import { isInService, withHistory } from "./phases.ts";
 import type { LookupFacts, Target } from "./types.ts";
 
-/** What a source has said since its last report. */
+/** The changes that a source has seen since its last report. */
 export interface SourceReport {
   readonly key: string;
-  /** `put` has all targets. */
+  /** `put` is the complete list. */
   readonly isWhole: boolean;
   readonly put: readonly Target[];
   readonly removed: readonly string[];
-  /** Not given: as before. */
+  /** Absent if unchanged. */
   readonly facts?: LookupFacts | undefined;
-  /** Null while it works. */
+  /** The reason of a failure. Null while the source works. */
   readonly failure: string | null;
 }
 
 export interface Watch {
   state: LookupState;
-  /** Those that are listed, and those that are held. */
+  /** The listed targets and the held ones. */
   readonly targets: Map<string, Target>;
-  /** In the order in which they went missing: what the source says of each; null: nothing. */
+  /**
+   * Ids of held targets, in the order in which they went missing. The value is the unusable form
+   * that the source lists, or null if it does not list the target.
+   */
   readonly held: Map<string, Target | null>;
-  /** Ids of the targets that are not in service, or give no endpoint by `guard`. */
+  /** Ids of the targets that are not in service, or that `guard` finds unusable. */
   readonly useless: Set<string>;
   guard: Guard | null;
   /** Ids that may differ from the store. */
   readonly changed: Set<string>;
-  /** Sizes of the list in the window, each larger than all later ones. */
+  /**
+   * Sizes of the list in the last WINDOW_MS, each larger than all later ones. So the first is the
+   * maximum.
+   */
   peaks: { readonly atMs: number; readonly size: number }[];
   /** The source has reported. Until then everything is from the store. */
   hasReported: boolean;
-  /** Another form of the source has been served since the targets were stored, and no list has come yet. */
+  /**
+   * Another configuration of the source was served since the targets were stored, and no complete
+   * list has arrived yet (W8).
+   */
   isOutdated: boolean;
 }
 
+/** The source's settings that decide when a hold begins. */
 export interface Guard {
   /** `holdBelowRatio`. */
   readonly ratio: number;
-  /** Its address is allowed, and its labels are right. */
+  /** Whether its address is allowed and its labels are valid. */
   isUsable(target: Target): boolean;
 }
 
 export type HoldRules = Pick<DiscoverySource, "holdBelowRatio" | "holdSecs">;
 
-/** Steps within this time count as one. Milliseconds. */
+/** Several drops of a list's size within this time count as one drop. */
 export const WINDOW_MS = 300_000;
 
-/** Goes on from what is known. */
+/** Starts from the stored state of the lookup, if there is one. */
 export function createWatch(known: Known | null): Watch {
   return {
     state: known?.state ?? { isAnswered: false, facts: {} },
@@ -79,7 +93,10 @@ export function createWatch(known: Known | null): Watch {
   };
 }
 
-/** `guard`: null if every list is believed. */
+/**
+ * Applies a source's report, and starts, updates or ends the hold. With a null `guard` nothing is
+ * held.
+ */
 export function takeReport(
   watch: Watch,
   report: SourceReport,
@@ -90,90 +107,114 @@ export function takeReport(
   if (guard !== watch.guard) {
     watch.guard = guard;
     watch.useless.clear();
-    for (const one of targets.values()) if (!counts(watch, one)) watch.useless.add(one.id);
+    for (const target of targets.values())
+      if (!isCountable(watch, target)) watch.useless.add(target.id);
   }
-  const peak = sizeBefore(watch, report, nowMs);
-  let announced = 0;
+
+  const peak = takeReferenceSize(watch, report, nowMs);
+  let leavingCount = 0;
   const wasHolding = held.size > 0;
-  for (const given of report.put) {
-    const { id } = given;
+  for (const reported of report.put) {
+    const { id } = reported;
     const old = targets.get(id);
-    const target = { ...withHistory(given, old), sinceMs: old?.sinceMs ?? nowMs };
-    const wasUsed = isUsed(watch, id);
-    if (wasUsed && !isInService(target)) announced += 1;
-    if (wasUsed && isInService(target) && !counts(watch, target)) held.set(id, target);
-    else put(watch, id, target);
+    const target = { ...withHistory(reported, old), sinceMs: old?.sinceMs ?? nowMs };
+    const wasUsed = isCounted(watch, id);
+    if (wasUsed && !isInService(target)) leavingCount += 1;
+    if (wasUsed && isInService(target) && !isCountable(watch, target)) held.set(id, target);
+    else storeTarget(watch, id, target);
   }
-  const before = peak - announced;
-  watch.peaks = watch.peaks.map(({ atMs, size }) => ({ atMs, size: size - announced }));
+
+  // Targets that announced their end do not count as shrinkage (W5).
+  const sizeBeforeReport = peak - leavingCount;
+  watch.peaks = watch.peaks.map(({ atMs, size }) => ({ atMs, size: size - leavingCount }));
+
   const listed = report.isWhole ? new Set(report.put.map(({ id }) => id)) : null;
-  for (const id of listed ? targets.keys().filter((one) => !listed.has(one)) : report.removed) {
-    if (isUsed(watch, id)) held.set(id, null);
-    else put(watch, id, null);
+  for (const id of listed
+    ? targets.keys().filter((targetId) => !listed.has(targetId))
+    : report.removed) {
+    if (isCounted(watch, id)) held.set(id, null);
+    else storeTarget(watch, id, null);
   }
+
   const { failure: reason, facts = state.facts } = report;
   const failure = reason === null ? undefined : { sinceMs: nowMs, ...state.failure, reason };
   const isAnswered = state.isAnswered || report.isWhole || targets.size > 0;
   watch.state = { ...state, isAnswered, facts, failure };
   watch.hasReported = true;
-  // Which targets an earlier server has held is known only with the first whole list.
-  if (report.isWhole || wasHolding || held.size > 0) judge(watch, before, guard?.ratio ?? 0, nowMs);
+
+  // After a takeover from another server, only the first complete list shows which targets that
+  // server held.
+  if (report.isWhole || wasHolding || held.size > 0)
+    updateHold(watch, sizeBeforeReport, guard?.ratio ?? 0, nowMs);
 }
 
-const counts = ({ guard }: Watch, target: Target): boolean =>
+const isCountable = ({ guard }: Watch, target: Target): boolean =>
   isInService(target) && guard?.isUsable(target) !== false;
 
-const isUsed = ({ targets, useless }: Watch, id: string): boolean =>
+const isCounted = ({ targets, useless }: Watch, id: string): boolean =>
   targets.has(id) && !useless.has(id);
 
-const sizeOf = ({ targets, useless }: Watch): number => targets.size - useless.size;
+const countUsable = ({ targets, useless }: Watch): number => targets.size - useless.size;
 
-/** Null removes the target. */
-function put(watch: Watch, id: string, target: Target | null): void {
+/** Stores a target, or removes it if null. It is no longer held. */
+function storeTarget(watch: Watch, id: string, target: Target | null): void {
   const { targets, useless } = watch;
   watch.held.delete(id);
   if (sameValue(targets.get(id) ?? null, target)) return;
+
   watch.changed.add(id);
   if (target === null) targets.delete(id);
   else targets.set(id, target);
-  if (target !== null && !counts(watch, target)) useless.add(id);
+  if (target !== null && !isCountable(watch, target)) useless.add(id);
   else useless.delete(id);
 }
 
-/** These held targets become what the source says of them. */
-function release(watch: Watch, ids: readonly string[]): void {
-  for (const id of ids) put(watch, id, watch.held.get(id) ?? null);
+/**
+ * Ends the hold of these targets: each is removed, or replaced by the form that the source lists.
+ */
+function releaseHeld(watch: Watch, ids: readonly string[]): void {
+  for (const id of ids) storeTarget(watch, id, watch.held.get(id) ?? null);
 }
 
-/** What the list of this report is compared with. */
-function sizeBefore(watch: Watch, { isWhole, put }: SourceReport, nowMs: number): number {
-  if (!watch.isOutdated) return watch.state.hold?.before ?? peakOf(watch, nowMs);
+/**
+ * Returns the size with which the reported list is compared. After a rollback it is 0, unless the
+ * list is empty (W8).
+ */
+function takeReferenceSize(watch: Watch, { isWhole, put }: SourceReport, nowMs: number): number {
+  if (!watch.isOutdated) return watch.state.hold?.before ?? updatePeak(watch, nowMs);
   watch.isOutdated = !isWhole;
-  return put.some((one) => counts(watch, one)) ? 0 : sizeOf(watch);
+  return put.some((target) => isCountable(watch, target)) ? 0 : countUsable(watch);
 }
 
-function peakOf(watch: Watch, nowMs: number): number {
-  const size = sizeOf(watch);
-  watch.peaks = watch.peaks.filter((one) => one.size > size && one.atMs > nowMs - WINDOW_MS);
+/** Records the current size, and returns the largest size in the window. */
+function updatePeak(watch: Watch, nowMs: number): number {
+  const size = countUsable(watch);
+  watch.peaks = watch.peaks.filter((peak) => peak.size > size && peak.atMs > nowMs - WINDOW_MS);
   watch.peaks.push({ atMs: nowMs, size });
   return watch.peaks[0]!.size;
 }
 
-function judge(watch: Watch, before: number, ratio: number, nowMs: number): void {
+/**
+ * Ends the hold if enough targets are listed (W2). Otherwise starts or updates it, and limits its
+ * size (W3).
+ */
+function updateHold(watch: Watch, before: number, ratio: number, nowMs: number): void {
   const { held, state } = watch;
-  const listed = sizeOf(watch) - held.size;
+  const listed = countUsable(watch) - held.size;
   if (held.size === 0 || listed >= ratio * before) {
-    release(watch, [...held.keys()]);
+    releaseHeld(watch, [...held.keys()]);
     watch.state = { ...state, hold: undefined };
     return;
   }
-  if (sizeOf(watch) > before) release(watch, [...held.keys()].slice(before - sizeOf(watch)));
+
+  if (countUsable(watch) > before)
+    releaseHeld(watch, [...held.keys()].slice(before - countUsable(watch)));
   markHeld(watch, listed > 0);
   const hold = { sinceMs: nowMs, ...state.hold, before, listed, held: held.size };
   watch.state = { ...state, hold };
 }
 
-/** W7. */
+/** Sets or clears `isHeld` on the held targets (W7). */
 function markHeld({ held, targets, changed }: Watch, isMarked: boolean): void {
   for (const id of held.keys()) {
     const { isHeld = false, ...target } = targets.get(id)!;
@@ -183,41 +224,47 @@ function markHeld({ held, targets, changed }: Watch, isMarked: boolean): void {
   }
 }
 
-/** What the probes of this server find of a target; `down`: for some time. */
+/** The health of a target according to this server's probes. `down` means down for some time. */
 export type Probed = (id: string) => "up" | "down" | "unknown";
 
 /**
- * Removes held targets that are really gone; false if there are none.
+ * Removes held targets that are really gone. Returns whether there were any.
  *
- * If probes find all targets down, the cause may be the network of this server. And a source that
- * lists nothing at all never removes a target that works.
+ * Down targets are removed early only while some target is up, because otherwise the cause may be
+ * this server's network. A source that lists nothing at all never removes a target that is up.
  */
 export function reviewHold(watch: Watch, rules: HoldRules, probed: Probed, nowMs: number): boolean {
   const { hold, failure } = watch.state;
   if (hold === undefined || watch.held.size === 0) return false;
+
   const held = [...watch.held.keys()];
-  const isOver = failure === undefined && nowMs >= hold.sinceMs + rules.holdSecs * 1000;
+  const hasExpired = failure === undefined && nowMs >= hold.sinceMs + rules.holdSecs * 1000;
   let gone: readonly string[] = [];
   if (hold.isAccepted || rules.holdBelowRatio === 0 || isReplaced(watch, hold.sinceMs, probed))
     gone = held;
-  else if (isOver) gone = held.filter((id) => hold.listed > 0 || probed(id) !== "up");
+  else if (hasExpired) gone = held.filter((id) => hold.listed > 0 || probed(id) !== "up");
   else if (watch.targets.keys().some((id) => probed(id) === "up")) {
     gone = held.filter((id) => probed(id) === "down");
   }
-  release(watch, gone);
+
+  releaseHeld(watch, gone);
   const { size } = watch.held;
   watch.state = { ...watch.state, hold: size === 0 ? undefined : { ...hold, held: size } };
   if (size === 0) watch.peaks = [];
   return gone.length > 0;
 }
 
-/** W6. `heldSinceMs`: when the hold began. */
+/**
+ * Whether all listed targets are newer than the held ones, and one is up (W6). `heldSinceMs` is the
+ * start of the hold.
+ */
 function isReplaced(watch: Watch, heldSinceMs: number, probed: Probed): boolean {
   const { targets, held } = watch;
   const sinceOf = (id: string): number => targets.get(id)!.sinceMs ?? 0;
   const oldUntilMs = held
     .keys()
     .reduce((last, id) => Math.max(last, sinceOf(id)), heldSinceMs - WINDOW_MS);
-  const listed = [...targets.keys().filter((id) => isUsed(watch, id) && !held.has(id))];
+
+  const listed = [...targets.keys().filter((id) => isCounted(watch, id) && !held.has(id))];
   return listed.every((id) => sinceOf(id) > oldUntilMs) && listed.some((id) => probed(id) === "up");
 }
