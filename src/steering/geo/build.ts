@@ -1,19 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds a map: combines databases and the operator's rules into one partition with regions.
+ * Builds a map, which assigns every client address to a region. It *folds* geographic databases and
+ * the operator's rules into one partition of the address space. Where layers overlap, the stronger
+ * one wins:
  *
  *   default < continent < country < subdivision < city < geofeeds < resolvers < ASN < private < operator networks
  *
- * The first five come from one database with the most exact location of each network, so they are
- * one layer of disjoint networks and need no precedence among themselves. Networks of resolvers
- * have the location of their users instead of their own. Private blocks override ASNs, because a
- * database that places 10.0.0.0/8 is wrong. Networks of dynamic records keep the places below them.
+ * The first five come from one database with the most exact location of each network, so they form
+ * one layer of disjoint networks. Networks of resolvers get the location of their users instead of
+ * their own. Private blocks override ASNs, because a database that places 10.0.0.0/8 is wrong. A
+ * network of a dynamic record is split by the places that it covers.
  *
  * Invariants
- *   B1  Equal neighbours are merged before they become ECS scopes, and no scope
- *       reaches over a network with another answer (RFC 7871 §7.2.1).
+ *   B1  Neighbours with the same region are merged before they become ECS scopes, and no scope
+ *       covers a network with another answer (RFC 7871 §7.2.1).
  *   B2  The result depends on the contents of the input, not on the order of rules or records.
- *   B3  Regions are `default` and those in which some network lies.
+ *   B3  The regions are `default` and those that contain at least one network.
  */
 
 import type { Place } from "../../base/common/faults.ts";
@@ -65,20 +67,24 @@ export interface FoldInput {
   readonly geo: WalkedDatabase | null;
   readonly asn: WalkedDatabase | null;
   readonly pops: readonly PlacedPop[];
-  /** Not given: none. */
+  /** Networks of public resolvers, with the places of their users. */
   readonly resolvers?: Pick<ResolverList, "rows" | "uses">;
-  /** The strongest last. */
+  /** Geofeeds. A later one overrides an earlier one. */
   readonly feeds?: readonly Pick<Geofeed, "rows">[];
-  /** Not given: those of the large countries. */
+  /** If absent, the codes of the states of large countries are used. */
   readonly stateCodes?: StateCodes;
-  /** Where the map stands in the configuration, for faults. */
+  /** The position of the map in the configuration, for faults. */
   readonly place?: Place;
 }
 
-/** A region on its way: what a leaf means before regions are numbered. */
+/**
+ * A provisional region. While the map is built, each network has the index of a slot as its value.
+ * Regions are numbered at the end, and slots with one name become one region.
+ */
 interface Slot {
   readonly name: string;
   readonly layer: GeoLayer;
+  /** For the region of a provider: the region that it was split from. */
   readonly parent?: string;
   /** For a network of dynamic records: the region that its clients would have without it. */
   readonly place?: string;
@@ -92,15 +98,20 @@ const privateList: readonly PrefixValue[] = privatePrefixes.map((text) => ({
   value: PRIVATE_SLOT,
 }));
 
-/** The four layers of one family, weakest first. */
+/** The partition of one address family at three stages. */
 interface Layers {
+  /** The database and the geofeeds only. */
   readonly geo: Steps;
   /** All layers but the operator's networks. */
   readonly located: Steps;
+  /** All layers. */
   readonly folded: Steps;
 }
 
-/** Pure; about half a second per million networks. Faults: rows MAP_… of the catalogue. */
+/**
+ * Pure. It takes about half a second per million networks. Its faults are the rows MAP_… of the
+ * catalogue.
+ */
 export function foldMap(input: FoldInput): Result<FoldedMap> {
   const { map, geo } = input;
   const place = input.place ?? { file: "", line: 0, column: 0 };
@@ -110,98 +121,111 @@ export function foldMap(input: FoldInput): Result<FoldedMap> {
     { name: "default", layer: geoLayers.DEFAULT },
     { name: "default", layer: geoLayers.PRIVATE },
   ];
-  const geoSlots = slotsOfGeo(input, slots, findings);
-  const asnValues = slotsOfRules("asn", map.asns, geoLayers.ASN, slots, findings);
-  const netValues = slotsOfRules("net", map.networks, geoLayers.NETWORK, slots, findings);
+  const geoSlots = addGeoSlots(input, slots, findings);
+  const asnValues = addRuleSlots("asn", map.asns, geoLayers.ASN, slots, findings);
+  const netValues = addRuleSlots("net", map.networks, geoLayers.NETWORK, slots, findings);
   const byAsn = readAsnRules(map.asns, asnValues, findings);
   const nets = readNetworkRules(map.networks, netValues, findings);
-  const asnSlots = slotsOfAsns(input, byAsn, findings);
-  const resolvers = slotsOfResolvers(input, slots);
+  const asnSlots = findAsnSlots(input, byAsn, findings);
+  const resolvers = addResolverSlots(input, slots);
   const [means, aliases] = [meansOf(geo), aliasesOf(geo, map.granularity, input.stateCodes)];
-  const lists = { feeds: slotsOfFeeds(input, means, aliases, slots), resolvers, nets };
+  const lists = { feeds: addFeedSlots(input, means, aliases, slots), resolvers, nets };
 
   const v4 = foldFamily(input, 4, geoSlots, asnSlots, lists);
   const v6 = foldFamily(input, 6, geoSlots, asnSlots, lists);
 
-  const slotPaths = slots.map((s) => (s.name === "default" ? "" : s.name));
+  const slotPaths = slots.map((slot) => (slot.name === "default" ? "" : slot.name));
   const placed = placeRules({ map, pops: input.pops, means, v4, v6, slotPaths, findings });
   if (hasError(findings.faults)) return bad(findings.faults);
 
   const [stepsV4, stepsV6] = splitProviders(input, slots, ...splitRecordNetworks(slots, v4, v6));
   const byName = new Map(slots.map((slot) => [slot.name, slot]));
-  const names = usedNames(slots, [stepsV4, stepsV6]);
+  const names = listUsedNames(slots, [stepsV4, stepsV6]);
   if (names.length > REGION_COUNT_MAX) {
     const detail = `the map has ${names.length} regions: choose a coarser granularity than ${map.granularity}`;
     find(findings, "MAP_REGIONS_TOO_MANY", detail);
     return bad(findings.faults);
   }
+
   const indexes = new Map(names.map((name, i) => [name, i]));
-  const words = slots.map((s) => leafValue(indexes.get(s.name) ?? 0, s.layer));
+  const leafWords = slots.map((slot) => leafValue(indexes.get(slot.name) ?? 0, slot.layer));
   const coverV4 = coverOf(stepsV4, 32);
   const coverV6 = coverOf(stepsV6, 64);
-  const regionOf = (name: string): Region => {
+
+  const buildRegion = (name: string): Region => {
     const { parent, place } = byName.get(name)!;
-    if (parent !== undefined) return { ...regionOf(parent), name, parent };
-    if (place !== undefined) return { ...regionOf(place), name };
+    if (parent !== undefined) return { ...buildRegion(parent), name, parent };
+    if (place !== undefined) return { ...buildRegion(place), name };
 
     const alias = aliases.get(name);
     const region = placed.get(name) ?? regionOfPath(name, pointOfPath(name, means));
     return alias === undefined ? region : { ...region, alias };
   };
+
   const folded: FoldedMap = {
-    regions: names.map(regionOf),
+    regions: names.map(buildRegion),
     v4Starts: coverV4.highs,
-    v4Leaves: leavesOf(coverV4, words),
+    v4Leaves: buildLeaves(coverV4, leafWords),
     v6High: coverV6.highs,
     v6Low: coverV6.lows,
-    v6Leaves: leavesOf(coverV6, words),
+    v6Leaves: buildLeaves(coverV6, leafWords),
   };
   return good(folded, findings.faults);
 }
 
-/** One slot for each name that a record of the database has at the map's granularity. */
-function slotsOfGeo(input: FoldInput, slots: Slot[], findings: Findings): Uint32Array {
+/**
+ * Adds a slot for each location in the database, at the map's granularity. Returns the slot of each
+ * record.
+ */
+function addGeoSlots(input: FoldInput, slots: Slot[], findings: Findings): Uint32Array {
   const { map, geo } = input;
   if (geo === null) return new Uint32Array(0);
   findLacks(geo, map.granularity, findings);
-  findNoIpv6(geo, findings);
+  reportMissingIpv6(geo, findings);
+
   const byPath = new Map<string, number>([["", NONE]]);
   return Uint32Array.from(geo.records, (record) => {
     const path = pathOfRecord(record, map.granularity);
-    const known = byPath.get(path);
-    if (known !== undefined) return known;
+    const existing = byPath.get(path);
+    if (existing !== undefined) return existing;
     byPath.set(path, slots.length);
     return slots.push({ name: path, layer: layerOfPath(path) }) - 1;
   });
 }
 
-/** For each feed its networks. They count as the database does, and share its regions. */
-function slotsOfFeeds(
+/**
+ * Returns the networks of each feed with their slots. They use the layers and the regions of the
+ * database.
+ */
+function addFeedSlots(
   { map, feeds = [] }: FoldInput,
   means: Means,
   aliases: ReadonlyMap<string, string>,
   slots: Slot[],
 ): PrefixValue[][] {
   if (feeds.length === 0) return [];
-  const known = new Map([...means.keys()].map((path) => [path, path]));
-  for (const [path, alias] of aliases) if (!known.has(alias)) known.set(alias, path);
+
+  const knownPaths = new Map([...means.keys()].map((path) => [path, path]));
+  for (const [path, alias] of aliases) if (!knownPaths.has(alias)) knownPaths.set(alias, path);
   const byPath = new Map(
     slots.flatMap(({ name, layer }, i) => (layer <= geoLayers.CITY ? [[name, i] as const] : [])),
   );
+
   const byPlace = new Map<GeoRecord, number>();
-  const slotOf = (place: GeoRecord): number => {
-    const name = pathInMap(place, map.granularity, known);
+  const addPlaceSlot = (place: GeoRecord): number => {
+    const name = pathInMap(place, map.granularity, knownPaths);
     if (!byPath.has(name)) byPath.set(name, slots.push({ name, layer: layerOfPath(name) }) - 1);
     byPlace.set(place, byPath.get(name)!);
     return byPath.get(name)!;
   };
+
   return feeds.map(({ rows }) =>
-    rows.map(({ prefix, place }) => ({ prefix, value: byPlace.get(place) ?? slotOf(place) })),
+    rows.map(({ prefix, place }) => ({ prefix, value: byPlace.get(place) ?? addPlaceSlot(place) })),
   );
 }
 
 /** The networks of resolvers, with slots for the places of their users at the map's granularity. */
-function slotsOfResolvers({ map, geo, resolvers }: FoldInput, slots: Slot[]): PrefixValue[] {
+function addResolverSlots({ map, geo, resolvers }: FoldInput, slots: Slot[]): PrefixValue[] {
   if (resolvers === undefined) return [];
   const byPath = new Map<string, number>();
   return placeResolvers(resolvers, geo, map.granularity).map(({ prefix, path }) => {
@@ -212,14 +236,14 @@ function slotsOfResolvers({ map, geo, resolvers }: FoldInput, slots: Slot[]): Pr
   });
 }
 
-function findNoIpv6(database: WalkedDatabase, findings: Findings): void {
+function reportMissingIpv6(database: WalkedDatabase, findings: Findings): void {
   if (database.v6High.length > 0) return;
   const detail = `the database of type ${database.databaseType} has no IPv6 networks`;
   find(findings, "MAP_DATABASE_NO_IPV6", detail);
 }
 
-/** One slot for each rule, in their order. */
-function slotsOfRules(
+/** Adds a slot for each rule, and returns the slots in the order of the rules. */
+function addRuleSlots(
   kind: "net" | "asn",
   rules: readonly { readonly name: string }[],
   layer: GeoLayer,
@@ -235,7 +259,10 @@ function slotsOfRules(
   });
 }
 
-function slotsOfAsns(
+/**
+ * Returns the slot of each record of the ASN database, or NONE. Reports rules that cannot match.
+ */
+function findAsnSlots(
   input: FoldInput,
   byAsn: ReadonlyMap<number, number>,
   findings: Findings,
@@ -249,15 +276,17 @@ function slotsOfAsns(
       );
     return new Uint32Array(0);
   }
-  if (byAsn.size > 0) findNoIpv6(input.asn, findings);
-  const seen = new Set(input.asn.records.map((r) => r.asn));
-  const isBlind = seen.size === 0 || (seen.size === 1 && seen.has(0));
-  if (isBlind && byAsn.size > 0) findLack(input.asn, ["asn"], findings);
+
+  if (byAsn.size > 0) reportMissingIpv6(input.asn, findings);
+  const seen = new Set(input.asn.records.map((record) => record.asn));
+  const lacksAsns = seen.size === 0 || (seen.size === 1 && seen.has(0));
+  if (lacksAsns && byAsn.size > 0) findLack(input.asn, ["asn"], findings);
   for (const asn of byAsn.keys()) {
-    if (!isBlind && !seen.has(asn))
+    if (!lacksAsns && !seen.has(asn))
       find(findings, "MAP_ASN_UNSEEN", `AS${asn} is not in the ASN database`);
   }
-  return Uint32Array.from(input.asn.records, (r) => byAsn.get(r.asn) ?? NONE);
+
+  return Uint32Array.from(input.asn.records, (record) => byAsn.get(record.asn) ?? NONE);
 }
 
 interface Lists extends Readonly<Record<"resolvers" | "nets", readonly PrefixValue[]>> {
@@ -276,7 +305,7 @@ function foldFamily(
     stepsOfDatabase(input.geo, family, geoSlots, DEFAULT_SLOT),
   );
   let folded = resolvers.length === 0 ? geo : overlay(geo, stepsOfPrefixes(resolvers, family));
-  // A map without rules on ASNs need not pay for a walk through all of them.
+  // A map without ASN rules skips the costly pass over the ASN database.
   if (asnSlots.some((slot) => slot !== NONE)) {
     folded = overlay(folded, stepsOfDatabase(input.asn, family, asnSlots, NONE));
   }
@@ -285,8 +314,9 @@ function foldFamily(
 }
 
 /**
- * Gives a network of dynamic records a slot for each place in it. Most policies of its map have no row for it, and
- * have to see where each client is, not where most of the network is.
+ * Splits each network of a dynamic record into one slot per place that it covers. Most policies of
+ * the map have no row for that network, and need the place of each client, not that of most of the
+ * network.
  */
 function splitRecordNetworks(slots: Slot[], v4: Layers, v6: Layers): [Steps, Steps] {
   const placesBySlot = slots.map(({ name }) => (isRecordRegion(name) ? new Set<string>() : null));
@@ -314,7 +344,10 @@ function splitRecordNetworks(slots: Slot[], v4: Layers, v6: Layers): [Steps, Ste
   return [split(v4), split(v6)];
 }
 
-/** Gives large providers slots of their own. Rules, listed resolvers and unknown clients keep theirs. */
+/**
+ * Gives large providers slots of their own. Networks of rules, of listed resolvers and of unknown
+ * clients are not split.
+ */
 function splitProviders(
   { map, asn }: FoldInput,
   slots: Slot[],
@@ -341,7 +374,10 @@ function splitProviders(
   return [combineSteps(v4, asnsV4, findSlot), combineSteps(v6, asnsV6, findSlot)];
 }
 
-/** `otherwise` applies where the database or `slots` has no value. */
+/**
+ * Partitions one family by the database. `slots` gives each record's value, and `otherwise` fills
+ * the gaps.
+ */
 export function stepsOfDatabase(
   database: WalkedDatabase | null,
   family: 4 | 6,
@@ -350,6 +386,7 @@ export function stepsOfDatabase(
 ): Steps {
   const empty = { highs: new Uint32Array(0), lows: null, lengths: new Uint8Array(0) };
   if (database === null) return stepsOf(empty, () => otherwise, otherwise);
+
   const isV4 = family === 4;
   const records = isV4 ? database.v4Records : database.v6Records;
   const networks = {
@@ -357,6 +394,7 @@ export function stepsOfDatabase(
     lows: isV4 ? null : database.v6Low,
     lengths: isV4 ? database.v4Lengths : database.v6Lengths,
   };
+
   const valueAt = (i: number): number => {
     const slot = slots[records[i]!]!;
     return slot === NONE ? otherwise : slot;
@@ -364,14 +402,14 @@ export function stepsOfDatabase(
   return stepsOf(networks, valueAt, otherwise);
 }
 
-/** Sorted by code units; `default` is always there (B3). */
-function usedNames(slots: readonly Slot[], families: readonly Steps[]): readonly string[] {
+/** Lists the region names that some network has, and `default` (B3), sorted by code units. */
+function listUsedNames(slots: readonly Slot[], families: readonly Steps[]): readonly string[] {
   const used = new Uint8Array(slots.length);
   used[DEFAULT_SLOT] = 1;
   for (const { values } of families) {
     for (let i = 0; i < values.size; i += 1) used[values.items[i]!] = 1;
   }
-  return [...new Set(slots.filter((_, i) => used[i] === 1).map((s) => s.name))].toSorted(
+  return [...new Set(slots.filter((_, i) => used[i] === 1).map((slot) => slot.name))].toSorted(
     byCodeUnit,
   );
 }
@@ -385,10 +423,14 @@ function regionOfPath(path: string, point: Placement["point"]): Region {
   return { name: path, location: path, latitude, longitude: point?.longitude ?? null };
 }
 
-function leavesOf(cover: Cover, words: readonly number[]): Uint32Array {
+/**
+ * Each leaf has the region and layer of its slot in the low 16 bits, and the prefix length above
+ * them.
+ */
+function buildLeaves(cover: Cover, leafWords: readonly number[]): Uint32Array {
   const leaves = new Uint32Array(cover.values.length);
   for (let i = 0; i < leaves.length; i += 1) {
-    leaves[i] = words[cover.values[i]!]! | (cover.lengths[i]! << 16);
+    leaves[i] = leafWords[cover.values[i]!]! | (cover.lengths[i]! << 16);
   }
   return leaves;
 }

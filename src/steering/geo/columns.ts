@@ -1,26 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The columns of a line in lists that people or other programs write: geofeeds and lists of resolvers. */
+/**
+ * Splits a line of a geofeed or a resolver list into columns. People and other programs write these
+ * files, so it accepts commas, semicolons, tabs, quotes and trailing comments.
+ */
 
-/** Characters of a line that are read: far more than its columns need. */
+/** Only this many characters of a line are read, far more than its columns need. */
 const LINE_SIZE_MAX = 4096;
 
-/** Names of cities have spaces, and in quotes commas. A comment may follow. */
+/** A city name may contain spaces, and commas if it is quoted. `#` starts a comment. */
 export function fieldsOf(line: string): readonly string[] {
   const fields: string[] = [];
-  // With a stray quote, the pattern below would try every way to divide long runs of blanks.
-  const short = line.replace(/\s{2,}/g, (run) => (run.includes("\t") ? "\t" : " "));
-  for (const [, quoted, plain = "", end] of short
+  // Collapse runs of blanks. With a stray quote, the pattern below would backtrack through every
+  // division of them.
+  const collapsed = line.replace(/\s{2,}/g, (run) => (run.includes("\t") ? "\t" : " "));
+  for (const [, quoted, plain = "", separator] of collapsed
     .slice(0, LINE_SIZE_MAX)
     .matchAll(/\s*(?:"([^"]*)"|([^,;\t"#]*))\s*([,;\t#]|$)/g)) {
     fields.push((quoted ?? plain).trim());
-    if (end !== "," && end !== ";" && end !== "\t") break;
+    if (separator !== "," && separator !== ";" && separator !== "\t") break;
   }
-  // Columns may be separated by spaces alone.
+
+  // The first two columns may be separated by spaces alone.
   const [, address, rest] = /^([\da-f/]*[.:]\S*)\s+(.+)$/i.exec(fields[0] ?? "") ?? [];
   return address === undefined ? fields : [address, rest!, ...fields.slice(1)];
 }
 
-/** A file of another kind may be one long line. */
+/** Shortens text for a message. A file of the wrong kind may be one long line. */
 export function shorten(text: string): string {
   return text.length <= 40 ? text : `${text.slice(0, 40)}…`;
 }

@@ -24,6 +24,6 @@ export function distanceKm(
   const haversine =
     sinLatitude * sinLatitude +
     Math.cos(latitudeA * RADIANS) * Math.cos(latitudeB * RADIANS) * sinLongitude * sinLongitude;
-  // Rounding may carry antipodes a hair above 1, of which the arc sine is not a number.
+  // For antipodes, rounding may give a value just above 1, whose arc sine would be NaN.
   return 2 * EARTH_RADIUS_KM * Math.asin(Math.min(1, Math.sqrt(haversine)));
 }

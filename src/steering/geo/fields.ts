@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The field names of different database makers for the data that a map needs, the preferred one
- * first. The reader of records and the warnings about missing fields both use this list.
+ * Lists where the records of each maker's geographic database keep the data that a map needs, the
+ * preferred field first. It also reports a database that lacks such data. The reader of records
+ * uses the same list.
  *
  *   MaxMind, DB-IP   country.iso_code, subdivisions, city.names, location, traits
  *   ip-location-db   country_code, state1, city, latitude, longitude, autonomous_system_number
@@ -32,7 +33,10 @@ export const fieldPaths = {
 
 type FieldName = keyof typeof fieldPaths;
 
-/** Finds fields that the map needs and no record of the database for places has. */
+/**
+ * Reports the fields that the map's granularity needs and that no record of the location database
+ * has.
+ */
 export function findLacks(
   database: WalkedDatabase,
   granularity: MapRules["granularity"],
@@ -43,9 +47,9 @@ export function findLacks(
     findLack(database, ["country"], findings);
   } else if (!isFineEnough(database, granularity)) {
     const detail = `the database of type ${databaseType} has no data by ${granularity}`;
-    find(findings, "MAP_DATABASE_COARSE", `${detail}${placesOf(granularity)}`);
+    find(findings, "MAP_DATABASE_COARSE", `${detail}${formatFieldPaths(granularity)}`);
   } else if (granularity === "subdivision" || granularity === "city") {
-    // Countries have their middle in countries.ts.
+    // Coarser maps need no coordinates, because countries.ts has the centre of each country.
     if (records.every(({ latitude }) => latitude === null)) {
       findLack(database, ["latitude", "longitude"], findings);
     }
@@ -58,13 +62,13 @@ export function findLack(
   names: readonly FieldName[],
   findings: Findings,
 ): void {
-  const places = names.map((name) => `${name}${placesOf(name)}`).join(" and no ");
+  const missing = names.map((name) => `${name}${formatFieldPaths(name)}`).join(" and no ");
   const { fields = [] } = database;
   const instead = fields.length === 0 ? "" : `; its fields are ${fields.join(", ")}`;
-  const detail = `the database of type ${database.databaseType} has no ${places}${instead}`;
+  const detail = `the database of type ${database.databaseType} has no ${missing}${instead}`;
   find(findings, "MAP_DATABASE_FIELDS", detail);
 }
 
-function placesOf(name: FieldName): string {
+function formatFieldPaths(name: FieldName): string {
   return ` (${fieldPaths[name].map((path) => path.join(".")).join(", ")})`;
 }

@@ -15,18 +15,21 @@ import { EARTH_RADIUS_KM } from "./distance.ts";
 export interface Place {
   readonly latitude: number;
   readonly longitude: number;
-  /** A distance to it is multiplied by this, and then this is added. */
+  /** The effective distance to the place is `km * factor + extraKm`. */
   readonly factor: number;
   readonly extraKm: number;
 }
 
 interface Cell {
-  /** Numbers of its places; none if it is cut in two. */
+  /** Indexes of its places. Empty if the cell is divided. */
   readonly places: readonly number[];
   readonly halves: readonly [Cell, Cell] | null;
-  /** Around its places on a sphere of radius 1: the least x, y and z, then the greatest. */
+  /**
+   * The bounding box of its places on a sphere of radius 1: the least x, y and z, then the
+   * greatest.
+   */
   readonly box: readonly number[];
-  /** The least of its places. */
+  /** The smallest `factor` and `extraKm` of its places. */
   readonly factor: number;
   readonly extraKm: number;
 }
@@ -37,22 +40,22 @@ export interface PlaceIndex {
   readonly root: Cell | null;
 }
 
-/** Places of a cell that is not cut any more. */
+/** A cell with at most this many places is not divided. */
 const CELL_PLACES = 4;
 const BITS = 32;
-/** Near antipodes the digits of a distance end before this. */
+/** Allows for the rounding error of a distance, which is largest near antipodes. */
 const SLACK_KM = 0.01;
 
 const RADIANS = Math.PI / 180;
 
-/** 32 bits, the first is one of longitude. */
+/** Returns 32 interleaved bits. The highest is one of the longitude. */
 export function geohash(latitude: number, longitude: number): number {
-  return ((spread((longitude + 180) / 360) << 1) | spread((latitude + 90) / 180)) >>> 0;
+  return ((spreadBits((longitude + 180) / 360) << 1) | spreadBits((latitude + 90) / 180)) >>> 0;
 }
 
-/** 16 bits of a part of 1, with a gap behind each. */
-function spread(part: number): number {
-  let bits = Math.min(0xffff, Math.floor(part * 0x10000));
+/** Scales a fraction (0 to 1) to 16 bits, and inserts a zero bit before each. */
+function spreadBits(fraction: number): number {
+  let bits = Math.min(0xffff, Math.floor(fraction * 0x10000));
   bits = (bits | (bits << 8)) & 0x00ff00ff;
   bits = (bits | (bits << 4)) & 0x0f0f0f0f;
   bits = (bits | (bits << 2)) & 0x33333333;
@@ -62,36 +65,42 @@ function spread(part: number): number {
 export function indexPlaces(places: readonly Place[]): PlaceIndex {
   const hashes = places.map(({ latitude, longitude }) => geohash(latitude, longitude));
   const sorted = [...places.keys()].sort((a, b) => hashes[a]! - hashes[b]! || a - b);
-  const cut = (own: readonly number[], bit: number): Cell => {
-    if (own.length <= CELL_PLACES || bit < 0) return leafOf(places, own);
-    const from = own.findIndex((place) => ((hashes[place]! >>> bit) & 1) === 1);
-    if (from <= 0) return cut(own, bit - 1);
-    return join(cut(own.slice(0, from), bit - 1), cut(own.slice(from), bit - 1));
+
+  const buildCell = (members: readonly number[], bit: number): Cell => {
+    if (members.length <= CELL_PLACES || bit < 0) return buildLeaf(places, members);
+    const splitIndex = members.findIndex((place) => ((hashes[place]! >>> bit) & 1) === 1);
+    if (splitIndex <= 0) return buildCell(members, bit - 1);
+    return joinCells(
+      buildCell(members.slice(0, splitIndex), bit - 1),
+      buildCell(members.slice(splitIndex), bit - 1),
+    );
   };
-  return { count: places.length, root: places.length === 0 ? null : cut(sorted, BITS - 1) };
+  return { count: places.length, root: places.length === 0 ? null : buildCell(sorted, BITS - 1) };
 }
 
-function leafOf(places: readonly Place[], own: readonly number[]): Cell {
-  const points = own.map((place) => pointOf(places[place]!.latitude, places[place]!.longitude));
-  const side = (most: typeof Math.min): number[] =>
-    [0, 1, 2].map((axis) => most(...points.map((point) => point[axis]!)));
+function buildLeaf(places: readonly Place[], members: readonly number[]): Cell {
+  const points = members.map((place) =>
+    toUnitVector(places[place]!.latitude, places[place]!.longitude),
+  );
+  const corner = (extreme: typeof Math.min): number[] =>
+    [0, 1, 2].map((axis) => extreme(...points.map((point) => point[axis]!)));
   return {
-    places: own,
+    places: members,
     halves: null,
-    box: [...side(Math.min), ...side(Math.max)],
-    factor: Math.min(...own.map((place) => places[place]!.factor)),
-    extraKm: Math.min(...own.map((place) => places[place]!.extraKm)),
+    box: [...corner(Math.min), ...corner(Math.max)],
+    factor: Math.min(...members.map((place) => places[place]!.factor)),
+    extraKm: Math.min(...members.map((place) => places[place]!.extraKm)),
   };
 }
 
-function join(a: Cell, b: Cell): Cell {
+function joinCells(a: Cell, b: Cell): Cell {
   const box = a.box.map((side, i) => (i < 3 ? Math.min : Math.max)(side, b.box[i]!));
   const [factor, extraKm] = [Math.min(a.factor, b.factor), Math.min(a.extraKm, b.extraKm)];
   return { places: [], halves: [a, b], box, factor, extraKm };
 }
 
-/** On a sphere of radius 1. */
-function pointOf(latitude: number, longitude: number): readonly [number, number, number] {
+/** Converts degrees to a point on a sphere of radius 1. */
+function toUnitVector(latitude: number, longitude: number): readonly [number, number, number] {
   const flat = Math.cos(latitude * RADIANS);
   return [
     flat * Math.cos(longitude * RADIANS),
@@ -101,8 +110,8 @@ function pointOf(latitude: number, longitude: number): readonly [number, number,
 }
 
 /**
- * Up to `most` keys of places, the least first. `keyOf` gives the key of a place, `keyFrom` one that no
- * place so far away is below.
+ * Returns the `most` smallest sort keys of all places, in ascending order. `keyOf` gives the key of
+ * a place. `keyFrom` gives a lower bound for the keys of all places at least that far away.
  */
 export function nearestKeys(
   { root }: PlaceIndex,
@@ -111,9 +120,10 @@ export function nearestKeys(
   keyOf: (place: number) => number,
   keyFrom: (km: number) => number,
 ): readonly number[] {
-  const [x, y, z] = pointOf(latitude, longitude);
-  const found: number[] = [];
-  const leastKey = ({ box, factor, extraKm }: Cell): number => {
+  const [x, y, z] = toUnitVector(latitude, longitude);
+  const bestKeys: number[] = [];
+
+  const lowerBoundKey = ({ box, factor, extraKm }: Cell): number => {
     const dx = Math.max(0, box[0]! - x, x - box[3]!);
     const dy = Math.max(0, box[1]! - y, y - box[4]!);
     const dz = Math.max(0, box[2]! - z, z - box[5]!);
@@ -121,22 +131,27 @@ export function nearestKeys(
     const km = 2 * EARTH_RADIUS_KM * Math.asin(Math.min(1, chord / 2));
     return keyFrom(Math.max(0, km - SLACK_KM) * factor + extraKm);
   };
-  const isOpen = (key: number): boolean => found.length < most || key < found[most - 1]!;
+
+  const canImprove = (key: number): boolean => bestKeys.length < most || key < bestKeys[most - 1]!;
   const visit = ({ places, halves }: Cell): void => {
     for (const place of places) {
       const key = keyOf(place);
-      if (!isOpen(key)) continue;
-      let at = Math.min(found.length, most - 1);
-      for (; at > 0 && found[at - 1]! > key; at -= 1) found[at] = found[at - 1]!;
-      found[at] = key;
+      if (!canImprove(key)) continue;
+      // Insert the key in order. If the list is full, its last key is dropped.
+      let position = Math.min(bestKeys.length, most - 1);
+      for (; position > 0 && bestKeys[position - 1]! > key; position -= 1)
+        bestKeys[position] = bestKeys[position - 1]!;
+      bestKeys[position] = key;
     }
+
     if (halves === null) return;
     const [a, b] = halves;
-    const [toA, toB] = [leastKey(a), leastKey(b)];
-    const isFirst = toA <= toB;
-    if (isOpen(Math.min(toA, toB))) visit(isFirst ? a : b);
-    if (isOpen(Math.max(toA, toB))) visit(isFirst ? b : a);
+    const [toA, toB] = [lowerBoundKey(a), lowerBoundKey(b)];
+    const isANearer = toA <= toB;
+    if (canImprove(Math.min(toA, toB))) visit(isANearer ? a : b);
+    if (canImprove(Math.max(toA, toB))) visit(isANearer ? b : a);
   };
+
   if (root !== null && most > 0) visit(root);
-  return found;
+  return bestKeys;
 }

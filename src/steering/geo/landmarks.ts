@@ -1,31 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The country of a point, as exactly as the areas of routes.ts need it: Vienna may be taken for German, but San Diego not for
- * Mexican. The nearest landmark decides. Landmarks are the few cities and airports that give the right area for all others,
- * so no thread has to read the whole list of places.
+ * Guesses the country of a point from the nearest landmark. It is only as exact as the areas of
+ * routes.ts need: Vienna may be taken for German, but San Diego not for Mexican. Landmarks are the
+ * few cities and airports that give the right area for all others, so no thread has to read the
+ * whole list of places.
  */
 import { LANDMARKS } from "./gen/landmarks.ts";
 import type { Point } from "./regions.ts";
 
 export interface Landmarks {
   readonly countries: string[];
-  /** Three numbers for each: its direction from the centre of the Earth. */
+  /** Three numbers for each landmark: its unit vector from the centre of the Earth. */
   readonly vectors: number[];
 }
 
-let packaged: Landmarks | undefined;
+let builtInLandmarks: Landmarks | undefined;
 
 export function guessCountry(point: Point, landmarks?: Landmarks): string {
-  const { countries, vectors } = landmarks ?? (packaged ??= readLandmarks());
+  const { countries, vectors } = landmarks ?? (builtInLandmarks ??= readLandmarks());
   const [x, y, z] = toVector(point);
 
   let nearest = 0;
-  let highest = -1;
+  let highestCosine = -1;
   for (let i = 0; i < countries.length; i += 1) {
     const cosine = x * vectors[3 * i]! + y * vectors[3 * i + 1]! + z * vectors[3 * i + 2]!;
-    if (cosine <= highest) continue;
+    if (cosine <= highestCosine) continue;
     nearest = i;
-    highest = cosine;
+    highestCosine = cosine;
   }
   return countries[nearest] ?? "";
 }

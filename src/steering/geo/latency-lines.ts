@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The lines of a file of latencies. A header decides which column is which. Without one, fields may have any order, as each
- * has its own form. A line with two numbers is then refused: a count of samples looks the same as milliseconds.
+ * Parses the lines of a file of measured latencies. Each line has a client address, a POP and a
+ * round trip time. A header line decides which column is which. Without one, the fields may be in
+ * any order and are recognized by their form. A line with two numbers is then refused, because a
+ * count of samples looks the same as milliseconds.
  */
 import { shorten } from "./columns.ts";
 import { parseLogged, parsePrefix } from "./prefix.ts";
 
-/** What takes longer was no measurement of a network. */
+/** A longer round trip is not a plausible network latency. */
 const MS_MAX = 10_000;
 /** Larger numbers are dates or UNIX times, and cannot be mistaken for a latency. */
 const DATE_MIN = 19_700_101;
@@ -14,12 +16,13 @@ const DATE_MIN = 19_700_101;
 /** Why a line cannot be used. */
 export interface LineError {
   readonly error: string;
-  /** A title lacks it too. */
+  /** The line has no address, so it may be a heading. */
   readonly lacksAddress?: true;
 }
 
 export interface Header {
   readonly separator: string;
+  /** The number of columns. */
   readonly width: number;
   /** Indices of columns; -1 unless exactly one has such a title. */
   readonly client: number;
@@ -34,7 +37,7 @@ interface Measurement {
   readonly ms: number;
 }
 
-/** Titles of each column, the clearest first. */
+/** Patterns for the title of each column, the most specific first. */
 const CLIENT_TITLES = [
   /^(client|user|remote)( ip| addr| address| subnet| network)?$/,
   /^(ip|addr|address|subnet|network|prefix)$/,
@@ -46,7 +49,7 @@ const TIME_TITLES = [
   /\b(rtt|latency|ping|round ?trip)\b/,
   /\b(ms|msec|millis|milliseconds)\b/,
 ];
-/** As in `rtt_count` or `jitter_ms`. */
+/** Titles of columns that are not the latency, such as `rtt_count` or `jitter_ms`. */
 const OTHER_FIGURE = /\b(count|samples|jitter|stddev|mdev|var|loss|timestamp)\b/;
 
 /** Null if the line is no header. */
@@ -54,15 +57,16 @@ export function readHeader(line: string): Header | null {
   const separator = findSeparator(line);
   const fields = splitFields(line.replace(/^\s*#\s*/, ""), separator);
   if (fields.filter(Boolean).length < 3) return null;
-  if (fields.some((field) => /^[\d.,]+$/.test(field) || octetsOf(field) !== null)) return null;
+  if (fields.some((field) => /^[\d.,]+$/.test(field) || parseClientAddress(field) !== null))
+    return null;
 
   const titles = fields.map(normalizeTitle).map((title) => (OTHER_FIGURE.test(title) ? "" : title));
   const client = findColumn(titles, CLIENT_TITLES);
   const pop = findColumn(titles, POP_TITLES);
   const time = findColumn(titles, TIME_TITLES);
-  // Between blanks, one such word may be part of a sentence.
-  const known = [client, pop, time].filter((column) => column >= 0).length;
-  if (known < (separator === " " ? 2 : 1)) return null;
+  // With spaces as the separator, a single known title may just be a word in a sentence.
+  const knownCount = [client, pop, time].filter((column) => column >= 0).length;
+  if (knownCount < (separator === " " ? 2 : 1)) return null;
 
   return {
     separator,
@@ -70,13 +74,14 @@ export function readHeader(line: string): Header | null {
     client,
     pop,
     time,
-    msPerUnit: readUnit(titles[time] ?? ""),
+    msPerUnit: readMsPerUnit(titles[time] ?? ""),
   };
 }
 
-/** `rttMs` and `RTT (ms)` as `rtt ms`. */
+/** Turns `rttMs` and `RTT (ms)` into `rtt ms`. */
 function normalizeTitle(title: string): string {
-  // The micro sign and the Greek mu are escaped: one such character doubles the memory of a thread's program.
+  // The micro sign and the Greek mu are escaped: one such character in the source doubles the
+  // memory that a thread needs for the program text.
   const spaced = title.replace(/([a-z])([A-Z])/g, "$1 $2").replace(/[\u00b5\u03bc]/, "u");
   return spaced
     .toLowerCase()
@@ -86,14 +91,14 @@ function normalizeTitle(title: string): string {
 
 function findColumn(titles: readonly string[], patterns: readonly RegExp[]): number {
   for (const pattern of patterns) {
-    const found = titles.filter((title) => pattern.test(title));
-    if (found.length > 0) return found.length === 1 ? titles.indexOf(found[0]!) : -1;
+    const matches = titles.filter((title) => pattern.test(title));
+    if (matches.length > 0) return matches.length === 1 ? titles.indexOf(matches[0]!) : -1;
   }
   return -1;
 }
 
-function readUnit(title: string): number {
-  // That is the name of nginx's variable, which is in microseconds.
+function readMsPerUnit(title: string): number {
+  // `tcpinfo_rtt` is a variable of nginx, in microseconds.
   if (/ (us|usec|micros|microseconds)\b|^tcpinfo rtt$/.test(title)) return 0.001;
   return / (s|secs?|seconds)\b/.test(title) ? 1000 : 1;
 }
@@ -120,16 +125,16 @@ export function readLine(
   pops: ReadonlySet<string>,
   header: Header | null,
 ): Measurement | LineError {
-  const found = (header && readByHeader(line, pops, header)) ?? readByForm(line, pops);
-  if (typeof found === "string") return { error: found };
+  const fields = (header && readByHeader(line, pops, header)) ?? readByForm(line, pops);
+  if (typeof fields === "string") return { error: fields };
 
-  const { address } = found;
+  const { address } = fields;
   if (address === null) return { error: "it has no client address or network", lacksAddress: true };
-  const ms = readLatency(line, found, pops, header);
-  return typeof ms === "string" ? { error: ms } : { address, pop: found.pop, ms };
+  const ms = readLatency(line, fields, pops, header);
+  return typeof ms === "string" ? { error: ms } : { address, pop: fields.pop, ms };
 }
 
-/** Milliseconds. A string is an error. */
+/** Returns milliseconds, or an error message. */
 function readLatency(
   line: string,
   { pop, times }: Fields,
@@ -152,11 +157,11 @@ function readLatency(
 interface Fields {
   readonly address: Uint8Array | null;
   readonly pop: string;
-  /** All that could be the latency. */
+  /** All fields that could be the latency. */
   readonly times: readonly string[];
 }
 
-/** Null if the line has other columns than the header. A string is an error. */
+/** Returns null if the line's columns do not fit the header, and a string for an error. */
 function readByHeader(
   line: string,
   pops: ReadonlySet<string>,
@@ -167,20 +172,20 @@ function readByHeader(
   // Blanks and tabs may only align columns, so a shorter line does not show which one is missing.
   if (fields.length < header.width && header.separator.trim() === "") return null;
 
-  if (header.client < 0 && fields.filter((field) => octetsOf(field) !== null).length > 1)
+  if (header.client < 0 && fields.filter((field) => parseClientAddress(field) !== null).length > 1)
     return 'it has several addresses: name the client column "client" in the header line';
 
-  const named = [header.client, header.pop, header.time];
+  const titledColumns = [header.client, header.pop, header.time];
   const others = classifyWords(
-    fields.filter((_, i) => !named.includes(i)),
+    fields.filter((_, i) => !titledColumns.includes(i)),
     header.pop < 0 ? pops : NO_POPS,
   );
-  const found = {
-    address: header.client < 0 ? others.address : octetsOf(fields[header.client] ?? ""),
+  const result = {
+    address: header.client < 0 ? others.address : parseClientAddress(fields[header.client] ?? ""),
     pop: header.pop < 0 ? others.pop : (fields[header.pop] ?? ""),
     times: header.time < 0 ? others.times : [(fields[header.time] ?? "").replace(/ ?ms$/, "")],
   };
-  return found.address === null && fields[header.client] !== "" ? null : found;
+  return result.address === null && fields[header.client] !== "" ? null : result;
 }
 
 const NO_POPS: ReadonlySet<string> = new Set();
@@ -189,7 +194,7 @@ const NO_POPS: ReadonlySet<string> = new Set();
 const WORD = /(?<=["\t])\d+,\d+(?:\.\d+)?(?=["\t]|\s*$)|[^\s,"]+/g;
 const UNCLEAR_COMMA = /^[1-9]\d{0,2},\d{3}$/;
 
-/** A semicolon allows decimal commas. */
+/** Recognizes the fields by their form. A line with semicolons may have decimal commas. */
 function readByForm(line: string, pops: ReadonlySet<string>): Fields {
   const words = line.includes(";") ? line.split(/[;\t"]+/) : (line.match(WORD) ?? []);
   return classifyWords(
@@ -206,17 +211,17 @@ function classifyWords(words: readonly string[], pops: ReadonlySet<string>): Fie
     if (word === "") continue;
     if (pop === "" && pops.has(word)) pop = word;
     else if (parseNumber(word) < DATE_MIN) times.push(word);
-    else address ??= octetsOf(word);
+    else address ??= parseClientAddress(word);
   }
   return { address, pop, times };
 }
 
-/** Also `1,250.5` and `12,5`. */
+/** Also accepts `1,250.5` and `12,5`. */
 function parseNumber(word: string): number {
   return Number(word.replace(",", /,\d{3}\./.test(word) ? "" : "."));
 }
 
-function octetsOf(word: string): Uint8Array | null {
+function parseClientAddress(word: string): Uint8Array | null {
   const address = parseLogged(word);
   if (address !== null) return address.octets;
   const prefix = word.includes("/") ? parsePrefix(word) : "";

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Latencies that clients have measured, by region and POP.
+ * Reads a file of latencies that clients have measured, and computes one figure for each pair of
+ * region and POP.
  *
- * The list has a line for each measurement: an address or network, a POP, milliseconds. The figure
- * of a region and a POP is the 95th percentile, since a mean hides clients with high latency. With `isByNetwork` that
- * is taken for each network, and their median counts: the far end of a large region then does not decide for all. A
- * pair with fewer than SAMPLES_MIN measurements has no figure, and distance is used instead.
+ * Each line is one measurement: an address or network, a POP, and milliseconds. The figure is the
+ * 95th percentile, since a mean hides clients with high latency. With `isByNetwork` the percentile
+ * is taken for each network, and the figure is their median, so that the far end of a large region
+ * does not decide for all. A pair with fewer than SAMPLES_MIN measurements has no figure, and
+ * distance is used instead.
  */
 import { type Header, readHeader, readLine } from "./latency-lines.ts";
 import { keyHigh } from "./prefix.ts";
 import type { FoldedMap } from "./types.ts";
 
-/** Below it a percentile is the luck of one client. */
+/** With fewer measurements, a single client would decide the percentile. */
 export const SAMPLES_MIN = 20;
 const PERCENTILE = 0.95;
 
@@ -24,10 +26,13 @@ export interface Latency {
 
 export interface Latencies {
   readonly rows: readonly Latency[];
-  /** Lines that are no measurements, and the first of them. Titles and empty lines do not count. */
+  /**
+   * The number of unusable lines, and the line number of the first. Headers and empty lines are not
+   * counted.
+   */
   readonly skipped: number;
   readonly firstSkipped: number;
-  /** What that line lacks. */
+  /** What is wrong with the first unusable line. */
   readonly why?: string;
 }
 
@@ -37,40 +42,40 @@ export function readMeasurements(
   pops: ReadonlySet<string>,
   take: (address: Uint8Array, pop: string, ms: number) => void,
 ): Omit<Latencies, "rows"> {
-  const seen: { skipped: number; firstSkipped: number; why?: string } = {
+  const problems: { skipped: number; firstSkipped: number; why?: string } = {
     skipped: 0,
     firstSkipped: 0,
   };
   let header: Header | null = null;
   let lineNumber = 0;
-  // An array of millions of lines would take twice the memory of their text.
+  // The text is not split, because an array of millions of lines would take twice its memory.
   for (const [, line = ""] of text.matchAll(/([^\r\n]*)(?:\r\n|\r|\n|$)/g)) {
     lineNumber += 1;
-    const found = readLine(line, pops, header);
-    if (!("error" in found)) {
-      take(found.address, found.pop, found.ms);
+    const parsed = readLine(line, pops, header);
+    if (!("error" in parsed)) {
+      take(parsed.address, parsed.pop, parsed.ms);
       continue;
     }
 
-    // Files that were joined have several headers.
-    const next = readHeader(line);
-    header = next ?? header;
-    const isTitle = next !== null || (lineNumber === 1 && found.lacksAddress);
+    // Concatenated files have several headers.
+    const newHeader = readHeader(line);
+    header = newHeader ?? header;
+    const isTitle = newHeader !== null || (lineNumber === 1 && parsed.lacksAddress);
     if (isTitle || /^[\s,;"]*$/.test(line)) continue;
 
-    if (seen.skipped === 0) seen.firstSkipped = lineNumber;
-    seen.why ??= found.error;
-    seen.skipped += 1;
+    if (problems.skipped === 0) problems.firstSkipped = lineNumber;
+    problems.why ??= parsed.error;
+    problems.skipped += 1;
   }
-  return seen;
+  return problems;
 }
 
-/** Sorts `values`. */
+/** Returns the nearest-rank percentile; `part` is from 0 to 1. It sorts `values` in place. */
 export function percentileOf(values: number[], part: number): number {
   return values.sort((a, b) => a - b)[Math.ceil(values.length * part) - 1]!;
 }
 
-/** A /24, or a /32 of IPv6. */
+/** Identifies the address's network: its /24 as a negative number, or its IPv6 /32. */
 const networkKey = (octets: Uint8Array): number =>
   octets.length === 4 ? -1 - (keyHigh(octets) >>> 8) : keyHigh(octets);
 
@@ -80,8 +85,9 @@ export function readLatencies(
   map: FoldedMap,
   isByNetwork = false,
 ): Latencies {
+  // One cell for each region and POP. `all` holds its measurements, by network.
   const cells = new Map<string, { region: number; pop: string; all: Map<number, number[]> }>();
-  const count = (region: number, address: Uint8Array, pop: string, ms: number): void => {
+  const addSample = (region: number, address: Uint8Array, pop: string, ms: number): void => {
     const key = `${region} ${pop}`;
     const cell = cells.get(key) ?? { region, pop, all: new Map<number, number[]>() };
     cells.set(key, cell);
@@ -90,22 +96,25 @@ export function readLatencies(
   };
 
   const parents = indexParents(map.regions);
-  const seen = readMeasurements(text, pops, (address, pop, ms) => {
-    const region = regionAt(map, address);
-    count(region, address, pop, ms);
-    if (parents.has(region)) count(parents.get(region)!, address, pop, ms);
+  const problems = readMeasurements(text, pops, (address, pop, ms) => {
+    const region = findRegionIndex(map, address);
+    addSample(region, address, pop, ms);
+    if (parents.has(region)) addSample(parents.get(region)!, address, pop, ms);
   });
 
   const rows = [...cells.values()].flatMap(({ region, pop, all }) => {
     const networks = [...all.values()];
     if (networks.reduce((sum, { length }) => sum + length, 0) < SAMPLES_MIN) return [];
-    const figures = networks.map((one) => percentileOf(one, PERCENTILE));
+    const figures = networks.map((samples) => percentileOf(samples, PERCENTILE));
     return [{ region, pop, ms: percentileOf(figures, 0.5) }];
   });
-  return { rows: completeProviders(rows, parents), ...seen };
+  return { rows: completeProviders(rows, parents), ...problems };
 }
 
-/** A provider that lacks a POP gets all figures of its parent, since figures of different clients cannot be compared. */
+/**
+ * A provider's region that lacks a figure for some POP gets all figures of its parent region
+ * instead, since figures of different clients cannot be compared.
+ */
 function completeProviders(
   rows: readonly Latency[],
   parents: ReadonlyMap<number, number>,
@@ -118,14 +127,17 @@ function completeProviders(
   return [...byRegion.values()].flat();
 }
 
-/** By the index of a provider's region: that of its parent. */
+/** Maps the index of each provider's region to that of its parent region. */
 function indexParents(regions: FoldedMap["regions"]): Map<number, number> {
   const indexes = new Map(regions.map(({ name }, i) => [name, i]));
   return new Map(regions.flatMap(({ parent }, i) => (parent ? [[i, indexes.get(parent)!]] : [])));
 }
 
-/** The last network that does not begin behind the address. */
-function regionAt(
+/**
+ * Finds the region of an address by a binary search for the last network that starts at or before
+ * it.
+ */
+function findRegionIndex(
   { v4Starts, v4Leaves, v6High, v6Low, v6Leaves }: FoldedMap,
   octets: Uint8Array,
 ): number {
@@ -133,13 +145,14 @@ function regionAt(
   const high = view.getUint32(0);
   const low = octets.length === 4 ? 0 : view.getUint32(4);
   const [starts, leaves] = octets.length === 4 ? [v4Starts, v4Leaves] : [v6High, v6Leaves];
-  const isBehind = (i: number): boolean =>
+  const startsAfter = (i: number): boolean =>
     starts[i]! > high || (octets.length > 4 && starts[i] === high && v6Low[i]! > low);
+
   let from = 0;
   let to = starts.length;
   while (to - from > 1) {
     const middle = (from + to) >>> 1;
-    if (isBehind(middle)) to = middle;
+    if (startsAfter(middle)) to = middle;
     else from = middle;
   }
   return leaves[from]! & 0xffff;
@@ -147,6 +160,6 @@ function regionAt(
 
 /** The sources of latencies that clients have measured. */
 export const clientSources = ["browsers", "agents"] as const;
-/** All sources of latencies; the first one that has a figure decides. */
+/** All sources of latencies, in order of precedence. The first that has a figure is used. */
 export const latencySources = [...clientSources, "probes"] as const;
 export type LatencySource = (typeof latencySources)[number];

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The precedence of a map's sources, and the number that records in a leaf which source was used.
+ * The layers of a map: the kinds of data that can assign a network to a region. Each network of a
+ * built map has a 32-bit *leaf* word, which records its region and the layer that decided it.
  *
- * The numbers belong to src/base/layout, which is in the same layer, and folders of one layer do not
- * import each other. So they are repeated here, and test/unit/steering/geo/layers.test.ts compares them.
+ * The numbers are defined in src/base/layout, which this folder may not import. So they are
+ * repeated here, and test/unit/steering/geo/layers.test.ts compares them.
  */
 
 /**
- * Weakest first, with two exceptions: PRIVATE is written over by NETWORK alone, and RESOLVERS stands
- * between CITY and ASN.
+ * In order of precedence, the weakest first, with two exceptions: only NETWORK overrides PRIVATE,
+ * and RESOLVERS ranks between CITY and ASN.
  */
 export const geoLayers = {
   DEFAULT: 0,
@@ -27,7 +28,7 @@ export type GeoLayer = (typeof geoLayers)[keyof typeof geoLayers];
 /** REGIONS_MAX of src/base/layout/limits.ts. */
 export const REGION_COUNT_MAX = 65535;
 
-/** A leaf without its prefix length: what neighbours must share to be one network. */
+/** A leaf without its prefix length. Adjacent networks can be merged if this value is equal. */
 export function leafValue(region: number, layer: GeoLayer): number {
   return (region | (layer << 24)) >>> 0;
 }

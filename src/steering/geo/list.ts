@@ -24,12 +24,12 @@ export function push(list: U32List, value: number): void {
   list.size += 1;
 }
 
-/** The words so far, in an array of exactly their number. */
+/** Copies the words into an array of exactly their number. */
 export function toArray(list: U32List): Uint32Array {
   return list.items.slice(0, list.size);
 }
 
-/** The same for values below 256. */
+/** Like `toArray`, for values below 256. */
 export function toOctets(list: U32List): Uint8Array {
   return new Uint8Array(list.items.subarray(0, list.size));
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Location paths: `EU`, `EU/DE`, `EU/DE/BE`, `EU/DE/BE/Berlin`.
+ * Parses location paths (`EU`, `EU/DE`, `EU/DE/BE`, `EU/DE/BE/Berlin`), and finds the row of a
+ * policy that applies to a region.
  *
  * A location is a path and not four fields, because a policy's row may use any depth, and the most
  * specific row that contains a region wins (semantics 2.5). A city without a subdivision is below
@@ -13,7 +14,7 @@ import { continentOf, continents } from "../../base/common/countries.ts";
 import { stripPlace } from "../../base/common/record-network.ts";
 import type { Region } from "./types.ts";
 
-/** Stands for the subdivision of a city that lies in none. */
+/** The placeholder for the subdivision of a city that has none. */
 export const NO_SUBDIVISION = "-";
 
 /** The region of the server itself (src/steering/rules/site-region.ts). No map has a region of this name. */
@@ -21,10 +22,14 @@ export const SITE_REGION = "site";
 
 const DEPTH_MAX = 4;
 
-/** The parts of a path, 1 to 4; null if it is none. Countries must stand below their continent. */
+/**
+ * Splits a path into its 1 to 4 parts. Null if it is invalid, as with a country under the wrong
+ * continent.
+ */
 export function parseLocation(path: string): readonly string[] | null {
   const parts = path.split("/");
   const [continent, country, subdivision, city] = parts;
+
   if (parts.length > DEPTH_MAX || parts.some((p) => p === "" || p !== cleanPart(p))) return null;
   if (!continents.has(continent!)) return null;
   if (country !== undefined && continentOf(country) !== continent) return null;
@@ -32,24 +37,24 @@ export function parseLocation(path: string): readonly string[] | null {
   return city === NO_SUBDIVISION ? null : parts;
 }
 
-/** A path and what holds it, most specific first. Of "" there is nothing. */
+/** Lists a path and the paths that contain it, most specific first. Empty for "". */
 export function ancestors(path: string): readonly string[] {
   if (path === "") return [];
   const parts = path.split("/");
-  const all = parts.map((_, i) => parts.slice(0, parts.length - i).join("/"));
-  return all.filter((p) => !p.endsWith("/" + NO_SUBDIVISION));
+  const paths = parts.map((_, i) => parts.slice(0, parts.length - i).join("/"));
+  return paths.filter((p) => !p.endsWith("/" + NO_SUBDIVISION));
 }
 
 /**
- * The names under which a policy's rows may mean a region, the strongest first: its own network or
- * AS, its place and what holds that, at last `default`. The region `default` is no exception: the
- * clients that no layer knows are taken to be at the map's default location.
+ * Lists the names by which a policy's row can match a region, the strongest first: its network or
+ * AS rule, its location and the locations around it, and finally `default`. This also holds for the
+ * region `default`, because unknown clients are assumed to be at the map's default location.
  */
 export function matchNames(region: MatchedRegion): readonly string[] {
   const isRule = region.name.startsWith("net/") || region.name.startsWith("asn/");
-  const named = ancestors(region.alias ?? "");
+  const aliasPaths = ancestors(region.alias ?? "");
   const places = ancestors(region.location).flatMap((path, i) => {
-    const alias = named[i] ?? path;
+    const alias = aliasPaths[i] ?? path;
     return alias === path ? [path] : [path, alias];
   });
   return [...(isRule ? [stripPlace(region.name)] : []), ...places, "default"];
@@ -69,7 +74,7 @@ export function matchLocation(
   return -1;
 }
 
-/** A database's name made fit to be a part of a path: no slash, no control characters. */
+/** Makes a name from a database usable as a part of a path: no slashes, no control characters. */
 export function cleanPart(text: string): string {
   const clean = text
     .replace(/[\u0000-\u001f\u007f-\u009f]/g, " ")

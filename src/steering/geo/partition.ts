@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Partitions of an address space, and how several are combined into one.
+ * Represents a layer of a map as a partition of the address space, combines several layers into
+ * one, and cuts the result into CIDR networks.
  *
  * A layer is a *step function*: sorted starts, each with a value that holds until the next start.
  * Combining two layers is then one merge of two sorted lists, whatever their prefixes are. The
@@ -27,7 +28,10 @@ import { createList, push, toArray, toOctets, type U32List } from "./list.ts";
 /** The value of an address that a layer does not cover. */
 export const NONE = 0xffffffff;
 
-/** Values are u32 of the caller's choice. */
+/**
+ * A step function: entry i starts at the key (high, low). The caller chooses the meaning of the
+ * values.
+ */
 export interface Steps {
   readonly high: U32List;
   readonly low: U32List;
@@ -42,7 +46,7 @@ export interface Networks {
   readonly lengths: Uint8Array;
 }
 
-/** A partition as networks: starts, and values with their prefix lengths apart. */
+/** A partition as a list of networks, in parallel arrays: start, value and prefix length. */
 export interface Cover {
   readonly highs: Uint32Array;
   readonly lows: Uint32Array;
@@ -51,10 +55,12 @@ export interface Cover {
 }
 
 const TWO_32 = 0x1_0000_0000;
-/** Up to 2^32. The operator `**` takes longer than all other work on a network. */
+/** A table up to 2^32, because the operator `**` takes longer than all other work on a network. */
 export const POWERS_OF_TWO = Float64Array.from({ length: 33 }, (_, bits) => 2 ** bits);
 
-/** The step function of networks; `valueAt` is asked once for each. Gaps are `otherwise`. */
+/**
+ * Builds the step function of networks. `valueAt` is called once for each; gaps get `otherwise`.
+ */
 export function stepsOf(
   networks: Networks,
   valueAt: (index: number) => number,
@@ -62,7 +68,8 @@ export function stepsOf(
 ): Steps {
   const { highs, lows, lengths } = networks;
   const steps = createSteps();
-  append(steps, 0, 0, otherwise);
+  appendStep(steps, 0, 0, otherwise);
+
   let endHigh = 0;
   let endLow = 0;
   for (let i = 0; i < highs.length; i += 1) {
@@ -73,7 +80,8 @@ export function stepsOf(
       high > endHigh || (high === endHigh && low >= endLow),
       "networks overlap or are unsorted",
     );
-    append(steps, high, low, valueAt(i));
+    appendStep(steps, high, low, valueAt(i));
+
     endHigh = high;
     endLow = low;
     if (length <= 32) endHigh += POWERS_OF_TWO[32 - length]!;
@@ -82,16 +90,16 @@ export function stepsOf(
       endHigh += 1;
       endLow = 0;
     }
-    if (endHigh < TWO_32) append(steps, endHigh, endLow, otherwise);
+    if (endHigh < TWO_32) appendStep(steps, endHigh, endLow, otherwise);
   }
   return steps;
 }
 
-/** `over` where it speaks, `under` where it is NONE. */
+/** Combines two layers: the value of `over` wins, unless it is NONE. */
 export function overlay(under: Steps, over: Steps): Steps {
   const out = createSteps(under.values.size + 2 * over.values.size);
   sweep(under, over, (high, low, valueUnder, valueOver) => {
-    append(out, high, low, valueOver === NONE ? valueUnder : valueOver);
+    appendStep(out, high, low, valueOver === NONE ? valueUnder : valueOver);
   });
   return out;
 }
@@ -103,11 +111,14 @@ export function combineSteps(
   combine: (valueA: number, valueB: number) => number,
 ): Steps {
   const out = createSteps(a.values.size);
-  sweep(a, b, (high, low, valueA, valueB) => append(out, high, low, combine(valueA, valueB)));
+  sweep(a, b, (high, low, valueA, valueB) => appendStep(out, high, low, combine(valueA, valueB)));
   return out;
 }
 
-/** Visits the pieces of the common refinement of `a` and `b` in order, each by its start. */
+/**
+ * Walks `a` and `b` together. Calls `visit` at each key where either has a step, with the values of
+ * both.
+ */
 export function sweep(
   a: Steps,
   b: Steps,
@@ -117,7 +128,7 @@ export function sweep(
   const [bHigh, bLow, bValues] = [b.high.items, b.low.items, b.values.items];
   let i = 0;
   let j = 0;
-  // By P1 both begin at 0, so the first piece is that of the first entries.
+  // Both begin at key 0 (P1), so the first piece has their first values.
   let high = 0;
   let low = 0;
   for (;;) {
@@ -125,6 +136,8 @@ export function sweep(
     const isLastA = i + 1 >= a.values.size;
     const isLastB = j + 1 >= b.values.size;
     if (isLastA && isLastB) return;
+
+    // Negative if `a` has the next step, positive if `b` has, 0 if both have.
     let order = isLastA ? 1 : -1;
     if (!isLastA && !isLastB) {
       order = aHigh[i + 1]! - bHigh[j + 1]! || aLow[i + 1]! - bLow[j + 1]!;
@@ -142,6 +155,7 @@ export function coverOf(steps: Steps, bits: 32 | 64): Cover {
   const lows = createList(bits === 32 ? 0 : steps.values.size + 64);
   const values = createList(steps.values.size + 64);
   const lengths = createList(steps.values.size + 64);
+
   for (let i = 0; i < steps.values.size; i += 1) {
     const value = steps.values.items[i]!;
     let high = steps.high.items[i]!;
@@ -154,20 +168,23 @@ export function coverOf(steps: Steps, bits: 32 | 64): Cover {
       lastHigh -= 1;
       lastLow = 0xffffffff;
     }
+
     while (high < lastHigh || (high === lastHigh && low <= lastLow)) {
-      const free = blockBits(high, low, lastHigh, lastLow);
+      const hostBits = blockBits(high, low, lastHigh, lastLow);
       push(highs, high);
       if (bits === 64) push(lows, low);
       push(values, value);
-      push(lengths, 64 - free);
-      if (free >= 32) high += POWERS_OF_TWO[free - 32]!;
-      else low += POWERS_OF_TWO[free]!;
+      push(lengths, 64 - hostBits);
+
+      if (hostBits >= 32) high += POWERS_OF_TWO[hostBits - 32]!;
+      else low += POWERS_OF_TWO[hostBits]!;
       if (low === TWO_32) {
         high += 1;
         low = 0;
       }
     }
   }
+
   return {
     highs: toArray(highs),
     lows: toArray(lows),
@@ -178,7 +195,9 @@ export function coverOf(steps: Steps, bits: 32 | 64): Cover {
 
 /** log2 of the largest aligned block that starts at (high, low) and does not pass the last key. */
 function blockBits(high: number, low: number, lastHigh: number, lastLow: number): number {
-  const aligned = low !== 0 ? trailingZeros(low) : 32 + (high !== 0 ? trailingZeros(high) : 32);
+  const alignmentBits =
+    low !== 0 ? trailingZeros(low) : 32 + (high !== 0 ? trailingZeros(high) : 32);
+
   let spanLow = lastLow - low;
   let spanHigh = lastHigh - high;
   if (spanLow < 0) {
@@ -188,10 +207,10 @@ function blockBits(high: number, low: number, lastHigh: number, lastLow: number)
   // A block of 2^k keys fits if 2^k − 1 ≤ span.
   const spanBits = spanHigh !== 0 ? 64 - Math.clz32(spanHigh) : 32 - Math.clz32(spanLow);
   const isAllOnes = spanLow === lowOnes(spanBits) && spanHigh === lowOnes(spanBits - 32);
-  return Math.min(aligned, isAllOnes ? spanBits : spanBits - 1);
+  return Math.min(alignmentBits, isAllOnes ? spanBits : spanBits - 1);
 }
 
-/** The number whose `count` lowest bits are ones, of 32. */
+/** Returns the 32-bit number whose `count` lowest bits are ones. */
 function lowOnes(count: number): number {
   return count <= 0 ? 0 : 0xffffffff >>> (32 - Math.min(32, count));
 }
@@ -204,14 +223,18 @@ function createSteps(capacity = 1024): Steps {
   return { high: createList(capacity), low: createList(capacity), values: createList(capacity) };
 }
 
-/** Sets `value` from here on. Starts come in order; a repeated start overrides. */
-function append(steps: Steps, high: number, low: number, value: number): void {
+/**
+ * Appends a step, unless the value is unchanged. Starts must come in order; a repeated start
+ * overrides.
+ */
+function appendStep(steps: Steps, high: number, low: number, value: number): void {
   const { values } = steps;
   let last = values.size - 1;
   if (last >= 0 && steps.high.items[last] === high && steps.low.items[last] === low) {
     steps.high.size = steps.low.size = values.size = last;
     last -= 1;
   }
+
   if (last >= 0 && values.items[last] === value) return;
   push(steps.high, high);
   push(steps.low, low);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The coordinates of the regions of rules, and of the region `default`.
+ * Finds a location and coordinates for the regions that have none from a database: those of the
+ * operator's network and ASN rules, and the region `default`.
  *
  * A rule's own coordinates win over those of its location. Without a location, the place with most
  * of the rule's addresses is used. IPv4 addresses decide if any of them has a place, since a single
@@ -23,7 +24,10 @@ export interface PlaceInput {
   readonly map: MapRules;
   readonly pops: readonly PlacedPop[];
   readonly means: Means;
-  /** Geography alone, and with all layers over it; the values of both are slots. */
+  /**
+   * The partition of geography alone, and that of all layers. Their values are slots (see
+   * build.ts).
+   */
   readonly v4: { readonly geo: Steps; readonly folded: Steps };
   readonly v6: { readonly geo: Steps; readonly folded: Steps };
   /** By slot: the region's name, which for geography is a path; "" for `default`. */
@@ -35,7 +39,7 @@ export interface PlaceInput {
 export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
   const { map, means, findings, slotPaths } = input;
   const placed = new Map<string, Region>();
-  const put = (name: string, place: Placement): void => {
+  const setPlacement = (name: string, place: Placement): void => {
     const latitude = place.point?.latitude ?? null;
     const longitude = place.point?.longitude ?? null;
     placed.set(name, { name, location: place.location, latitude, longitude });
@@ -54,7 +58,7 @@ export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
       fallback = { location: map.defaultLocation, point };
     }
   }
-  put("default", fallback);
+  setPlacement("default", fallback);
 
   const rules = [
     ...map.asns.map((rule) => ({ name: `asn/${rule.name}`, rule })),
@@ -62,13 +66,14 @@ export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
   ];
   const needsGeography = rules.some(({ rule }) => rule.location === null);
   const byGeography = needsGeography
-    ? [mainPlaces(input.v4, slotPaths), mainPlaces(input.v6, slotPaths)]
+    ? [findMainPlaces(input.v4, slotPaths), findMainPlaces(input.v6, slotPaths)]
     : [];
+
   for (const { name, rule } of rules) {
     const location = byGeography.map((places) => places.get(name)).find((p) => p !== undefined);
-    const natural =
+    const inferred =
       location === undefined ? fallback : { location, point: pointOfPath(location, means) };
-    put(name, placeRule(name, rule, natural, input));
+    setPlacement(name, placeRule(name, rule, inferred, input));
   }
   return placed;
 }
@@ -76,11 +81,11 @@ export function placeRules(input: PlaceInput): ReadonlyMap<string, Region> {
 function placeRule(
   name: string,
   rule: PlacedRule,
-  natural: Placement,
+  inferred: Placement,
   input: PlaceInput,
 ): Placement {
   const { pops, means, findings } = input;
-  let place = natural;
+  let place = inferred;
   if (rule.location !== null) {
     const pop = pops.find((p) => p.id === rule.location);
     if (pop !== undefined) {
@@ -91,14 +96,15 @@ function placeRule(
       find(findings, "MAP_LOCATION_UNKNOWN", `${name} has the unknown location ${rule.location}`);
     }
   }
+
   const { latitude, longitude } = rule;
   if (latitude === null && longitude === null) return place;
-  const isPoint =
+  const isValidPoint =
     latitude !== null &&
     longitude !== null &&
     Math.abs(latitude) <= 90 &&
     Math.abs(longitude) <= 180;
-  if (!isPoint) {
+  if (!isValidPoint) {
     find(
       findings,
       "MAP_COORDINATES_INVALID",
@@ -115,8 +121,11 @@ export function placeOfPop({ country = "", latitude, longitude }: PlacedPop) {
   return { location, point: { latitude, longitude } };
 }
 
-/** For each rule the path of the geography under most of its addresses; ties go to the lesser path. */
-function mainPlaces(
+/**
+ * Finds for each rule the location that has most of its addresses. Ties go to the path that sorts
+ * first.
+ */
+function findMainPlaces(
   family: PlaceInput["v4"],
   slotPaths: readonly string[],
 ): ReadonlyMap<string, string> {
@@ -128,10 +137,12 @@ function mainPlaces(
     const byPath = sizes.get(name) ?? new Map<string, number>();
     sizes.set(name, byPath.set(path, (byPath.get(path) ?? 0) + size));
   };
+
   let lastRule = 0;
   let lastGeo = 0;
   let lastKey = 0;
-  // In units of bit 31 and as one number: who holds most is not decided by the last digits.
+  // A key is one float in units of a /32. Its lost last digits do not change which place is
+  // largest.
   sweep(family.folded, family.geo, (high, low, rule, geo) => {
     const key = high + low / 2 ** 32;
     add(lastRule, lastGeo, key - lastKey);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Networks: converts them between text and bytes, and compares them.
+ * Parses, prints and compares IP networks (prefixes).
  *
- * It is strict on purpose: a prefix with bits beyond its length is usually a typing error, and is
- * refused. Addresses are parsed by src/base/common/address.ts.
+ * Parsing is strict on purpose: a prefix with bits beyond its length is usually a typing error, and
+ * is refused. Addresses are parsed by src/base/common/address.ts.
  *
  * Prefixes also have a *key*: their first 64 bits as two numbers. IPv4 addresses are in its upper
  * half, so one set of algorithms serves both families (see partition.ts).
@@ -35,28 +35,29 @@ export function parseAddress(text: string): Address | null {
   return octets && { family: octets.length === 4 ? 4 : 6, octets };
 }
 
-/** Reads an address as servers log it: those that listen for both families write `::ffff:192.0.2.1` of IPv4. */
+/** Parses an address from a server's log. Dual-stack servers write IPv4 as `::ffff:192.0.2.1`. */
 export function parseLogged(text: string): Address | null {
   const address = parseAddress(text);
   return address && unmapped(address);
 }
 
-/** The IPv4 address that an IPv6 one stands for, or the address itself. */
+/** Converts an IPv4-mapped IPv6 address to IPv4. Other addresses are returned unchanged. */
 export function unmapped(address: Address): Address {
   if (address.family !== 6) return address;
   const isMapped = MAPPED.every((octet, i) => address.octets[i] === octet);
   return isMapped ? { family: 4, octets: address.octets.slice(MAPPED.length) } : address;
 }
 
-/** RFC 4291 §2.5.5.2. */
+/** The prefix of IPv4-mapped addresses (RFC 4291 §2.5.5.2). */
 const MAPPED = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
-/** Reads `address/length`. A refusal is a phrase for people. */
+/** Parses `address/length`. A returned string is the reason for a refusal, fit for a message. */
 export function parsePrefix(text: string): Prefix | PrefixRefusal {
   const slash = text.indexOf("/");
   if (slash < 0) return "no length";
   const address = parseAddress(text.slice(0, slash));
   if (address === null) return "not an address";
+
   const lengthText = text.slice(slash + 1);
   const length = Number(lengthText);
   if (!/^(0|[1-9]\d{0,2})$/.test(lengthText) || length > address.octets.length * 8) {
@@ -66,7 +67,7 @@ export function parsePrefix(text: string): Prefix | PrefixRefusal {
   return { family: address.family, octets: address.octets, length };
 }
 
-/** The same, but an address without a length is the network of that one host. */
+/** Like `parsePrefix`, but an address without a length is the network of that one host. */
 export function parseNetwork(text: string): Prefix | PrefixRefusal {
   const address = parseAddress(text);
   if (address === null) return parsePrefix(text);
@@ -92,12 +93,12 @@ export function v4Octets(address: number): Uint8Array {
   return Uint8Array.of(address >>> 24, address >>> 16, address >>> 8, address);
 }
 
-/** Whether `inner` lies in `outer` or is equal to it. */
+/** Whether `inner` is inside `outer` or equal to it. */
 export function covers(outer: Prefix, inner: Prefix): boolean {
   return outer.length <= inner.length && contains(outer, inner.octets);
 }
 
-/** Whether an address of 4 or 16 octets lies in the network; never one of the other family. */
+/** Whether an address of 4 or 16 octets is in the network. False for the other family. */
 export function contains({ octets, length }: Prefix, address: Uint8Array): boolean {
   if (octets.length !== address.length) return false;
   for (let bit = 0; bit < length; bit += 8) {
@@ -107,9 +108,9 @@ export function contains({ octets, length }: Prefix, address: Uint8Array): boole
   return true;
 }
 
-function readU32(octets: Uint8Array, at: number): number {
-  const upper = (octets[at]! << 24) | (octets[at + 1]! << 16);
-  return (upper | (octets[at + 2]! << 8) | octets[at + 3]!) >>> 0;
+function readU32(octets: Uint8Array, offset: number): number {
+  const upper = (octets[offset]! << 24) | (octets[offset + 1]! << 16);
+  return (upper | (octets[offset + 2]! << 8) | octets[offset + 3]!) >>> 0;
 }
 
 function isZeroBeyond(octets: Uint8Array, length: number): boolean {
@@ -119,11 +120,11 @@ function isZeroBeyond(octets: Uint8Array, length: number): boolean {
   return true;
 }
 
-/** The network of this length that has the address. */
+/** Returns the network of this length that contains the address. */
 export function cut({ family, octets }: Address, length: number): Prefix {
-  const whole = Math.ceil(length / 8);
-  const rest = whole * 8 - length;
-  const network = octets.slice().fill(0, whole);
-  if (rest > 0) network[whole - 1] = network[whole - 1]! & (0xff << rest);
+  const octetCount = Math.ceil(length / 8);
+  const spareBits = octetCount * 8 - length;
+  const network = octets.slice().fill(0, octetCount);
+  if (spareBits > 0) network[octetCount - 1] = network[octetCount - 1]! & (0xff << spareBits);
   return { family, octets: network, length };
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Address blocks that do not show where a client is.
+ * Lists the private and special address blocks, which do not show where a client is.
  *
- * A client subnet in one of them is answered by the resolver's address, and the scope covers the
- * block (RFC 7871 §11.1). They are leaves of the layer PRIVATE, which only an operator's own network
- * overrides: 10.1.0.0/16 may well be an office.
+ * A query with a client subnet in one of them is steered by the resolver's address, and the ECS
+ * scope covers the block (RFC 7871 §11.1). In a map they form the layer PRIVATE, which only an
+ * operator's own network overrides: 10.1.0.0/16 may be an office.
  *
  * The transition prefixes are included too; test/support/kernel/embedded.ts explains why. The
  * documentation prefixes (RFC 5737, RFC 3849, RFC 9637) are not: examples and tests must be able to
@@ -40,5 +40,8 @@ export const privatePrefixes: readonly string[] = [
   "ff00::/8", // multicast, RFC 4291
 ];
 
-/** Where an operator's IPv6 network is never met, because its clients are looked up as IPv4. */
+/**
+ * Teredo and 6to4. An operator's network inside them never matches, because their clients are
+ * looked up as IPv4.
+ */
 export const embeddedPrefixes: readonly string[] = ["2001::/32", "2002::/16"];

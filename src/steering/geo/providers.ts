@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the providers that get a region of their own, because their routes may make another POP the fastest.
+ * Chooses the large network providers (by AS number) that get a region of their own within a
+ * geographic region, because their routes may make another POP the fastest.
  *
  * Size is counted in IPv4 addresses and not in traffic, so that all servers make the same map from the same databases.
  * The size of an IPv6 network shows little about its clients.
@@ -8,31 +9,38 @@
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { NONE, type Steps, sweep } from "./partition.ts";
 
-/** In one map. Each costs a row in the plans of every policy; the built-in map has about as many regions. */
+/**
+ * The limit for one map. Each provider costs a row in the plans of every policy; the built-in map
+ * has about as many regions.
+ */
 export const PROVIDERS_MAX = 512;
 const PER_REGION_MAX = 4;
 /** Smaller providers have too few networks to compare POPs. */
 const ADDRESSES_MIN = 65_536;
+/** The least share of its region's addresses that a provider must have. */
 const PART_MIN = 0.05;
 
 export interface Provider {
-  /** A value of `regions`. */
+  /** The region that it is in, as a value of the step function `regions`. */
   readonly slot: number;
   readonly parent: string;
   readonly asn: number;
   readonly addresses: number;
 }
 
-/** The largest first. Both steps are of IPv4. `names`: by value of `regions`; "" if it must stay whole. */
+/**
+ * Returns the largest providers first. Both step functions are of IPv4. `names` has the name for
+ * each value of `regions`, or "" if that region must not be split.
+ */
 export function chooseProviders(regions: Steps, asns: Steps, names: readonly string[]): Provider[] {
   const chosen = [...countAddresses(regions, asns)].flatMap(([slot, byAsn]) => {
     const parent = names[slot]!;
     if (parent === "") return [];
 
     const total = byAsn.values().reduce((sum, addresses) => sum + addresses, 0);
-    const least = Math.max(ADDRESSES_MIN, PART_MIN * total);
+    const addressesMin = Math.max(ADDRESSES_MIN, PART_MIN * total);
     const large = [...byAsn]
-      .filter(([asn, addresses]) => asn !== NONE && addresses >= least)
+      .filter(([asn, addresses]) => asn !== NONE && addresses >= addressesMin)
       .map(([asn, addresses]) => ({ slot, parent, asn, addresses }));
     // The parent must keep some networks, or it would vanish from the map.
     return large.sort(compareProviders).slice(0, Math.min(PER_REGION_MAX, byAsn.size - 1));
@@ -44,7 +52,7 @@ function compareProviders(a: Provider, b: Provider): number {
   return b.addresses - a.addresses || a.asn - b.asn || (a.parent < b.parent ? -1 : 1);
 }
 
-/** By region and AS number. */
+/** Counts the addresses by region and AS number. */
 function countAddresses(regions: Steps, asns: Steps): Map<number, Map<number, number>> {
   const counts = new Map<number, Map<number, number>>();
   let piece = { start: 0, slot: 0, asn: NONE };

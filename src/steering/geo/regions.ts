@@ -23,7 +23,7 @@ export interface Point {
   readonly longitude: number;
 }
 
-/** Means by path, for subdivisions and cities. */
+/** The mean coordinates of subdivisions and cities, by location path. */
 export type Means = ReadonlyMap<string, Point>;
 
 type Granularity = MapRules["granularity"];
@@ -39,21 +39,26 @@ const layersByDepth: readonly GeoLayer[] = [
   geoLayers.CITY,
 ];
 
-/** Codes that some databases use for "somewhere in": no countries, but good for the continent. */
+/**
+ * Country codes that some databases use for "somewhere in Europe" or "in Asia/Pacific", with their
+ * continents.
+ */
 const vagueCodes: ReadonlyMap<string, string> = new Map([
   ["EU", "EU"],
   ["AP", "AS"],
 ]);
 
-/** The path of a record at a granularity; "" if it knows no place (R2). */
+/** The location path of a record at a granularity (R2). "" if the record has no place. */
 export function pathOfRecord(record: GeoRecord, granularity: Granularity): string {
   const continent = continentOf(record.country);
   if (continent === null) {
     const vague = vagueCodes.get(record.country) ?? record.continent;
     return continents.has(vague) ? vague : "";
   }
+
   const depth = depths[granularity];
   if (depth === 1) return continent;
+
   const country = `${continent}/${record.country}`;
   const subdivision = cleanName(record.subdivision);
   const city = cleanName(record.city);
@@ -61,13 +66,16 @@ export function pathOfRecord(record: GeoRecord, granularity: Granularity): strin
   return depth >= 3 && subdivision !== "" ? `${country}/${subdivision}` : country;
 }
 
-/** A location path at the granularity of a map. */
+/** Shortens a location path to the granularity of a map. */
 export function pathAt(path: string, granularity: Granularity): string {
   const parts = path.split("/").slice(0, depths[granularity]);
   return ancestors(parts.join("/"))[0]!;
 }
 
-/** By path: the same with the name of its subdivision if the database has that beside the code, or else with the code. */
+/**
+ * Maps each path to its other spelling: with the subdivision's name if the database has both name
+ * and code, or else with the code.
+ */
 export function aliasesOf(
   database: WalkedDatabase | null,
   granularity: Granularity,
@@ -75,12 +83,14 @@ export function aliasesOf(
 ): ReadonlyMap<string, string> {
   const aliases = new Map<string, string>();
   if (depths[granularity] < 3) return aliases;
+
   const codes = new Map<string, string | null>();
   for (const record of database?.records ?? []) {
     const name = `${record.country} ${record.subdivision}`;
     if (!codes.has(name)) codes.set(name, codeOf(record.country, record.subdivision));
     const subdivision = record.subdivisionName ?? codes.get(name)!;
     if (subdivision === null || subdivision === record.subdivision) continue;
+
     const path = pathOfRecord(record, granularity);
     if (aliases.has(path)) continue;
     const alias = pathOfRecord({ ...record, subdivision }, granularity);
@@ -93,11 +103,15 @@ export function layerOfPath(path: string): GeoLayer {
   return path === "" ? geoLayers.DEFAULT : layersByDepth[path.split("/").length]!;
 }
 
-/** Means of all subdivisions and cities that networks of the database lie in (R1). */
+/**
+ * Computes the mean coordinates of each subdivision and city that has networks in the database
+ * (R1).
+ */
 export function meansOf(database: WalkedDatabase | null): Means {
   const means = new Map<string, Point>();
   if (database === null) return means;
-  const counts = networksByRecord(database);
+
+  const counts = countNetworksByRecord(database);
   const sums = new Map<string, { x: number; y: number; z: number }>();
   for (const [index, record] of database.records.entries()) {
     if (record.latitude === null || record.longitude === null || counts[index] === 0) continue;
@@ -111,17 +125,18 @@ export function meansOf(database: WalkedDatabase | null): Means {
       sums.set(path, sum);
     }
   }
+
   for (const [path, sum] of sums) {
     if (sum.x === 0 && sum.y === 0 && sum.z === 0) continue;
     means.set(path, {
-      latitude: degrees(Math.atan2(sum.z, Math.hypot(sum.x, sum.y))),
-      longitude: degrees(Math.atan2(sum.y, sum.x)),
+      latitude: toRoundedDegrees(Math.atan2(sum.z, Math.hypot(sum.x, sum.y))),
+      longitude: toRoundedDegrees(Math.atan2(sum.y, sum.x)),
     });
   }
   return means;
 }
 
-/** Where a path is: its own mean, or that of what holds it; null for "". */
+/** Returns the coordinates of a path, or else of the nearest path that contains it. Null for "". */
 export function pointOfPath(path: string, means: Means): Point | null {
   for (const name of ancestors(path)) {
     const mean = means.get(name);
@@ -137,10 +152,10 @@ export function pointOfPath(path: string, means: Means): Point | null {
 /** Whether some record has places as fine as the granularity. */
 export function isFineEnough(database: WalkedDatabase, granularity: Granularity): boolean {
   const layer = layersByDepth[depths[granularity]]!;
-  return database.records.some((r) => layerOfPath(pathOfRecord(r, granularity)) >= layer);
+  return database.records.some((record) => layerOfPath(pathOfRecord(record, granularity)) >= layer);
 }
 
-function networksByRecord(database: WalkedDatabase): Float64Array {
+function countNetworksByRecord(database: WalkedDatabase): Float64Array {
   const counts = new Float64Array(database.records.length);
   for (const list of [database.v4Records, database.v6Records]) {
     for (let i = 0; i < list.length; i += 1) counts[list[i]!]! += 1;
@@ -153,7 +168,10 @@ function cleanName(name: string): string {
   return clean === NO_SUBDIVISION ? "" : clean;
 }
 
-/** A million to the radius: exact sums of 2^33 networks, and six metres on the ground. */
+/**
+ * Integer components, scaled by a million. Sums of 2^33 networks stay exact, and one unit is six
+ * metres.
+ */
 function unitVector(latitude: number, longitude: number): { x: number; y: number; z: number } {
   const phi = (latitude * Math.PI) / 180;
   const lambda = (longitude * Math.PI) / 180;
@@ -164,7 +182,10 @@ function unitVector(latitude: number, longitude: number): { x: number; y: number
   };
 }
 
-/** Ten metres are enough, and a short number reads well in an explanation. */
-function degrees(radians: number): number {
+/**
+ * Rounds to four decimals, about ten metres, so that explanations show a short number. `+ 0` turns
+ * -0 into 0.
+ */
+function toRoundedDegrees(radians: number): number {
   return Math.round((radians * 180e4) / Math.PI) / 1e4 + 0;
 }

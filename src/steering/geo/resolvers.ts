@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Where the users of resolvers are. A query without a client subnet comes from its resolver, which
- * may be in another country than its users.
+ * Reads the operator's list of resolvers, and finds where the users of each are. A query without a
+ * client subnet is located by its resolver, which may be in another country than its users.
  *
- * The list has a line for each network of resolvers with the location path of its users, as
- * `192.0.2.53,EU/DE`; or a line for each observed use of a resolver, with the addresses of the
- * resolver and the user. For such lines the networks of users are counted, since one network may
- * appear a thousand times. Without a title the resolver comes first.
+ * A line has one of two forms. A *row* gives a network of resolvers and the location path of its
+ * users, as in `192.0.2.53,EU/DE`. A *use* gives the addresses of a resolver and of a user that was
+ * seen to use it. For uses, the distinct networks of users are counted, since one network may
+ * appear a thousand times. Without a header line, the resolver is the first column.
  *
  * Invariant
  *   V1  A resolver that is known only from observed uses has a place if at least USERS_MIN networks
@@ -29,7 +29,7 @@ import {
 import { pathOfRecord } from "./regions.ts";
 import type { MapRules, WalkedDatabase } from "./types.ts";
 
-/** Below it a majority is the luck of a few. */
+/** With fewer networks of users, a majority could be chance. */
 export const USERS_MIN = 20;
 
 export interface ResolverNetwork {
@@ -38,7 +38,7 @@ export interface ResolverNetwork {
   readonly path: string;
 }
 
-/** A client was seen to use a resolver: both as networks of a provider's customers or servers. */
+/** A client was seen to use a resolver. Both addresses are cut to their /24 or /48. */
 interface Use {
   readonly resolver: Prefix;
   readonly user: Prefix;
@@ -47,7 +47,7 @@ interface Use {
 export interface ResolverList {
   readonly rows: readonly ResolverNetwork[];
   readonly uses: readonly Use[];
-  /** Lines that are neither, the first of them, and what is wrong with it. */
+  /** The number of unusable lines, the line number of the first, and what is wrong with it. */
   readonly skipped: number;
   readonly firstSkipped: number;
   readonly why: string;
@@ -55,47 +55,55 @@ export interface ResolverList {
 }
 
 /**
- * Whether the first address of a use is that of the resolver, as a title or the addresses show; `few` if
- * no network occurs beside USERS_MIN others, so that nothing follows from the uses.
+ * Whether the resolver is in the expected column, judged by the header or by the addresses.
+ * `turned`: the columns seem to be swapped. `few`: no network is paired with USERS_MIN others, so
+ * the uses locate no resolver.
  */
 type ColumnOrder = "right" | "turned" | "unknown" | "few";
 
-/** Indexes of the columns that a title names. */
+/** Indexes of the columns that a header line names. */
 interface Columns {
   readonly resolver: number;
   readonly other: number;
 }
 
-/** Titles, comments and empty lines do not count. */
+/** Headers, comments and empty lines are not counted as skipped. */
 export function readResolvers(text: string): ResolverList {
   const rows: ResolverNetwork[] = [];
   const uses: Use[] = [];
   const paths = new Map<string, string>();
-  const seen = { skipped: 0, firstSkipped: 0, why: "" };
+  const problems = { skipped: 0, firstSkipped: 0, why: "" };
   let columns: Columns | null = null;
+
   text.split(/\r\n|\r|\n/).forEach((line, i) => {
     if (/^[\s,;"]*(#|$)/.test(line)) return;
+
     const fields = fieldsOf(line);
-    const mayBeTitle = rows.length + uses.length + seen.skipped === 0;
+    const mayBeTitle = rows.length + uses.length + problems.skipped === 0;
     if (mayBeTitle && !fields.some((field) => /^(\d|[\da-f]*:)/i.test(field))) {
-      columns = columnsOf(fields) ?? columns;
+      columns = parseHeader(fields) ?? columns;
       return;
     }
-    const found = readLine(fields, columns, paths);
-    if (typeof found !== "string") {
-      if ("path" in found) rows.push(found);
-      else uses.push(found);
+
+    const parsed = readLine(fields, columns, paths);
+    if (typeof parsed !== "string") {
+      if ("path" in parsed) rows.push(parsed);
+      else uses.push(parsed);
     } else {
-      if (seen.skipped === 0) [seen.firstSkipped, seen.why] = [i + 1, found];
-      seen.skipped += 1;
+      if (problems.skipped === 0) [problems.firstSkipped, problems.why] = [i + 1, parsed];
+      problems.skipped += 1;
     }
   });
-  const order = columns !== null || uses.length === 0 ? "right" : orderOf(uses);
-  return { rows, uses, ...seen, order };
+
+  const order = columns !== null || uses.length === 0 ? "right" : guessColumnOrder(uses);
+  return { rows, uses, ...problems, order };
 }
 
-/** Parses a title such as `resolver,user` or `client;DNS server`. Null if it does not name both. */
-function columnsOf(fields: readonly string[]): Columns | null {
+/**
+ * Parses a header such as `resolver,user` or `client;DNS server`. Null if it does not name both
+ * columns.
+ */
+function parseHeader(fields: readonly string[]): Columns | null {
   const resolver = fields.findIndex((field) => /resolver|dns/i.test(field));
   const other = fields.findIndex(
     (field, i) => i !== resolver && /user|client|browser|location|country|place/i.test(field),
@@ -103,21 +111,27 @@ function columnsOf(fields: readonly string[]): Columns | null {
   return resolver < 0 || other < 0 ? null : { resolver, other };
 }
 
-/** Parses a line, or returns its error. `paths`: of the networks before it; this one is added. */
+/**
+ * Parses a line, or returns its error. `paths` has the locations of earlier rows by network; this
+ * row is added.
+ */
 function readLine(
   fields: readonly string[],
   columns: Columns | null,
   paths: Map<string, string>,
 ): ResolverNetwork | Use | string {
   const filled = fields.filter((field) => field !== "");
-  const named = columns === null ? filled : [fields[columns.resolver], fields[columns.other]];
-  const [left = "", right = ""] = named;
-  // Only the addresses of a resolver and a user look alike.
-  const isTurned = locationOf(left) !== null && locationOf(right) === null;
-  const [first, second] = isTurned ? [right, left] : [left, right];
-  const prefix = networkOf(first);
+  const columnValues =
+    columns === null ? filled : [fields[columns.resolver], fields[columns.other]];
+  const [left = "", right = ""] = columnValues;
+  // A row may have its location first. Only the two addresses of a use cannot be told apart.
+  const isSwapped = parseLocationAnyCase(left) !== null && parseLocationAnyCase(right) === null;
+  const [first, second] = isSwapped ? [right, left] : [left, right];
+
+  const prefix = parseResolverNetwork(first);
   if (typeof prefix === "string") return `${shorten(first)}: ${prefix}`;
-  const location = locationOf(second);
+
+  const location = parseLocationAnyCase(second);
   if (location !== null) {
     const key = printPrefix(prefix);
     const path = paths.get(key) ?? location;
@@ -126,6 +140,7 @@ function readLine(
       ? { prefix, path }
       : `${key} already has the location ${path} from an earlier line`;
   }
+
   const [resolver, user] = [parseLogged(first), parseLogged(second)];
   if (resolver !== null && user !== null)
     return { resolver: networkAround(resolver), user: networkAround(user) };
@@ -134,9 +149,9 @@ function readLine(
     : `${shorten(second)} is not a location such as EU/DE`;
 }
 
-/** A location path, in whatever case its codes are written; null if it is none. */
-function locationOf(text: string): string | null {
-  // What is not UTF-8 would be a city that no policy can name.
+/** Parses a location path whose codes may be in any case. Null if it is invalid. */
+function parseLocationAnyCase(text: string): string | null {
+  // Invalid UTF-8 would give a city that no policy can name.
   if (!/^[a-z]{2}(\/|$)/i.test(text) || text.includes("\ufffd")) return null;
   const path = text
     .split("/")
@@ -147,13 +162,13 @@ function locationOf(text: string): string | null {
   return parseLocation(path) === null ? null : path;
 }
 
-/** Why a list must not replace the one before it; null if nothing speaks against it. */
+/** Returns why a list must not replace the previous one, or null if it may. */
 export function problemOf(list: ResolverList): string | null {
   if (list.rows.length + list.uses.length === 0) return "it has no entries";
   return list.order === "turned" ? `its columns seem to be swapped: ${TITLE_HELP}` : null;
 }
 
-/** What else an operator should know of a list that is used; null if there is nothing. */
+/** Returns a warning about a list that is used nevertheless, or null. */
 export function doubtOf({ order }: ResolverList): string | null {
   if (order === "few") {
     return `no resolver is listed with users from ${USERS_MIN} or more networks, so the addresses of users are too few to locate any resolver`;
@@ -164,8 +179,8 @@ export function doubtOf({ order }: ResolverList): string | null {
 const TITLE_HELP = "name the columns in the first line, as in resolver,user or user,resolver";
 
 /**
- * Public resolvers that most people know, by the networks in which they answer. Where they query from
- * is mostly elsewhere, so this only helps with lists that were made on the side of users.
+ * The service networks of well-known public resolvers. They mostly query from other networks, so
+ * this only helps with lists that were collected on the users' side.
  */
 const KNOWN_RESOLVERS = new Set([
   "1.0.0.0/24",
@@ -184,30 +199,34 @@ const KNOWN_RESOLVERS = new Set([
 ]);
 
 /**
- * A resolver has many users, and a user few resolvers. So the resolvers are in the column with more
- * networks that occur beside USERS_MIN others.
+ * Guesses which column has the resolvers. It is the one with more well-known resolvers, or else the
+ * one with more networks that are paired with USERS_MIN others: a resolver has many users, and a
+ * user few resolvers.
  */
-function orderOf(uses: readonly Use[]): ColumnOrder {
+function guessColumnOrder(uses: readonly Use[]): ColumnOrder {
   const partners = [new Map<string, Set<string>>(), new Map<string, Set<string>>()] as const;
-  const known = [0, 0] as [number, number];
+  const wellKnownCounts = [0, 0] as [number, number];
+
   for (const { resolver, user } of uses) {
     const pair = [printPrefix(resolver), printPrefix(user)] as const;
     for (const side of [0, 1] as const) {
-      const own = partners[side].get(pair[side]) ?? new Set();
-      partners[side].set(pair[side], own);
-      if (own.size < USERS_MIN) own.add(pair[1 - side]!);
-      if (KNOWN_RESOLVERS.has(pair[side])) known[side] += 1;
+      const pairedWith = partners[side].get(pair[side]) ?? new Set();
+      partners[side].set(pair[side], pairedWith);
+      if (pairedWith.size < USERS_MIN) pairedWith.add(pair[1 - side]!);
+      if (KNOWN_RESOLVERS.has(pair[side])) wellKnownCounts[side] += 1;
     }
   }
-  const busy = partners.map(
+
+  const busyCounts = partners.map(
     (side) => [...side.values()].filter(({ size }) => size >= USERS_MIN).length,
   );
-  const lead = known[0] - known[1] || busy[0]! - busy[1]!;
-  if (lead !== 0) return lead > 0 ? "right" : "turned";
-  return busy[0] === 0 ? "few" : "unknown";
+  const firstColumnScore =
+    wellKnownCounts[0] - wellKnownCounts[1] || busyCounts[0]! - busyCounts[1]!;
+  if (firstColumnScore !== 0) return firstColumnScore > 0 ? "right" : "turned";
+  return busyCounts[0] === 0 ? "few" : "unknown";
 }
 
-/** All networks of resolvers with a place. The list takes precedence over observations. */
+/** Returns all networks of resolvers that have a location. Rows take precedence over uses. */
 export function placeResolvers(
   { rows, uses }: Pick<ResolverList, "rows" | "uses">,
   geo: WalkedDatabase | null,
@@ -216,18 +235,22 @@ export function placeResolvers(
   const users = new Map<string, { readonly prefix: Prefix; readonly paths: Map<string, string> }>();
   for (const { resolver, user } of geo === null ? [] : uses) {
     const key = printPrefix(resolver);
-    const one = users.get(key) ?? { prefix: resolver, paths: new Map() };
-    users.set(key, one);
-    one.paths.set(printPrefix(user), pathOfAddress(geo!, user, granularity));
+    const entry = users.get(key) ?? { prefix: resolver, paths: new Map() };
+    users.set(key, entry);
+    entry.paths.set(printPrefix(user), lookUpPath(geo!, user, granularity));
   }
-  const found = [...users.values()].flatMap(({ prefix, paths }) => {
+
+  const inferred = [...users.values()].flatMap(({ prefix, paths }) => {
     const path = paths.size < USERS_MIN ? null : sharedPath([...paths.values()]);
     return path === null ? [] : [{ prefix, path }];
   });
-  return [...found, ...rows];
+  return [...inferred, ...rows];
 }
 
-/** The finest path in which more than half of them lie; null if that is not in one country. */
+/**
+ * Returns the most specific path that contains more than half of the paths. Null if no country
+ * does.
+ */
 export function sharedPath(paths: readonly string[]): string | null {
   const counts = new Map<string, number>();
   for (const path of paths.flatMap(ancestors)) counts.set(path, (counts.get(path) ?? 0) + 1);
@@ -235,8 +258,11 @@ export function sharedPath(paths: readonly string[]): string | null {
   return shared.map(([path]) => path).sort((a, b) => b.length - a.length)[0] ?? null;
 }
 
-/** The path of the network of a database in which an address lies; "" without one. */
-function pathOfAddress(
+/**
+ * Looks an address up in a database by binary search. Returns its location path, or "" if it is not
+ * found.
+ */
+function lookUpPath(
   geo: WalkedDatabase,
   { family, octets }: Address,
   granularity: MapRules["granularity"],
@@ -247,34 +273,37 @@ function pathOfAddress(
     : [geo.v6High, geo.v6Lengths, geo.v6Records];
   const [high, low] = [keyHigh(octets), keyLow(octets)];
   const lowAt = (i: number): number => (isV4 ? 0 : geo.v6Low[i]!);
+
   let from = 0;
   let to = highs.length;
   while (from < to) {
     const middle = (from + to) >>> 1;
-    const isBehind = highs[middle]! > high || (highs[middle] === high && lowAt(middle) > low);
-    if (isBehind) to = middle;
+    const startsAfter = highs[middle]! > high || (highs[middle] === high && lowAt(middle) > low);
+    if (startsAfter) to = middle;
     else from = middle + 1;
   }
+
   const i = from - 1;
   if (i < 0) return "";
   const length = lengths[i]!;
-  const same = (a: number, b: number, bits: number): boolean =>
+  const haveSameBits = (a: number, b: number, bits: number): boolean =>
     bits <= 0 || (a ^ b) >>> (32 - Math.min(32, bits)) === 0;
-  const isInside = same(high, highs[i]!, length) && same(low, lowAt(i), length - 32);
+  const isInside =
+    haveSameBits(high, highs[i]!, length) && haveSameBits(low, lowAt(i), length - 32);
   return isInside ? pathOfRecord(geo.records[records[i]!]!, granularity) : "";
 }
 
-/** The half of an IPv6 address that maps look at. */
+/** Maps use only the first 64 bits of an IPv6 address. */
 const V6_BITS = 64;
 
-function networkOf(text: string): Prefix | PrefixRefusal {
+function parseResolverNetwork(text: string): Prefix | PrefixRefusal {
   const address = parseLogged(text);
   if (address !== null) return cut(address, Math.min(V6_BITS, address.octets.length * 8));
   const prefix = text.includes("/") ? parsePrefix(text) : "not an address";
   return typeof prefix === "string" ? prefix : cut(prefix, Math.min(V6_BITS, prefix.length));
 }
 
-/** Addresses that one site or one provider has side by side. */
+/** The /24 or /48 of an address. Its addresses usually belong to one site or provider. */
 export function networkAround(address: Address): Prefix {
   return cut(address, address.family === 4 ? 24 : 48);
 }

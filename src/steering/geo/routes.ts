@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How far two places are by network. Within an area, such as Europe, that is the great circle. Between areas traffic
- * passes the cities where cables land: Riyadh is nearer to London than to Mumbai, and Bogotá to Miami than to São Paulo.
+ * Estimates the network distance between two places. Within an *area*, such as Europe, it is the
+ * great circle. Between areas, traffic passes *hubs*, the cities where cables land: so Riyadh is
+ * nearer to London than to Mumbai, and Bogotá nearer to Miami than to São Paulo. The hubs by which
+ * an area is left are its *gateways*.
  *
  * A country that no area names is an area by itself, with the gateways of its continent.
  * bench/steering/location.ts measures these rules.
@@ -12,6 +14,7 @@ import { distanceKm } from "./distance.ts";
 import { guessCountry } from "./landmarks.ts";
 import type { Point } from "./regions.ts";
 
+/** Country, latitude and longitude of each hub. */
 const HUBS = {
   london: ["GB", 51.5, -0.1],
   frankfurt: ["DE", 50.1, 8.7],
@@ -36,7 +39,7 @@ const HUBS = {
 } as const;
 type Hub = keyof typeof HUBS;
 
-/** Between areas, with the usual round trip in milliseconds. */
+/** Links between areas, with their usual round trip in milliseconds. */
 const CABLES: readonly (readonly [Hub, Hub, number])[] = [
   ["london", "newYork", 70],
   ["london", "johannesburg", 160],
@@ -56,12 +59,15 @@ const CABLES: readonly (readonly [Hub, Hub, number])[] = [
   ["newYork", "saoPaulo", 112],
   ["miami", "santiago", 112],
 ];
-/** Of the great circle, for each millisecond of a round trip on land. */
+/** Kilometres of great circle that equal one millisecond of round trip on land. */
 const KM_PER_MS = 60;
-/** The few links that leave China add about so much. */
+/** The few links that leave China add a delay worth about this distance. */
 const CHINA_KM = 4000;
 
-/** By countries and their parts: their gateways. `EU/` stands for the rest of Europe. */
+/**
+ * The gateways of each area. The key lists its countries, or parts of countries; `EU/` is the rest
+ * of Europe.
+ */
 const AREAS: Readonly<Record<string, readonly Hub[]>> = {
   "EU/ TR GE AM AZ": ["london", "frankfurt", "marseille"],
   "US CA": ["newYork", "miami", "losAngeles", "seattle"],
@@ -90,7 +96,8 @@ const AREAS: Readonly<Record<string, readonly Hub[]>> = {
   "KE TZ UG RW": ["marseille", "johannesburg"],
 };
 
-const GATEWAYS: Readonly<Record<string, readonly Hub[]>> = {
+/** The gateways of countries that are in no area, by continent. */
+const CONTINENT_GATEWAYS: Readonly<Record<string, readonly Hub[]>> = {
   AF: ["marseille", "london"],
   AN: ["sydney"],
   AS: ["marseille", "frankfurt"],
@@ -102,22 +109,22 @@ const GATEWAYS: Readonly<Record<string, readonly Hub[]>> = {
 /** A place, and how it reaches other areas. */
 export interface Routed extends Point {
   readonly area: string;
-  /** By hub: the kilometres to it. */
+  /** The network distance to each hub in kilometres, in the order of HUBS. */
   readonly toHubs: Float64Array;
-  /** The hubs by which it leaves its area. */
+  /** Indexes of the hubs by which traffic leaves its area. */
   readonly gateways: readonly number[];
 }
 
-const NAMES = Object.keys(HUBS) as Hub[];
-const AREA_OF = new Map(
-  Object.keys(AREAS).flatMap((all) => all.split(" ").map((one) => [one, all])),
+const HUB_NAMES = Object.keys(HUBS) as Hub[];
+const AREA_BY_PLACE = new Map(
+  Object.keys(AREAS).flatMap((area) => area.split(" ").map((place) => [place, area])),
 );
 
 /** `place`: a country, or a part of one, as in AU/west. */
 function areaOf(place: string): string {
   const country = place.slice(0, 2);
   const keys = [place, country, `${continentOf(country)}/`];
-  return keys.map((key) => AREA_OF.get(key)).find((area) => area !== undefined) ?? country;
+  return keys.map((key) => AREA_BY_PLACE.get(key)).find((area) => area !== undefined) ?? country;
 }
 
 const kmTo = ({ latitude, longitude }: Point, hub: Hub): number =>
@@ -125,20 +132,22 @@ const kmTo = ({ latitude, longitude }: Point, hub: Hub): number =>
 
 let betweenHubs: readonly Float64Array[] | undefined;
 
-/** Floyd and Warshall. */
-function shortestWays(): Float64Array[] {
-  const ways = NAMES.map((from) => {
+/** Computes the shortest distance between every two hubs (Floyd-Warshall). */
+function computeHubDistances(): Float64Array[] {
+  const distances = HUB_NAMES.map((from) => {
     const [country, latitude, longitude] = HUBS[from];
-    return Float64Array.from(NAMES, (to) => {
-      const cable = CABLES.find((one) => from !== to && one.includes(from) && one.includes(to));
+    return Float64Array.from(HUB_NAMES, (to) => {
+      const cable = CABLES.find((link) => from !== to && link.includes(from) && link.includes(to));
       if (cable !== undefined) return cable[2] * KM_PER_MS;
       return areaOf(country) === areaOf(HUBS[to][0]) ? kmTo({ latitude, longitude }, to) : Infinity;
     });
   });
-  for (const via of NAMES.keys())
-    for (const row of ways)
-      for (const to of NAMES.keys()) row[to] = Math.min(row[to]!, row[via]! + ways[via]![to]!);
-  return ways;
+
+  for (const via of HUB_NAMES.keys())
+    for (const row of distances)
+      for (const to of HUB_NAMES.keys())
+        row[to] = Math.min(row[to]!, row[via]! + distances[via]![to]!);
+  return distances;
 }
 
 /** Western Australia and the Pacific south of Russia have their own cables. POPs name no state, so coordinates decide. */
@@ -148,39 +157,61 @@ export function findArea(country: string, { latitude, longitude }: Point): strin
   return areaOf(country);
 }
 
-/** Whether releases before 0.5.0 had a POP in another area. They took the nearest hub or centre of a country. */
-export function hadOtherArea(point: Point, given: string): boolean {
-  const centres = [...countries].map(([code, at]) => [code, at.latitude, at.longitude] as const);
-  const measure = ([, latitude, longitude]: readonly [string, number, number]): number =>
+/**
+ * Whether releases before 0.5.0 put this POP in another area. Without a country, they used the
+ * nearest hub or centre of a country.
+ */
+export function hadOtherArea(point: Point, country: string): boolean {
+  const centres = [...countries].map(
+    ([code, centre]) => [code, centre.latitude, centre.longitude] as const,
+  );
+  const distanceTo = ([, latitude, longitude]: readonly [string, number, number]): number =>
     distanceKm(point.latitude, point.longitude, latitude, longitude);
-  const [nearest] = [...Object.values(HUBS), ...centres].sort((a, b) => measure(a) - measure(b));
-  return areaOf(continentOf(given) === null ? nearest![0] : given) !== route(point, given).area;
+  const [nearest] = [...Object.values(HUBS), ...centres].sort(
+    (a, b) => distanceTo(a) - distanceTo(b),
+  );
+  return (
+    areaOf(continentOf(country) === null ? nearest![0] : country) !== route(point, country).area
+  );
 }
 
-/** Without a known country, the place is in the area of the cities around it. */
-export function route(point: Point, given = ""): Routed {
-  const country = continentOf(given) === null ? guessCountry(point) : given;
+/**
+ * Prepares a place for `routeKm`. If its country is not known, that is guessed from the nearest
+ * landmark.
+ */
+export function route(point: Point, knownCountry = ""): Routed {
+  const country = continentOf(knownCountry) === null ? guessCountry(point) : knownCountry;
   const area = findArea(country, point);
   const borderKm = country === "CN" ? CHINA_KM : 0;
-  const gateways = (AREAS[area] ?? GATEWAYS[continentOf(country)!]!).map((hub) =>
-    NAMES.indexOf(hub),
+  const gateways = (AREAS[area] ?? CONTINENT_GATEWAYS[continentOf(country)!]!).map((hub) =>
+    HUB_NAMES.indexOf(hub),
   );
-  const ways = (betweenHubs ??= shortestWays());
-  const toHubs = Float64Array.from(NAMES, (hub, to) =>
+
+  const hubDistances = (betweenHubs ??= computeHubDistances());
+  const toHubs = Float64Array.from(HUB_NAMES, (hub, to) =>
     areaOf(HUBS[hub][0]) === area
       ? kmTo(point, hub)
       : borderKm +
-        Math.min(...gateways.map((gateway) => kmTo(point, NAMES[gateway]!) + ways[gateway]![to]!)),
+        Math.min(
+          ...gateways.map(
+            (gateway) => kmTo(point, HUB_NAMES[gateway]!) + hubDistances[gateway]![to]!,
+          ),
+        ),
   );
+
   return { latitude: point.latitude, longitude: point.longitude, area, toHubs, gateways };
 }
 
-/** Never less than the great circle, on which the search for the nearest POPs relies. */
+/**
+ * The network distance. It is never less than the great circle; the search for the nearest POPs
+ * relies on that.
+ */
 export function routeKm(a: Routed, b: Routed): number {
   const direct = distanceKm(a.latitude, a.longitude, b.latitude, b.longitude);
   if (a.area === b.area) return direct;
-  let least = Infinity;
+
+  let shortest = Infinity;
   for (const hub of [...a.gateways, ...b.gateways])
-    least = Math.min(least, a.toHubs[hub]! + b.toHubs[hub]!);
-  return Math.max(direct, least);
+    shortest = Math.min(shortest, a.toHubs[hub]! + b.toHubs[hub]!);
+  return Math.max(direct, shortest);
 }

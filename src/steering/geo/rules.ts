@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The operator's rules as layers: networks by prefix, ASNs by number.
+ * Checks the network rules and ASN rules of a map, and turns lists of prefixes into a layer
+ * (partition.ts). It also has the collector for the faults of a map.
  *
  * Operator networks may be nested; the longer prefix wins. So they are split by depth of nesting:
  * the networks of one depth are disjoint, and each depth overrides the one around it.
@@ -16,7 +17,9 @@ export interface PrefixValue {
   readonly value: number;
 }
 
-/** Gathers the faults of one map: all name the map, and have its place. */
+/**
+ * Collects the faults of one map. Each names the map, and has its position in the configuration.
+ */
 export interface Findings {
   readonly faults: Fault[];
   readonly place: Place;
@@ -36,6 +39,7 @@ export function readNetworkRules(
   const embedded = embeddedPrefixes.map((text) => parsePrefix(text) as Prefix);
   const owners = new Map<string, string>();
   const list: PrefixValue[] = [];
+
   for (const [i, rule] of rules.entries()) {
     for (const text of rule.prefixes) {
       const prefix = parsePrefix(text);
@@ -48,14 +52,16 @@ export function readNetworkRules(
         find(findings, "MAP_PREFIX_TOO_LONG", subject);
         continue;
       }
+
       const key = prefix.family === 4 ? text : printPrefix(prefix);
       const owner = owners.get(key);
       if (owner !== undefined) {
-        // The same prefix twice in one rule says nothing new and does no harm.
+        // The same prefix twice in one rule is harmless.
         if (owner !== rule.name)
           find(findings, "MAP_PREFIX_TWICE", `${subject}, and so does ${owner}`);
         continue;
       }
+
       if (embedded.some((outer) => covers(outer, prefix))) {
         find(findings, "MAP_PREFIX_EMBEDDED", subject);
       }
@@ -66,7 +72,10 @@ export function readNetworkRules(
   return list;
 }
 
-/** ASN to value. Faulty repetitions are left out. */
+/**
+ * Maps each AS number to the value of its rule. If it is in two rules, the first wins and a fault
+ * is reported.
+ */
 export function readAsnRules(
   rules: MapRules["asns"],
   values: readonly number[],
@@ -89,29 +98,32 @@ export function readAsnRules(
 }
 
 /**
- * The step function of prefixes that may lie inside each other: one layer for each depth of
- * nesting, the inner over the outer. Lists are short here, so that clarity may cost a merge.
+ * Builds the step function of prefixes that may be nested. Each depth of nesting is a layer, and
+ * the inner overrides the outer. That costs a merge for each depth, which is cheap for these short
+ * lists.
  */
 export function stepsOfPrefixes(list: readonly PrefixValue[], family: 4 | 6): Steps {
   const sorted = list.filter((p) => p.prefix.family === family).toSorted(comparePrefixes);
+
   const levels: PrefixValue[][] = [];
-  const open: Prefix[] = [];
+  const enclosing: Prefix[] = [];
   for (const entry of sorted) {
-    while (open.length > 0 && !covers(open.at(-1)!, entry.prefix)) open.pop();
-    (levels[open.length] ??= []).push(entry);
-    open.push(entry.prefix);
+    while (enclosing.length > 0 && !covers(enclosing.at(-1)!, entry.prefix)) enclosing.pop();
+    (levels[enclosing.length] ??= []).push(entry);
+    enclosing.push(entry.prefix);
   }
-  const nothing = stepsOf(networksOf([]), () => NONE);
+
+  const emptyLayer = stepsOf(toNetworks([]), () => NONE);
   return levels.reduce((under, level) => {
     return overlay(
       under,
-      stepsOf(networksOf(level), (i) => level[i]!.value),
+      stepsOf(toNetworks(level), (i) => level[i]!.value),
     );
-  }, nothing);
+  }, emptyLayer);
 }
 
-function networksOf(list: readonly PrefixValue[]): Networks {
-  // `from` with a function takes several times as long.
+function toNetworks(list: readonly PrefixValue[]): Networks {
+  // `Uint32Array.from` with a function takes several times as long.
   return {
     highs: new Uint32Array(list.map((p) => keyHigh(p.prefix.octets))),
     lows: new Uint32Array(list.map((p) => keyLow(p.prefix.octets))),

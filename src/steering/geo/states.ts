@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The codes (ISO 3166-2) of the states of large countries, for databases that have only their names. */
 
-/** Each code with its English names and former codes. */
+/** By country: each state's code, then its English names and former codes, separated by `/`. */
 const ROWS = {
   AU: `ACT Australian Capital Territory, NSW New South Wales, NT Northern Territory, QLD Queensland,
     SA South Australia, TAS Tasmania, VIC Victoria, WA Western Australia`,
@@ -45,23 +45,27 @@ const ROWS = {
     UT Utah, VA Virginia, VT Vermont, WA Washington, WI Wisconsin, WV West Virginia, WY Wyoming`,
 };
 
-/** Words that some databases add. A name with them goes first: Moscow Oblast is not Moscow. */
-const KINDS = /\b(oblast|kra[iy]|republic|autonomous|okrug|region|territory|province|islands)\b/g;
+/**
+ * Words that some databases add to a name. The full name is tried first: Moscow Oblast is not
+ * Moscow.
+ */
+const GENERIC_WORDS =
+  /\b(oblast|kra[iy]|republic|autonomous|okrug|region|territory|province|islands)\b/g;
 
-const plain = (name: string): string => name.normalize("NFD").toLowerCase();
-const keyOf = (country: string, name: string): string =>
+const normalizeName = (name: string): string => name.normalize("NFD").toLowerCase();
+const buildNameKey = (country: string, name: string): string =>
   `${country} ${name.replace(/[^a-z]/g, "")}`;
 
 let codes: ReadonlyMap<string, string> | undefined;
 
 function readCodes(): Map<string, string> {
-  const found = new Map<string, string>();
+  const codesByName = new Map<string, string>();
   for (const [country, rows] of Object.entries(ROWS)) {
     for (const [, code, names] of rows.matchAll(/([A-Z]+) ([^,]+)/g))
       for (const name of [code!, ...names!.split("/")])
-        found.set(keyOf(country, plain(name)), code!);
+        codesByName.set(buildNameKey(country, normalizeName(name)), code!);
   }
-  return found;
+  return codesByName;
 }
 
 /** The code of a state by its name in a database; null if it is not known. */
@@ -73,9 +77,11 @@ export const hasStateCodes = (country: string): boolean => Object.hasOwn(ROWS, c
 export function stateCode(country: string, name: string): string | null {
   if (!hasStateCodes(country)) return null;
   codes ??= readCodes();
-  const text = plain(name);
+  const text = normalizeName(name);
   return (
-    codes.get(keyOf(country, text)) ?? codes.get(keyOf(country, text.replace(KINDS, ""))) ?? null
+    codes.get(buildNameKey(country, text)) ??
+    codes.get(buildNameKey(country, text.replace(GENERIC_WORDS, ""))) ??
+    null
   );
 }
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Input and output of building a map: a database that was read, and a partition of both address
- * spaces into networks, each in one region.
+ * The input and output types of building (*folding*) a map. The input is a geographic database and
+ * the operator's rules. The output divides the IPv4 and IPv6 address spaces into networks, each in
+ * one region.
  *
  * The data is in flat typed arrays, not in one object per network: a city database has five million
  * networks, and arrays pass between threads without copying each one.
@@ -9,20 +10,28 @@
 
 /** Clients that one map does not distinguish. */
 export interface Region {
-  /** `EU/DE/BE`, `net/office`, `asn/cdn`; `default` for what no layer knows. */
+  /**
+   * Such as `EU/DE/BE`, `net/office` or `asn/cdn`. Clients that no layer covers are in `default`.
+   */
   readonly name: string;
-  /** Location path for policy matching; for net/asn regions that of their place, "" if unknown. */
+  /**
+   * The location path that policies match. For a rule's region it is that of its place, or "" if
+   * unknown.
+   */
   readonly location: string;
-  /** The same path with the name of the subdivision for its code, or the other way round: rows may use either. */
+  /**
+   * The same path with the subdivision's name instead of its code, or the reverse. A policy may use
+   * either.
+   */
   readonly alias?: string;
   /** Degrees, or null if unknown. */
   readonly latitude: number | null;
   readonly longitude: number | null;
-  /** IPv4 addresses in it, in 256ths: a first guess at how many clients it has. */
+  /** Its IPv4 addresses, in units of 256: a first estimate of its number of clients. */
   readonly addresses?: number;
-  /** Its distances follow the cables (routes.ts). Not given: the great circle. */
+  /** Its distances follow the cables (routes.ts) instead of the great circle. */
   readonly isRouted?: true;
-  /** Of the networks of one large provider: the name of the region that they were taken from. */
+  /** For the region of a large provider: the name of the region that it was split from. */
   readonly parent?: string;
 }
 
@@ -51,7 +60,10 @@ export interface GeoRecord {
   readonly country: string;
   /** ISO 3166-2 without the country, or the name where the database has no code. */
   readonly subdivision: string;
-  /** Its name, where the database has both and names were once all that was read. */
+  /**
+   * The subdivision's name, if the database has it beside the code. Policies may use it as an
+   * alias.
+   */
   readonly subdivisionName?: string;
   /** English name. */
   readonly city: string;
@@ -62,16 +74,17 @@ export interface GeoRecord {
 }
 
 /**
- * A database walked to the end. In each family the networks are sorted, disjoint and aligned;
- * what no network covers, the database does not know. Embedded IPv4 space is told once, as IPv4.
+ * The complete content of a database. In each family the networks are sorted, disjoint and aligned,
+ * and the database knows nothing about the gaps. IPv4 space that is embedded in IPv6 appears only
+ * as IPv4.
  */
 export interface WalkedDatabase {
   readonly databaseType: string;
-  /** Seconds since 1970 of the file's own build, 0 if unknown. */
+  /** When the database was built, in UNIX time. 0 if unknown. */
   readonly buildEpochSecs: number;
-  /** Names of the outermost fields of its records, for findings: some at least. */
+  /** Some names of top-level fields of its records, for messages about missing fields. */
   readonly fields?: readonly string[];
-  /** One for each distinct place of the data section that a network points at. */
+  /** One record for each distinct offset in the data section that a network points to. */
   readonly records: readonly GeoRecord[];
   readonly v4Starts: Uint32Array;
   readonly v4Lengths: Uint8Array;
@@ -84,7 +97,7 @@ export interface WalkedDatabase {
   readonly v6Records: Uint32Array;
 }
 
-/** What the folding needs to know of a POP, so that a rule can be placed there. */
+/** The fields of a POP that are needed to place a rule there. */
 export interface PlacedPop {
   readonly id: string;
   readonly latitude: number;
@@ -96,16 +109,16 @@ export interface PlacedPop {
 /** An operator's rule on prefixes or on ASNs, as far as a map needs it. */
 export interface PlacedRule {
   readonly name: string;
-  /** A location path, a POP's id, or null for where geography puts most of its addresses. */
+  /** A location path or a POP's id. If null, the location of most of its addresses is used. */
   readonly location: string | null;
-  /** Degrees; both given, they win over `location`. */
+  /** Degrees. If both are given, they override the coordinates of `location`. */
   readonly latitude: number | null;
   readonly longitude: number | null;
 }
 
 /**
- * The description of a map, as far as the folding needs it. GeoMap of src/steering/resource is one; it is
- * named by shape because that room lies above this one.
+ * The part of a map's configuration that is needed to build it. `GeoMap` of src/steering/resource
+ * has this shape, but this folder may not import it.
  */
 export interface MapRules {
   readonly id: string;
