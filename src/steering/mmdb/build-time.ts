@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The age of a database, without reading all of it. */
+/**
+ * Reads the build time of a MaxMind DB (MMDB) file from its metadata, without loading the whole
+ * file.
+ */
 import { closeSync, fstatSync, readSync } from "node:fs";
 import { openRegular } from "../../base/system/file.ts";
 import { metadataStart } from "./guard.ts";
@@ -9,8 +12,9 @@ const TAIL_SIZE = 128 * 1024;
 const KEY = Buffer.from("\x4bbuild_epoch", "latin1");
 
 /**
- * When a database was built, in milliseconds of UNIX time; null if it does not say so. Reads the end of the
- * file alone: the key, then a control octet of type 0 with the length, then the type (9 − 7), the number.
+ * Returns when a database was built, in milliseconds of UNIX time, or null if that cannot be read.
+ * In the metadata, the key is followed by a control octet (type 0, "extended", and the length), the
+ * extended type (9 − 7 = 2, uint64), and the number.
  */
 export function buildTime(file: string): number | null {
   let fd = -1;
@@ -18,12 +22,14 @@ export function buildTime(file: string): number | null {
     fd = openRegular(file);
     const { size } = fstatSync(fd);
     const tail = Buffer.alloc(Math.min(size, TAIL_SIZE));
-    const got = readSync(fd, tail, 0, tail.length, size - tail.length);
-    const metadata = tail.subarray(Math.max(0, metadataStart(tail)), got);
-    const at = metadata.indexOf(KEY) + KEY.length;
-    const length = metadata[at]!;
-    if (at < KEY.length || length < 1 || length > 6 || metadata[at + 1] !== 2) return null;
-    return metadata.readUIntBE(at + 2, length) * 1000;
+    const readSize = readSync(fd, tail, 0, tail.length, size - tail.length);
+
+    const metadata = tail.subarray(Math.max(0, metadataStart(tail)), readSize);
+    const valueOffset = metadata.indexOf(KEY) + KEY.length;
+    const length = metadata[valueOffset]!;
+    if (valueOffset < KEY.length || length < 1 || length > 6 || metadata[valueOffset + 1] !== 2)
+      return null;
+    return metadata.readUIntBE(valueOffset + 2, length) * 1000;
   } catch {
     return null;
   } finally {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads complete MaxMind databases (city, country, ASN), for the folding of maps.
+ * Reads all networks and records of a MaxMind DB file (city, country or ASN), as the input for
+ * building a map.
  *
- * The library `maxmind` finds and decodes the metadata. The walk of the tree is our own, because
- * the library looks up one address at a time and we need all networks. So is the reading of records
- * (fields.ts). Both trust the file, but a record of a few octets may expand to
+ * The library `maxmind` finds and decodes the metadata. The walk of the tree (tree.ts) is our own,
+ * because the library looks up one address at a time and we need all networks. So is the reading of
+ * records (fields.ts). The decoders trust the file, but a record of a few octets may expand to
  * gigabytes. So guard.ts checks all data and counts its cost before it is decoded.
  *
  * Invariants
@@ -31,13 +32,13 @@ const SEPARATOR_SIZE = 16;
 
 /** The names of fields are read from this many records; most have the same. */
 const FIELD_RECORDS = 1000;
-/** Names that a fault lists at most, and characters of each. */
+/** The number of field names that a fault lists at most, and the length of each. */
 const FIELDS_MAX = 24;
 const FIELD_NAME_MAX = 40;
 
 /**
- * Reads and walks a file. Faults: FILE_UNREADABLE, MAP_DATABASE_CORRUPT, MAP_DATABASE_UNREACHED.
- * Blocks for as long as the reading takes, so it belongs into a compiler worker.
+ * Reads and walks a file. Faults: FILE_UNREADABLE, MAP_DATABASE_CORRUPT, MAP_DATABASE_UNREACHED. It
+ * blocks until it has finished, so call it in a compiler worker.
  */
 export function readMmdb(file: string): Result<WalkedDatabase> {
   const octets = readRegular(file);
@@ -50,19 +51,21 @@ export function walkMmdb(octets: Uint8Array, file: string): Result<WalkedDatabas
   try {
     return walkOrThrow(Buffer.from(octets.buffer, octets.byteOffset, octets.byteLength), file);
   } catch (error) {
-    return bad([corrupt(file, reasonOf(error))]);
+    return bad([corruptionFault(file, reasonOf(error))]);
   }
 }
 
 function walkOrThrow(octets: Buffer, file: string): Result<WalkedDatabase> {
   if (octets[0] === 0x1f && octets[1] === 0x8b)
     throw new Corruption("it is compressed: unpack it with gzip -d");
+
   const marker = metadataStart(octets);
   if (marker < 0) throw new Corruption("it has no metadata");
   const guard = createGuard(octets, octets.length);
   if (!isSound(guard, marker + MARKER_SIZE, marker + MARKER_SIZE)) {
     throw new Corruption("its metadata is damaged");
   }
+
   const reader = openReader(octets);
   const { metadata } = reader;
   const tree: Tree = {
@@ -73,15 +76,18 @@ function walkOrThrow(octets: Buffer, file: string): Result<WalkedDatabase> {
     dataSize: marker - metadata.searchTreeSize - SEPARATOR_SIZE,
   };
   checkMetadata(tree, metadata.binaryFormatMajorVersion);
+
   const walked = walkTree(tree);
-  const dataAt = metadata.searchTreeSize + SEPARATOR_SIZE;
+  const dataStart = metadata.searchTreeSize + SEPARATOR_SIZE;
   const dataGuard = createGuard(octets, marker);
-  const { records, indexes, fields } = decodeRecords(octets, dataGuard, dataAt, walked);
+  const { records, indexes, fields } = decodeRecords(octets, dataGuard, dataStart, walked);
+
   const buildEpochMs = metadata.buildEpoch.getTime();
-  const lost = tree.nodeCount - walked.visits;
+  const unreachedCount = tree.nodeCount - walked.visits;
   const place = { file, line: 0, column: 0 };
-  const detail = `${lost} of ${tree.nodeCount} nodes`;
-  const warnings = lost > 0 ? [fault("MAP_DATABASE_UNREACHED", place, detail)] : [];
+  const detail = `${unreachedCount} of ${tree.nodeCount} nodes`;
+  const warnings = unreachedCount > 0 ? [fault("MAP_DATABASE_UNREACHED", place, detail)] : [];
+
   const database: WalkedDatabase = {
     databaseType: String(metadata.databaseType),
     buildEpochSecs: Number.isFinite(buildEpochMs) ? Math.floor(buildEpochMs / 1000) : 0,
@@ -98,7 +104,9 @@ function walkOrThrow(octets: Buffer, file: string): Result<WalkedDatabase> {
   return good(database, warnings);
 }
 
-/** The library reads the head of the tree at once, so it is the first to notice a file cut off. */
+/**
+ * The library reads the start of the tree at once, so it is the first to notice a truncated file.
+ */
 function openReader(octets: Buffer): Reader<Response> {
   try {
     return new Reader<Response>(octets);
@@ -107,7 +115,7 @@ function openReader(octets: Buffer): Reader<Response> {
   }
 }
 
-/** The library checks the record size and takes the rest on faith. */
+/** The library checks only the record size, so the rest is checked here. */
 function checkMetadata(tree: Tree, majorVersion: unknown): void {
   if (majorVersion !== 2) throw new Corruption(`its format version is ${majorVersion}, not 2`);
   if (tree.ipVersion !== 4 && tree.ipVersion !== 6) {
@@ -116,9 +124,10 @@ function checkMetadata(tree: Tree, majorVersion: unknown): void {
   if (!Number.isSafeInteger(tree.nodeCount) || tree.nodeCount < 1) {
     throw new Corruption(`its tree has ${tree.nodeCount} nodes`);
   }
+
   if (tree.dataSize < 0) throw new Corruption("it is incomplete: the tree is larger than the file");
-  const dataAt = (tree.nodeCount * tree.recordSize) / 4;
-  for (let i = dataAt; i < dataAt + SEPARATOR_SIZE; i += 1) {
+  const dataStart = (tree.nodeCount * tree.recordSize) / 4;
+  for (let i = dataStart; i < dataStart + SEPARATOR_SIZE; i += 1) {
     if (tree.octets[i] !== 0)
       throw new Corruption("the separator between tree and data is missing");
   }
@@ -128,27 +137,28 @@ function checkMetadata(tree: Tree, majorVersion: unknown): void {
 function decodeRecords(
   octets: Buffer,
   guard: Guard,
-  dataAt: number,
+  dataStart: number,
   walked: WalkedTree,
 ): {
   records: readonly GeoRecord[];
   indexes: ReadonlyMap<number, number>;
   fields: readonly string[];
 } {
-  const readFields = createFieldReader(octets, dataAt, recordPaths);
+  const readFields = createFieldReader(octets, dataStart, recordPaths);
   const records: GeoRecord[] = [];
   const fields = new Set<string>();
   const indexes = new Map<number, number>();
+
   for (const values of [walked.v4Values, walked.v6Values]) {
     for (const offset of values) {
       if (indexes.has(offset)) continue;
-      if (!isSound(guard, dataAt + offset, dataAt)) {
+      if (!isSound(guard, dataStart + offset, dataStart)) {
         throw new Corruption(`its record at ${offset} is damaged`);
       }
       indexes.set(offset, records.length);
-      records.push(readRecord(readFields(dataAt + offset)));
+      records.push(readRecord(readFields(dataStart + offset)));
       if (records.length <= FIELD_RECORDS)
-        addFields(fields, fieldNames(octets, dataAt + offset, dataAt));
+        addFields(fields, fieldNames(octets, dataStart + offset, dataStart));
     }
   }
   return { records, indexes, fields: [...fields].sort() };
@@ -160,6 +170,6 @@ function addFields(fields: Set<string>, names: readonly string[]): void {
   }
 }
 
-function corrupt(file: string, detail: string): Fault {
+function corruptionFault(file: string, detail: string): Fault {
   return fault("MAP_DATABASE_CORRUPT", { file, line: 0, column: 0 }, detail);
 }

@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads location and AS from a decoded record, in any of the known record formats (`fieldPaths`).
+ * Extracts the location and the AS number from a decoded record of a geographic database, in any of
+ * the known formats (`fieldPaths`).
  *
- * A field that is missing or has another type counts as unknown. That is no fault of the record,
- * because databases leave out unknown values. If no record of a database has the fields that the
- * map needs, the folding reports it.
+ * A field that is missing or has another type counts as unknown. That is not an error, because
+ * databases leave out unknown values. If no record has the fields that the map needs, geo/fields.ts
+ * reports it.
  */
 import { type FieldPath, fieldPaths } from "../geo/fields.ts";
 import type { GeoRecord } from "../geo/types.ts";
 
 const ASN_MAX = 0xffffffff;
-/** IPinfo's name beside the code: rows of policies that were written by it must go on to hold. */
+/**
+ * IPinfo has the subdivision's name beside its code. It is read too, so that policies that use the
+ * name still match.
+ */
 const NAME_PATHS: readonly FieldPath[] = [["region"]];
 
 /** All paths that are read from a record. */
@@ -20,56 +24,61 @@ export const recordPaths: readonly FieldPath[] = [
 ];
 
 export function readRecord(value: unknown): GeoRecord {
-  const latitude = degreesOf(value, fieldPaths.latitude, 90);
-  const longitude = degreesOf(value, fieldPaths.longitude, 180);
+  const latitude = readDegrees(value, fieldPaths.latitude, 90);
+  const longitude = readDegrees(value, fieldPaths.longitude, 180);
   const hasPoint = latitude !== null && longitude !== null;
-  const subdivision = textOf(value, fieldPaths.subdivision);
-  const name = textOf(value, NAME_PATHS);
+  const subdivision = readText(value, fieldPaths.subdivision);
+  const name = readText(value, NAME_PATHS);
+
   return {
-    continent: textOf(value, fieldPaths.continent).toUpperCase(),
-    country: textOf(value, fieldPaths.country).toUpperCase(),
+    continent: readText(value, fieldPaths.continent).toUpperCase(),
+    country: readText(value, fieldPaths.country).toUpperCase(),
     subdivision,
     ...(name === "" || name === subdivision ? {} : { subdivisionName: name }),
-    city: textOf(value, fieldPaths.city),
+    city: readText(value, fieldPaths.city),
     latitude: hasPoint ? latitude : null,
     longitude: hasPoint ? longitude : null,
-    asn: asnOf(value),
+    asn: readAsn(value),
   };
 }
 
-function at(value: unknown, path: FieldPath): unknown {
-  let found = value;
+function readPath(value: unknown, path: FieldPath): unknown {
+  let current = value;
   for (const key of path) {
-    if (typeof found !== "object" || found === null || !Object.hasOwn(found, key)) return undefined;
-    found = (found as Record<string | number, unknown>)[key];
+    if (typeof current !== "object" || current === null || !Object.hasOwn(current, key))
+      return undefined;
+    current = (current as Record<string | number, unknown>)[key];
   }
-  return found;
+  return current;
 }
 
 /** The first text that is not empty. */
-function textOf(value: unknown, paths: readonly FieldPath[]): string {
+function readText(value: unknown, paths: readonly FieldPath[]): string {
   for (const path of paths) {
-    const found = at(value, path);
-    if (typeof found === "string" && found !== "") return found;
+    const field = readPath(value, path);
+    if (typeof field === "string" && field !== "") return field;
   }
   return "";
 }
 
-/** Numbers, or text as in the databases that are made from tables. */
-function degreesOf(value: unknown, paths: readonly FieldPath[], most: number): number | null {
+/**
+ * Returns the first valid coordinate. It may be text, as in databases that were converted from
+ * tables.
+ */
+function readDegrees(value: unknown, paths: readonly FieldPath[], limit: number): number | null {
   for (const path of paths) {
-    const found = at(value, path);
-    const isText = typeof found === "string" && /^[+-]?\d+(?:\.\d*)?$/.test(found);
-    const degrees = isText ? Number(found) : found;
-    if (typeof degrees === "number" && Math.abs(degrees) <= most) return degrees;
+    const field = readPath(value, path);
+    const isText = typeof field === "string" && /^[+-]?\d+(?:\.\d*)?$/.test(field);
+    const degrees = isText ? Number(field) : field;
+    if (typeof degrees === "number" && Math.abs(degrees) <= limit) return degrees;
   }
   return null;
 }
 
-function asnOf(value: unknown): number {
+function readAsn(value: unknown): number {
   for (const path of fieldPaths.asn) {
-    const found = at(value, path);
-    const asn = typeof found === "string" ? Number(found.replace(/^AS/i, "")) : found;
+    const field = readPath(value, path);
+    const asn = typeof field === "string" ? Number(field.replace(/^AS/i, "")) : field;
     if (typeof asn === "number" && Number.isInteger(asn) && asn > 0 && asn <= ASN_MAX) return asn;
   }
   return 0;

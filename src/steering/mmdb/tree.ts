@@ -13,10 +13,11 @@
  * such clients up as IPv4).
  *
  * Invariants
- *   W1  At most VISITS_PER_NODE visits per node and never deeper than an address is long: a loop or
- *       a web of shared nodes ends as Corruption.
+ *   W1  There are at most VISITS_PER_NODE visits per node, and no path is longer than an address.
+ *       So a loop or a web of shared nodes ends as Corruption.
  *   W2  Networks come in order of their addresses, disjoint.
- *   W3  IPv6 networks longer than /64 become the /64 around them, which has the data of the lowest.
+ *   W3  An IPv6 network longer than /64 is widened to its /64, which gets the data of its lowest
+ *       network.
  */
 import { createList, push, toArray, toOctets, type U32List } from "../geo/list.ts";
 
@@ -44,28 +45,28 @@ export interface WalkedTree {
   readonly v6Low: Uint32Array;
   readonly v6Lengths: Uint8Array;
   readonly v6Values: Uint32Array;
-  /** Nodes that were visited: fewer than there are if the tree lost a branch. */
+  /** The number of node visits. It is below `nodeCount` if part of the tree is unreachable. */
   readonly visits: number;
 }
 
-/** Shared subtrees are lawful, but nothing that we have seen shares more than the IPv4 node. */
+/** Shared subtrees are legal, but no known database shares more than the IPv4 node. */
 const VISITS_PER_NODE = 4;
 
 const SEPARATOR_SIZE = 16;
 
 const DEPTH_MAX = 128;
 
-interface Out {
+interface NetworkLists {
   readonly high: U32List;
   readonly low: U32List;
   readonly lengths: U32List;
   readonly values: U32List;
 }
 
-/** Throws Corruption. The tree must lie inside `octets`. */
+/** Throws Corruption. The caller must have checked that the tree fits in `octets`. */
 export function walkTree(tree: Tree): WalkedTree {
-  const v4 = createOut();
-  const v6 = createOut();
+  const v4 = createNetworkLists();
+  const v6 = createNetworkLists();
   const budget = { visits: tree.nodeCount * VISITS_PER_NODE };
   if (tree.ipVersion === 4) {
     walkSubtree(tree, 0, 32, -1, v4, budget);
@@ -74,6 +75,7 @@ export function walkTree(tree: Tree): WalkedTree {
     walkSubtree(tree, v4Root, 32, -1, v4, budget);
     walkSubtree(tree, 0, DEPTH_MAX, v4Root < tree.nodeCount ? v4Root : -1, v6, budget);
   }
+
   return {
     v4Starts: toArray(v4.high),
     v4Lengths: toOctets(v4.lengths),
@@ -86,23 +88,26 @@ export function walkTree(tree: Tree): WalkedTree {
   };
 }
 
-/** What stands at ::/96: a node, or the leaf that covers it. */
+/** Returns the node at ::/96, or the leaf that covers it. */
 function findV4Root(tree: Tree): number {
-  let at = 0;
-  for (let depth = 0; depth < 96 && at < tree.nodeCount; depth += 1) {
-    at = readBranch(tree, at, 0);
-    if (at === 0) throw new Corruption("its tree has a loop");
+  let node = 0;
+  for (let depth = 0; depth < 96 && node < tree.nodeCount; depth += 1) {
+    node = readBranch(tree, node, 0);
+    if (node === 0) throw new Corruption("its tree has a loop");
   }
-  return at;
+  return node;
 }
 
-/** Walks below `root`, left before right, with a stack of what is still to visit. */
+/**
+ * Walks the tree below `root` depth-first, left before right, with an explicit stack. It does not
+ * enter `skippedNode`.
+ */
 function walkSubtree(
   tree: Tree,
   root: number,
   bits: number,
-  passBy: number,
-  out: Out,
+  skippedNode: number,
+  out: NetworkLists,
   budget: { visits: number },
 ): void {
   const nodes = new Uint32Array(DEPTH_MAX + 2);
@@ -110,46 +115,59 @@ function walkSubtree(
   const highs = new Uint32Array(DEPTH_MAX + 2);
   const lows = new Uint32Array(DEPTH_MAX + 2);
   nodes[0] = root;
-  let size = 1;
-  while (size > 0) {
-    size -= 1;
-    const at = nodes[size]!;
-    const depth = depths[size]!;
-    const high = highs[size]!;
-    const low = lows[size]!;
-    if (at === passBy || at === tree.nodeCount) continue;
-    if (at > tree.nodeCount) {
-      emit(tree, out, high, low, depth, at);
+  let stackSize = 1;
+
+  while (stackSize > 0) {
+    stackSize -= 1;
+    const node = nodes[stackSize]!;
+    const depth = depths[stackSize]!;
+    const high = highs[stackSize]!;
+    const low = lows[stackSize]!;
+
+    if (node === skippedNode || node === tree.nodeCount) continue;
+    if (node > tree.nodeCount) {
+      emitNetwork(tree, out, high, low, depth, node);
       continue;
     }
+
     if (depth === bits) throw new Corruption("its tree is deeper than the length of an address");
     budget.visits -= 1;
     if (budget.visits < 0) throw new Corruption("its tree has more paths than nodes");
-    // The right child lies deeper on the stack, so that addresses come in order.
-    nodes[size] = readBranch(tree, at, 1);
-    depths[size] = depth + 1;
-    highs[size] = depth < 32 ? high | (1 << (31 - depth)) : high;
-    lows[size] = depth >= 32 && depth < 64 ? low | (1 << (63 - depth)) : low;
-    nodes[size + 1] = readBranch(tree, at, 0);
-    depths[size + 1] = depth + 1;
-    highs[size + 1] = high;
-    lows[size + 1] = low;
-    size += 2;
+
+    // The right child is pushed first, so that networks come out in address order.
+    nodes[stackSize] = readBranch(tree, node, 1);
+    depths[stackSize] = depth + 1;
+    highs[stackSize] = depth < 32 ? high | (1 << (31 - depth)) : high;
+    lows[stackSize] = depth >= 32 && depth < 64 ? low | (1 << (63 - depth)) : low;
+    nodes[stackSize + 1] = readBranch(tree, node, 0);
+    depths[stackSize + 1] = depth + 1;
+    highs[stackSize + 1] = high;
+    lows[stackSize + 1] = low;
+    stackSize += 2;
   }
 }
 
-function emit(tree: Tree, out: Out, high: number, low: number, depth: number, at: number): void {
-  const offset = at - tree.nodeCount - SEPARATOR_SIZE;
+function emitNetwork(
+  tree: Tree,
+  out: NetworkLists,
+  high: number,
+  low: number,
+  depth: number,
+  leaf: number,
+): void {
+  const offset = leaf - tree.nodeCount - SEPARATOR_SIZE;
   if (offset < 0 || offset >= tree.dataSize) {
     throw new Corruption(
       `its tree points at byte ${offset}, but the data has only ${tree.dataSize} bytes`,
     );
   }
+
   const last = out.values.size - 1;
   if (depth > 64 && last >= 0 && out.lengths.items[last] === 64) {
-    // W3: the same /64 was met at a lower address.
+    // A lower address has already given this /64 its data (W3).
     if (out.high.items[last] === high && out.low.items[last] === low) return;
   }
+
   push(out.high, high);
   push(out.low, low);
   push(out.lengths, Math.min(depth, 64));
@@ -158,18 +176,19 @@ function emit(tree: Tree, out: Out, high: number, low: number, depth: number, at
 
 function readBranch(tree: Tree, node: number, side: 0 | 1): number {
   const { octets, recordSize } = tree;
-  let at = (node * recordSize) / 4;
+  let offset = (node * recordSize) / 4;
   if (recordSize === 28) {
-    const middle = octets[at + 3]!;
-    if (side === 1) at += 4;
-    const rest = (octets[at]! << 16) | (octets[at + 1]! << 8) | octets[at + 2]!;
+    const middle = octets[offset + 3]!;
+    if (side === 1) offset += 4;
+    const rest = (octets[offset]! << 16) | (octets[offset + 1]! << 8) | octets[offset + 2]!;
     return (side === 0 ? (middle & 0xf0) << 20 : (middle & 0x0f) << 24) | rest;
   }
-  if (side === 1) at += recordSize / 8;
-  const upper = (octets[at]! << 16) | (octets[at + 1]! << 8) | octets[at + 2]!;
-  return recordSize === 24 ? upper : upper * 256 + octets[at + 3]!;
+
+  if (side === 1) offset += recordSize / 8;
+  const upper = (octets[offset]! << 16) | (octets[offset + 1]! << 8) | octets[offset + 2]!;
+  return recordSize === 24 ? upper : upper * 256 + octets[offset + 3]!;
 }
 
-function createOut(): Out {
+function createNetworkLists(): NetworkLists {
   return { high: createList(), low: createList(), lengths: createList(), values: createList() };
 }
