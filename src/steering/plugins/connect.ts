@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Opens a connection to a target, with TLS if the kind of probe uses it.
+ * Opens a connection to the target of a probe or a load request, with TLS if the kind of probe uses
+ * it.
  *
  * The handshake accepts any certificate, and the certificate is checked afterwards. Otherwise the
- * dates of an expired certificate would be unknown, when they matter most. Nothing is sent before
- * the check. Sessions are not resumed, because a resumed session has no certificate.
+ * dates of an expired certificate would be unknown just when they matter most. Nothing is sent
+ * before the check. Sessions are not resumed, because a resumed session has no certificate.
  */
 import { connect, isIP, type Socket } from "node:net";
 import {
@@ -22,13 +23,13 @@ import type { ProbeTools, Settle } from "./probe.ts";
 export interface Connection {
   readonly socket: Socket;
   readonly certificate: CertificateDates | null;
-  /** Closes it at once, without TLS by a reset. */
+  /** Closes it at once. A connection without TLS is reset. */
   readonly drop: () => void;
 }
 
 /**
- * Settles the attempt if there is no connection, else calls `ready`. `protocol` is what is asked for
- * by ALPN (RFC 7301), if any. Returns what gives up.
+ * Calls `ready` with the connection, or settles the attempt if it cannot be made. `protocol` is
+ * offered by ALPN (RFC 7301), if given. Returns a function that aborts the connection.
  */
 export function openConnection(
   target: ProbeTarget,
@@ -44,8 +45,10 @@ export function openConnection(
     settle.abstained(context);
     return () => {};
   }
+
   const raw = connect({ host: address, port, family, noDelay: true });
-  // Stays: what a kept or dropped connection reports later is of no interest.
+  // The listener is never removed, so that later errors of a kept or dropped connection are
+  // ignored.
   raw.on("error", settle.broken);
   if (context === null) {
     // Thousands of probes per second would otherwise leave as many sockets in TIME_WAIT.
@@ -53,6 +56,7 @@ export function openConnection(
     raw.once("connect", () => ready({ socket: raw, certificate: null, drop }));
     return drop;
   }
+
   const name = certificateName(target);
   const socket = connectTls({
     socket: raw,
@@ -63,13 +67,14 @@ export function openConnection(
     rejectUnauthorized: false,
     checkServerIdentity: (_, certificate) => checkIdentity(name, certificate),
   });
-  // No reset: the socket below is in the hands of TLS, which may be shutting it down.
+  // No reset here: TLS owns the underlying socket, and may be shutting it down.
   const drop = () => void socket.destroy();
+
   socket.on("error", settle.broken);
   socket.once("secureConnect", () => {
-    const certificate = datesOf(socket);
+    const certificate = readCertificateDates(socket);
     settle.shown(certificate);
-    const refusal = probe.verify ? refusalOf(socket, name) : null;
+    const refusal = probe.verify ? explainCertificateRefusal(socket, name) : null;
     if (refusal === null) ready({ socket, certificate, drop });
     else settle.failed(refusal);
   });
@@ -85,9 +90,9 @@ export function certificateName({ address, probe: { host, sni } }: ProbeTarget):
 }
 
 /**
- * Host header or `:authority` (RFC 9110 §7.2, RFC 9113 §8.3.1): the probe's host as it is written, else
- * the address, with its port where that is not the one of the scheme. No port is added to a host that
- * is given: the site has the one that clients use, which need not be the one that is probed.
+ * Returns the Host header or `:authority` (RFC 9110 §7.2, RFC 9113 §8.3.1). It is the probe's host
+ * as written, or else the address with any non-default port. No port is added to a configured host,
+ * because the port that clients use need not be the probed one.
  */
 export function authorityOf({ address, port, family, probe }: ProbeTarget): string {
   if (probe.host !== "") return probe.host;
@@ -95,7 +100,7 @@ export function authorityOf({ address, port, family, probe }: ProbeTarget): stri
   return port === (hasTls(probe.kind) ? 443 : 80) ? host : `${host}:${port}`;
 }
 
-function datesOf(socket: TLSSocket): CertificateDates | null {
+function readCertificateDates(socket: TLSSocket): CertificateDates | null {
   const certificate = socket.getPeerX509Certificate();
   if (certificate === undefined) return null;
   const secs = (date: string) => Math.floor(Date.parse(date) / 1000);
@@ -114,9 +119,9 @@ function checkIdentity(name: string, certificate: PeerCertificate): Error | unde
 }
 
 /** Why the certificate is not accepted; null if it is. */
-function refusalOf(socket: TLSSocket, name: string): string | null {
+function explainCertificateRefusal(socket: TLSSocket, name: string): string | null {
   if (socket.authorized) return null;
-  // A text at run time, whatever its type says.
+  // It is a string at run time, although it is typed as an Error.
   const code = String(socket.authorizationError);
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return `the certificate is not for ${name}`;
   return REFUSALS[code] ?? `the certificate is not accepted: ${code}`;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps connections from one round to the next, one for each target, and makes attempts over them.
+ * Runs probes over reusable connections: one connection for each target is kept from one round of
+ * probes to the next.
  *
- * A probe over an open connection costs a third of one over a new connection, and with TLS a
- * quarter. But a working old connection does not prove that new clients can connect. So a new one
- * is opened from time to time, and always after a failure. If the peer has just closed the old
- * connection, that is no sign of bad health, and the same attempt continues over a new one.
+ * A connection carries at most `requestsPerConnection` requests. The count starts at a hash of the
+ * target's key, so that thousands of targets that were added or recovered together do not all need
+ * a handshake in the same round.
  *
  * Invariants
  *   L1  A connection carries at most `requestsPerConnection` requests. Which attempt opens the next
@@ -20,8 +20,8 @@ import { type Connection, openConnection } from "./connect.ts";
 import { attempt, blocked, type ProbeRunner, type ProbeTools, type Settle } from "./probe.ts";
 
 /**
- * Of one protocol. Each has a file descriptor, and with TLS about 60 KiB, with HTTP/2 as well 90 KiB
- * (measured over 1,000 of them).
+ * The limit for one protocol. Each connection takes a file descriptor, with TLS about 60 KiB, and
+ * with HTTP/2 90 KiB (measured over 1,000 of them).
  */
 export const POOL_SIZE_MAX = 4096;
 /** Servers close a connection that is idle for longer than about this. */
@@ -37,7 +37,10 @@ export interface ReusedConnection {
 export interface ReusableProtocol<L extends ReusedConnection> {
   /** Its name in ALPN (RFC 7301). */
   readonly alpn: string;
-  /** Prepares a connection for requests; a returned string explains why its protocol is wrong. */
+  /**
+   * Prepares a connection for requests, and returns its *line*: the object that sends them. A
+   * string explains why the server's protocol is wrong.
+   */
   begin(target: ProbeTarget, connection: Connection): L | string;
   /**
    * Makes one request and settles the attempt. `closed` is called instead if the connection was
@@ -56,8 +59,8 @@ export type RequestHeaders = Readonly<Record<string, string>>;
 
 const NO_HEADERS: RequestHeaders = {};
 
-/** Those of the probe, with the values from its files. */
-function headersOf({ probe }: ProbeTarget, tools: ProbeTools): RequestHeaders | Error {
+/** Returns the probe's headers, including those whose values are read from secret files. */
+function resolveHeaders({ probe }: ProbeTarget, tools: ProbeTools): RequestHeaders | Error {
   if (probe.secrets === undefined) return probe.headers ?? NO_HEADERS;
 
   const headers = { ...probe.headers };
@@ -76,45 +79,51 @@ export function startPooledProbes<L extends ReusedConnection>(
   const pool = createConnectionPool<{ line: L; connection: Connection } & ReusedConnection>();
   const request = (target: ProbeTarget, headers: RequestHeaders) =>
     attempt(target.probe.timeoutMs, (settle) => {
-      let at = pool.take(target);
+      let current = pool.take(target);
       let isOver = false;
-      let stop = () => {};
-      const ask = (reused: boolean) => {
-        const { line, connection } = at!;
+      let abortConnecting = () => {};
+
+      const sendRequest = (reused: boolean) => {
+        const { line, connection } = current!;
         settle.shown(connection.certificate);
         settle.asked({ reused });
         const closed = (error: Error) => {
-          // What a connection reports after the attempt, or after it was given up, is of no interest.
-          if (isOver || at?.line !== line) return;
-          if (reused) open();
+          // Ignore a connection that closes after the attempt has ended, or after it was replaced.
+          if (isOver || current?.line !== line) return;
+          if (reused) openNewConnection();
           else settle.broken(error);
         };
         protocol.ask(target, line, settle, closed, headers);
       };
-      const open = () => {
-        at?.close();
-        at = null;
-        stop = openConnection(target, protocol.alpn, tools, settle, (connection) => {
+
+      const openNewConnection = () => {
+        current?.close();
+        current = null;
+        abortConnecting = openConnection(target, protocol.alpn, tools, settle, (connection) => {
           const line = protocol.begin(target, connection);
           if (typeof line === "string") {
             settle.failed(line);
             return;
           }
-          at = { line, connection, isOpen: () => line.isOpen(), close: () => line.close() };
-          ask(false);
+          current = { line, connection, isOpen: () => line.isOpen(), close: () => line.close() };
+          sendRequest(false);
         });
       };
-      if (at === null) open();
-      else ask(true);
+
+      if (current === null) openNewConnection();
+      else sendRequest(true);
+
+      // When the attempt ends, the connection is kept only if it passed.
       return (passed) => {
         isOver = true;
-        if (at === null) stop();
-        else if (passed) pool.keep(target, at);
-        else at.close();
+        if (current === null) abortConnecting();
+        else if (passed) pool.keep(target, current);
+        else current.close();
       };
     });
+
   const run = (target: ProbeTarget) => {
-    const headers = headersOf(target, tools);
+    const headers = resolveHeaders(target, tools);
     if (headers instanceof Error) return Promise.resolve(blocked(headers.message));
     return request(target, headers);
   };
@@ -122,15 +131,19 @@ export function startPooledProbes<L extends ReusedConnection>(
 }
 
 export interface ConnectionPool<C extends ReusedConnection> {
-  /** The connection to ask over; null if the attempt must open one. To be called once for each. */
+  /**
+   * Takes the kept connection, or returns null if a new one must be opened. Call it once for each
+   * attempt.
+   */
   take(target: ProbeTarget): C | null;
-  /** After an attempt that passed. */
+  /** Keeps the connection after an attempt that passed, or closes it if it cannot be kept. */
   keep(target: ProbeTarget, connection: C): void;
-  /** Closes those of other targets than these. */
+  /** Closes the connections of all targets but these. */
   retain(keys: ReadonlySet<string>): void;
 }
 
 interface Row<C> {
+  /** Counts the attempts, starting at a hash of the key (L1). */
   asked: number;
   connection: C | null;
 }
@@ -139,40 +152,47 @@ export function createConnectionPool<C extends ReusedConnection>(
   max = POOL_SIZE_MAX,
 ): ConnectionPool<C> {
   const rows = new Map<string, Row<C>>();
-  let wanted: ReadonlySet<string> | null = null;
-  let count = 0;
+  let retainedKeys: ReadonlySet<string> | null = null;
+  let keptCount = 0;
 
   const release = (row: Row<C>): C | null => {
     const { connection } = row;
-    if (connection !== null) count -= 1;
+    if (connection !== null) keptCount -= 1;
     row.connection = null;
     return connection;
   };
 
   return {
     take({ key, probe }) {
-      const row = rows.get(key) ?? { asked: hashOf(key), connection: null };
+      const row = rows.get(key) ?? { asked: hashKey(key), connection: null };
       rows.set(key, row);
       row.asked += 1;
+
       const connection = release(row);
-      const isDue = row.asked % probe.requestsPerConnection === 0;
-      if (connection === null || (connection.isOpen() && !isDue)) return connection;
+      const isDueForRenewal = row.asked % probe.requestsPerConnection === 0;
+      if (connection === null || (connection.isOpen() && !isDueForRenewal)) return connection;
       connection.close();
       return null;
     },
     keep({ key, probe }, connection) {
       const row = rows.get(key);
-      const isWanted = wanted === null || wanted.has(key);
+      const isWanted = retainedKeys === null || retainedKeys.has(key);
       const isUseful = probe.requestsPerConnection > 1 && probe.intervalMs <= POOL_IDLE_MS_MAX;
-      if (row === undefined || row.connection !== null || !isWanted || !isUseful || count >= max) {
+      if (
+        row === undefined ||
+        row.connection !== null ||
+        !isWanted ||
+        !isUseful ||
+        keptCount >= max
+      ) {
         connection.close();
         return;
       }
       row.connection = connection;
-      count += 1;
+      keptCount += 1;
     },
     retain(keys) {
-      wanted = keys;
+      retainedKeys = keys;
       for (const [key, row] of rows) {
         if (keys.has(key)) continue;
         release(row)?.close();
@@ -182,7 +202,7 @@ export function createConnectionPool<C extends ReusedConnection>(
   };
 }
 
-function hashOf(key: string): number {
+function hashKey(key: string): number {
   const octets = new TextEncoder().encode(key);
   return mixHash(hashLabel(NAME_HASH_ROOT, octets, 0, octets.length)) >>> 0;
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends octets to a target and passes on what comes back, over a connection or in datagrams. Each attempt
- * has a socket of its own. Both functions return what closes it.
+ * For probes with a single request and reply: sends octets to a target and passes on the reply,
+ * over TCP or UDP. Each attempt has its own socket. Both functions return a function that closes
+ * it.
  *
- * Reasons never quote an answer: they reach all readers of the API, and a service may repeat a password.
+ * A failure's reason never quotes the reply, because all readers of the API see it, and a service
+ * may echo a password.
  */
 import type { ProbeSettings, ProbeTarget } from "../health/types.ts";
 import { openConnection } from "./connect.ts";
@@ -12,7 +14,10 @@ import type { ProbeTools, Settle } from "./probe.ts";
 /** Octets that are read from a connection: the longest DNS message with its length. */
 export const ANSWER_SIZE_MAX = 65_537;
 
-/** `take` gets all octets so far, and settles the attempt when they suffice. `wanted` is for reasons. */
+/**
+ * `take` gets all octets received so far, and settles the attempt once they suffice. `wanted` names
+ * the expected reply in the reason of a failure.
+ */
 export function exchangeOverStream(
   target: ProbeTarget,
   tools: ProbeTools,
@@ -24,6 +29,7 @@ export function exchangeOverStream(
     let answer = Buffer.alloc(0);
     settle.asked({ reused: false });
     if (request.length > 0) socket.write(request);
+
     socket.on("data", (chunk: Buffer) => {
       answer = Buffer.concat([answer, chunk.subarray(0, ANSWER_SIZE_MAX - answer.length)]);
       take(answer);
@@ -37,22 +43,27 @@ export function exchangeOverStream(
   });
 }
 
-/** The socket is connected, so that only the target is heard, and a closed port fails at once. */
+/**
+ * The socket is connected, so that only the target's datagrams arrive, and a closed port fails at
+ * once.
+ */
 export function exchangeDatagrams(
   { address, port, family }: ProbeTarget,
   settle: Settle,
   request: Uint8Array,
   take: (answer: Buffer) => void,
 ): () => void {
-  // Loaded with the first probe of such a kind.
+  // The module is loaded only when the first such probe runs.
   const socket = process.getBuiltinModule("node:dgram").createSocket(`udp${family}`);
   let isOpen = true;
+
   socket.on("error", settle.broken).on("message", take);
   socket.once("connect", () => {
     if (!isOpen) return;
     settle.asked({ reused: false });
     socket.send(request, (error) => error && settle.broken(error));
   });
+
   socket.connect(port, address);
   return () => {
     if (isOpen) socket.close();
@@ -60,7 +71,7 @@ export function exchangeDatagrams(
   };
 }
 
-/** The octets of `send`, and those that the answer must contain. Each may be empty. */
+/** Returns the octets of `send`, and those that the reply must contain. Each may be empty. */
 export function dialogueOf({ sendHex = "", expectHex, expect }: ProbeSettings) {
   const expected = expectHex === undefined ? Buffer.from(expect) : Buffer.from(expectHex, "hex");
   return { request: Buffer.from(sendHex, "hex"), expected };

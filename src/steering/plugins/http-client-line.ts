@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A line (http-line.ts) by the public client of Node.js.
+ * An `HttpLine` (http-line.ts) that sends the requests of probes with the public HTTP client of
+ * Node.js.
  *
  * Node's agent decides whether a connection can be used again (RFC 9112 §9.3). Each connection has its own
  * agent, which cannot open another one, so it is known which connection a request uses.
@@ -16,7 +17,10 @@ import {
   type HttpRequest,
 } from "./http-line.ts";
 
-/** An import would make every export, and one of them loads a second HTTP client. */
+/**
+ * Loaded without `import`, which would evaluate every export; one of them loads a second HTTP
+ * client.
+ */
 const http = () => process.getBuiltinModule("node:http");
 
 const SWITCHED = Object.assign(new Error("the server switched protocols"), { code: "ECONNRESET" });
@@ -33,7 +37,8 @@ export class ClientLine implements HttpLine {
     this.#agent = new (http().Agent)({ keepAlive: true });
     this.#agent.createConnection = () => socket;
 
-    // own-response. This listener precedes that of the client, so it sees the state before each chunk.
+    // Data outside a response closes the connection (invariant own-response in http-line.ts). This
+    // listener runs before the client's, so it sees the state before each chunk.
     socket.on("data", () => {
       if (this.#exchange === null || this.#exchange.isComplete()) this.close();
     });
@@ -52,7 +57,7 @@ export class ClientLine implements HttpLine {
     const { method, path } = target.probe;
 
     try {
-      const sent = http().request({
+      const clientRequest = http().request({
         agent: this.#agent,
         method,
         path,
@@ -63,9 +68,9 @@ export class ClientLine implements HttpLine {
         // health scripts write them. Strictness guards against smuggled messages, but no response is passed on.
         insecureHTTPParser: true,
       });
-      this.#exchange = new Exchange(request, sent, () => (this.#exchange = null));
+      this.#exchange = new Exchange(request, clientRequest, () => (this.#exchange = null));
     } catch (error) {
-      // The path or a value would end its line.
+      // Node throws if the path or a header has an illegal character, such as a line break.
       settle.broken(error as NodeJS.ErrnoException);
     }
   }
@@ -74,19 +79,19 @@ export class ClientLine implements HttpLine {
 /** One request and its response. */
 class Exchange {
   readonly #request: HttpRequest;
-  readonly #sent: ClientRequest;
+  readonly #clientRequest: ClientRequest;
   readonly #onEnd: () => void;
   #response: IncomingMessage | null = null;
   #body: BodyReader | null = null;
 
-  constructor(request: HttpRequest, sent: ClientRequest, onEnd: () => void) {
+  constructor(request: HttpRequest, clientRequest: ClientRequest, onEnd: () => void) {
     this.#request = request;
-    this.#sent = sent;
+    this.#clientRequest = clientRequest;
     this.#onEnd = onEnd;
 
-    // Only their size limits the headers.
-    sent.maxHeadersCount = 0;
-    sent
+    // Headers are limited by their size only, not by their number.
+    clientRequest.maxHeadersCount = 0;
+    clientRequest
       .on("response", (response) => this.#takeHead(response))
       .on("error", (error) => this.#fail(error))
       // Without a listener, Node closes the connection after status 101 and reports nothing.
@@ -101,10 +106,10 @@ class Exchange {
   #takeHead(response: IncomingMessage): void {
     const head = { status: response.statusCode!, headers: response.rawHeaders };
 
-    // Node takes a response without Content-Length for one that ends with its connection, also if it
+    // Node assumes that a response without Content-Length ends with its connection, even if it
     // answers HEAD and therefore has no body (RFC 9112 §6.3).
-    if (this.#sent.method === "HEAD")
-      this.#sent.shouldKeepAlive = response.httpVersion === "1.1" && !asksToClose(head);
+    if (this.#clientRequest.method === "HEAD")
+      this.#clientRequest.shouldKeepAlive = response.httpVersion === "1.1" && !asksToClose(head);
 
     this.#response = response;
     this.#body = this.#request.onResponse(head);
@@ -121,8 +126,9 @@ class Exchange {
   }
 
   #fail(error: NodeJS.ErrnoException): void {
-    // The error overtakes the body that came before it in the same packet. That part may decide the probe, as
-    // with a Content-Length that is too small. Each read emits "data".
+    // The error arrives before body data that preceded it in the same packet. That data may decide
+    // the probe, as with a Content-Length that is too small, so it is read first. Each read emits
+    // "data".
     while (this.#response?.read());
     if (this.isComplete()) this.#finish();
 

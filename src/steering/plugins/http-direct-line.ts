@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A line (http-line.ts) that writes its requests itself, and reads responses with http-parser.ts. */
+/**
+ * An `HttpLine` (http-line.ts) that writes the HTTP/1.1 requests of probes directly to the socket,
+ * and parses the responses with http-parser.ts. It is cheaper than the HTTP client of Node.js.
+ */
 import type { Connection } from "./connect.ts";
 import type { RequestHeaders } from "./connection-pool.ts";
 import { completeHeaders, type HttpLine, type HttpRequest } from "./http-line.ts";
@@ -8,7 +11,10 @@ import { ResponseParser } from "./http-parser.ts";
 /** Idle time before TCP checks a kept connection. */
 const KEEP_ALIVE_MS = 1000;
 
-/** Of thousands of connections only a few are in the middle of a response. */
+/**
+ * Parsers are shared, because only a few of thousands of connections are reading a response at any
+ * time.
+ */
 const spareParsers: ResponseParser[] = [];
 
 export class DirectLine implements HttpLine {
@@ -17,8 +23,12 @@ export class DirectLine implements HttpLine {
   #parser: ResponseParser | null = null;
   #isClosed = false;
   #wasKept = false;
-  /** A connection has one target, so only its headers can change the request. */
-  #last: { readonly headers: RequestHeaders; readonly text: string | Error } | null = null;
+  /**
+   * Caches the text of the last request. A connection has one target, so only other headers can
+   * change it.
+   */
+  #lastRequestText: { readonly headers: RequestHeaders; readonly text: string | Error } | null =
+    null;
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -41,9 +51,10 @@ export class DirectLine implements HttpLine {
 
   send(request: HttpRequest): void {
     const { headers } = request;
-    if (this.#last?.headers !== headers) this.#last = { headers, text: formatRequest(request) };
+    if (this.#lastRequestText?.headers !== headers)
+      this.#lastRequestText = { headers, text: formatRequest(request) };
 
-    const { text } = this.#last;
+    const { text } = this.#lastRequestText;
     if (typeof text !== "string") {
       request.settle.broken(text);
       return;
@@ -82,7 +93,7 @@ export class DirectLine implements HttpLine {
       socket.destroySoon();
     } else if (!this.#wasKept) {
       this.#wasKept = true;
-      // During an attempt its deadline keeps the thread alive.
+      // An idle connection need not keep the thread alive. During an attempt, its deadline does.
       socket.setKeepAlive(true, KEEP_ALIVE_MS).unref();
     }
   }
@@ -117,16 +128,19 @@ export class DirectLine implements HttpLine {
   }
 }
 
-/** Refuses a path or a value that would end its line. The configuration has checked the names of headers. */
+/**
+ * Refuses a path or a header value with an illegal character, such as a line break. Header names
+ * were checked with the configuration.
+ */
 function formatRequest(request: HttpRequest): string | Error {
   const { method, path } = request.target.probe;
   if (/[^!-\xff]/.test(path)) return createError("ERR_UNESCAPED_CHARACTERS");
 
-  const all = completeHeaders(request);
+  const headers = completeHeaders(request);
   let text = `${method} ${path || "/"} HTTP/1.1\r\n`;
-  for (const name in all) {
-    if (/[^\t -~\x80-\xff]/.test(all[name]!)) return createError("ERR_INVALID_CHAR");
-    text += `${name}: ${all[name]}\r\n`;
+  for (const name in headers) {
+    if (/[^\t -~\x80-\xff]/.test(headers[name]!)) return createError("ERR_INVALID_CHAR");
+    text += `${name}: ${headers[name]}\r\n`;
   }
   return `${text}Connection: keep-alive\r\n\r\n`;
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * HTTP/1.1 requests without a body on one connection, one at a time: for probes and for requests for load.
+ * Defines `HttpLine`: one connection that sends HTTP/1.1 requests without a body, one at a time.
+ * Probes and requests for load use it. http-direct-line.ts and http-client-line.ts implement it
+ * with the helpers here.
  *
  * Invariant
- *   own-response  A connection is used again only after the end of a response, and is closed if the server
- *       sends anything in between. So an old response cannot pass for that of the next request.
+ *   own-response  A connection is reused only after the end of a response, and is closed if the server
+ *       sends anything in between. So an old response cannot be mistaken for that of the next request.
  */
 import type { ProbeTarget } from "../health/types.ts";
 import { authorityOf } from "./connect.ts";
@@ -17,7 +19,7 @@ export interface HttpLine extends ReusedConnection {
 
 export interface HttpRequest {
   readonly target: ProbeTarget;
-  /** Beside those that each request has. Names are in lower case. */
+  /** Headers in addition to Host and User-Agent. Names are in lower case. */
   readonly headers: RequestHeaders;
   readonly settle: Settle;
   /** Called instead of `settle` if the connection ends before there is a response. */
@@ -27,7 +29,7 @@ export interface HttpRequest {
 
 export interface ResponseHead {
   readonly status: number;
-  /** Names and values in turn. */
+  /** Names and values alternate. */
   readonly headers: readonly string[];
 }
 
@@ -43,9 +45,9 @@ export type OnResponse = (head: ResponseHead) => BodyReader | null;
 export function findHeaders({ headers }: ResponseHead, name: string): string[] {
   const values: string[] = [];
   for (let i = 0; i < headers.length; i += 2) {
-    const written = headers[i]!;
-    if (written.length !== name.length) continue;
-    if (written.toLowerCase() === name) values.push(headers[i + 1]!);
+    const headerName = headers[i]!;
+    if (headerName.length !== name.length) continue;
+    if (headerName.toLowerCase() === name) values.push(headers[i + 1]!);
   }
   return values;
 }
@@ -60,7 +62,7 @@ export function completeHeaders({ target, headers }: HttpRequest): RequestHeader
   return { host: authorityOf(target), "user-agent": "azimuth-probe", ...headers };
 }
 
-/** RFC 9112 §9.3. */
+/** Whether the response has `Connection: close` (RFC 9112 §9.3). */
 export function asksToClose(head: ResponseHead): boolean {
   return findHeaders(head, "connection").some((value) => /\bclose\b/i.test(value));
 }

@@ -41,12 +41,12 @@ function findLlhttp(): LlhttpClass | undefined {
 
 export const hasResponseParser = (): boolean => findLlhttp() !== undefined;
 
-/** What llhttp is to do after the headers. */
+/** Return values that instruct llhttp how to continue after the headers. */
 const NEXT = { readBody: 0, skipBody: 1, stop: 2 } as const;
 
 /** Reads one response after each `begin`. */
 export class ResponseParser {
-  /** `switched`: the server speaks another protocol from here on. */
+  /** `switched`: the server has upgraded to another protocol. */
   phase: "head" | "body" | "complete" | "switched" = "head";
   /** Whether the connection can carry another request after this response. */
   isPersistent = false;
@@ -56,7 +56,7 @@ export class ResponseParser {
   #method = "";
   #onResponse: OnResponse | null = null;
   #body: BodyReader | null = null;
-  /** llhttp passes many headers in several parts. */
+  /** If there are many headers, llhttp passes them in several parts. */
   #headerParts: string[] = [];
 
   constructor() {
@@ -88,12 +88,12 @@ export class ResponseParser {
     return result instanceof Error ? result : null;
   }
 
-  /** The connection has ended. That completes a body without a length. */
+  /** Call it when the connection has ended. That completes a body without a length. */
   finish(): void {
     this.#llhttp.finish();
   }
 
-  /** A spare parser must not keep a page of megabytes alive. */
+  /** Drops all references, so that a spare parser does not keep a page of megabytes alive. */
   forget(): void {
     this.#onResponse = null;
     this.#body = null;
@@ -121,7 +121,7 @@ export class ResponseParser {
     const isInterim = status >= 100 && status < 200 && status !== 101;
     if (isInterim) return NEXT.skipBody;
 
-    // llhttp takes a response without Content-Length for one that ends with its connection, also if it
+    // llhttp assumes that a response without Content-Length ends with its connection, even if it
     // answers HEAD and therefore has no body (RFC 9112 §6.3).
     const isHead = this.#method === "HEAD";
     const staysOpen = isHead ? major === 1 && minor === 1 && !asksToClose(head) : keepsAlive;
@@ -133,6 +133,7 @@ export class ResponseParser {
   }
 }
 
+/** Whether the server announces an idle timeout of at most one second. */
 function closesSoon(head: ResponseHead): boolean {
   return findHeaders(head, "keep-alive").some((value) => /^timeout=[01]\b/.test(value));
 }

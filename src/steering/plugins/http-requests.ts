@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Starts HTTP requests on the kind of line that suits this version of Node.js. Both kinds give the same results.
+ * Starts a runner of HTTP/1.1 requests with the implementation of `HttpLine` that suits this
+ * version of Node.js. Both give the same results.
  *
- * The direct line needs a private module, which Node.js is retiring. It can go when no supported version has that.
+ * `DirectLine` is cheaper, but needs a private module that Node.js is retiring. Without that
+ * module, `ClientLine` is used.
  */
 import type { ProbeTarget } from "../health/types.ts";
 import type { Connection } from "./connect.ts";

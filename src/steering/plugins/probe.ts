@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The interface of probe plug-ins, and the function for one attempt that all of them use.
+ * Defines the interface of probe plug-ins, and `attempt`, with which each of them runs one check of
+ * one target.
  *
- * An attempt has one deadline for everything, connect and answer together: an endpoint that accepts
- * a connection and then sends nothing is as dead as one that does not accept it. It settles exactly
- * once, and drops its connection unless it passed and the plug-in keeps it (connection-pool.ts).
+ * An attempt has one deadline for connecting and answering together: an endpoint that accepts a
+ * connection and then sends nothing is as dead as one that does not accept it. The attempt
+ * *settles* (gets its result) exactly once. Then it drops its connection, unless it passed and the
+ * plug-in keeps that (connection-pool.ts).
  *
  * Some errors only show that this prober cannot send probes: no file descriptors, no free port, no
- * IPv6 in the kernel. Then it abstains, because a local problem must not take every endpoint down
- * at once. Other errors mean that there is no route to the target, which may have its cause on
- * either side: src/steering/health/abstain.ts decides by the results of the other targets.
+ * IPv6 in the kernel. Then it *abstains* (gives no verdict), because a local problem must not take
+ * every endpoint down at once. Other errors mean that there is no route to the target. Their cause
+ * may be on either side, so src/steering/health/abstain.ts decides by the results of the other
+ * targets.
  */
 
 import type { SecureContext } from "node:tls";
@@ -19,31 +22,35 @@ import type { CertificateDates, LoadFigures, ProbeTarget } from "../health/types
 
 export interface ProbeResult {
   readonly passed: boolean;
-  /** From the request, or where there is none the start, to the end of the attempt, milliseconds. */
+  /**
+   * Time from sending the request, or from the start if there is none, to the end of the attempt.
+   */
   readonly rttMs: number;
   readonly reason: string;
-  /** The prober could not ask. `passed` is false. */
+  /** The prober could not send the probe. `passed` is false. */
   readonly abstained: boolean;
-  /** It abstained, and will until the operator acts on `reason`. */
+  /** It abstained, and will keep doing so until the operator acts on `reason`. */
   readonly blocked?: true;
-  /** Nobody has a verdict about the target. `passed` is false. */
+  /** No verdict about the target is available. `passed` is false. */
   readonly noVerdict?: true;
-  /** For the status of the server, although there is a result. */
+  /** A problem to show in the server's status, although there is a result. */
   readonly warning?: string;
   /** Whether the error means that the target is unreachable. */
   readonly noWayOut: boolean;
-  /** It was asked over the connection of an earlier round. */
+  /** The request used the connection of an earlier round. */
   readonly reused: boolean;
-  /** Of the certificate that the endpoint has shown on this connection; null without one. */
+  /**
+   * The dates of the certificate that the endpoint presented on this connection; null without one.
+   */
   readonly certificate: CertificateDates | null;
-  /** Of a target that was asked for its load, if it passed. */
+  /** The reported load, if this was a request for load and it passed. */
   readonly figures?: LoadFigures;
 }
 
 export interface ProbePlugin {
   /** The `kind`s of the probes that it carries out. */
   readonly kinds: readonly ProbeTarget["probe"]["kind"][];
-  /** Made once for each prober, which owns the connections that are kept. */
+  /** Called once for each prober. The runner owns the kept connections. */
   start(tools: ProbeTools): ProbeRunner;
 }
 
@@ -54,58 +61,70 @@ export interface ProbeRunner {
   retain(keys: ReadonlySet<string>): void;
 }
 
-/** What a plug-in is given of the outside. */
+/** A plug-in's access to files and to the native addon. */
 export interface ProbeTools {
   /**
-   * For TLS with the certificates of a file, "" for those of the system, and with one that is shown to the
-   * endpoint; a text says why not.
+   * Returns a TLS context that trusts the authorities in the file `ca` ("" for those of the
+   * system), with an optional client certificate. A returned string is the error message.
    */
   readonly secureContext: (
     ca: string,
     certificate?: string,
     key?: string,
   ) => SecureContext | string;
-  /** The token in a file, or the error why there is none. */
+  /** Reads the token in a file, or returns the error. */
   readonly tokenOf: (file: string) => string | Error;
-  /** The value of a header as its file has it now, or the error why there is none. */
+  /** Reads the current value of a secret header from its file, or returns the error. */
   readonly secretOf: (secret: SecretHeader) => string | Error;
   /** Loads the addon. */
   readonly loadIcmp: () => Promise<OpenIcmp>;
 }
 
-/** A text says what the operator must change. */
+/** A returned string explains what the operator must change. */
 export type OpenIcmp = (family: 4 | 6) => IcmpSocket | string | NodeJS.ErrnoException;
 
-/** It never waits. Messages begin with their ICMP header. */
+/** A non-blocking socket. Messages begin with their ICMP header. */
 export interface IcmpSocket {
   send(address: string, message: Uint8Array): NodeJS.ErrnoException | null;
-  /** The next message, valid until the next call, and the time since it arrived; null if none waits. */
+  /**
+   * Returns the next message, valid until the next call, and the time since it arrived. Null if
+   * there is none.
+   */
   receive(): { readonly message: Uint8Array; readonly ageMs: number } | null;
   close(): void;
 }
 
-/** Ends the attempt: what was found, or the error that kept it from being found. */
+/**
+ * The callbacks of an attempt. `passed`, `failed`, `broken` and `abstained` end it; the others
+ * record details for its result.
+ */
 export interface Settle {
   /** `agoMs`: the answer arrived that long before this call. */
   passed(reason: string, agoMs?: number): void;
   failed(reason: string): void;
+  /**
+   * Ends the attempt with a socket or protocol error. Its code decides whether the prober abstains.
+   */
   broken(error: NodeJS.ErrnoException): void;
-  /** This prober cannot ask. */
+  /** This prober cannot send the probe. */
   abstained(reason: string): void;
-  /** The endpoint has shown this certificate. */
+  /** The endpoint has presented this certificate. */
   shown(certificate: CertificateDates | null): void;
   /** The endpoint has reported its load. */
   reported(figures: LoadFigures): void;
-  /** At the deadline `found` says what has come instead of the answer; null: nothing. */
+  /**
+   * Registers a function that describes, at the timeout, what arrived instead of the answer; null
+   * if nothing did.
+   */
   awaits(found: () => string | null): void;
-  /** The request goes out now. */
+  /** Call it when the request is sent. The round trip is measured from then. */
   asked(how: { readonly reused: boolean }): void;
 }
 
 /**
- * Runs one attempt. `begin` starts it and returns what drops its connection, or keeps it if the
- * attempt passed; that is called exactly once, however the attempt ends. Late calls of `settle` are
- * ignored.
+ * Runs one attempt. `begin` starts it and returns a cleanup function, which drops the connection
+ * or, if the attempt passed, may keep it. The cleanup is called exactly once, however the attempt
+ * ends. Late calls of `settle` are ignored.
  */
 export function attempt(
   timeoutMs: number,
@@ -116,26 +135,30 @@ export function attempt(
     let reused = false;
     let certificate: CertificateDates | null = null;
     let figures: LoadFigures | null = null;
-    let drop: ((passed: boolean) => void) | null = null;
+    let cleanUp: ((passed: boolean) => void) | null = null;
     let ended = false;
     let hasPassed = false;
-    const end = (passed: boolean, reason: string, own = false, noWayOut = false) => {
+
+    const end = (passed: boolean, reason: string, abstained = false, noWayOut = false) => {
       if (ended) return;
       ended = true;
       hasPassed = passed;
       clearTimeout(timer);
+
       const rttMs = performance.now() - startedAt;
-      drop?.(passed);
-      const result = { passed, rttMs, reason, abstained: own, noWayOut, reused, certificate };
+      cleanUp?.(passed);
+      const result = { passed, rttMs, reason, abstained, noWayOut, reused, certificate };
       resolve(figures === null ? result : { ...result, figures });
     };
-    let instead = (): string | null => null;
+
+    let describePartialReply = (): string | null => null;
     const timer = setTimeout(() => {
-      end(false, `${instead() ?? "no answer"} within ${timeoutMs} ms`);
+      end(false, `${describePartialReply() ?? "no answer"} within ${timeoutMs} ms`);
     }, timeoutMs);
+
     const settle: Settle = {
       passed: (reason, agoMs = 0) => {
-        // An age beyond the start comes from a clock that was set meanwhile.
+        // Ignore an age that reaches back before the start: the clock was set in the meantime.
         if (startedAt + agoMs <= performance.now()) startedAt += agoMs;
         end(true, reason);
       },
@@ -149,35 +172,45 @@ export function attempt(
       shown: (dates) => {
         certificate = dates;
       },
-      reported: (found) => {
-        figures = found;
+      reported: (reportedFigures) => {
+        figures = reportedFigures;
       },
-      awaits: (found) => {
-        instead = found;
+      awaits: (describe) => {
+        describePartialReply = describe;
       },
       asked: (how) => {
         startedAt = performance.now();
         reused = how.reused;
       },
     };
+
     try {
-      drop = begin(settle);
+      cleanUp = begin(settle);
     } catch (error) {
-      // Settings that the runtime refuses, such as a path with a line end in it.
+      // The runtime has refused a setting, such as a path with a line break in it.
       settle.broken(error as NodeJS.ErrnoException);
     }
-    // It may have ended before `begin` returned what drops it.
-    if (ended) drop?.(hasPassed);
+    // The attempt may have ended before `begin` returned its cleanup function.
+    if (ended) cleanUp?.(hasPassed);
   });
 }
 
 /** The result of an attempt that cannot be made until the operator acts. */
 export function blocked(reason: string): ProbeResult {
-  const nothing = { passed: false, rttMs: 0, noWayOut: false, reused: false, certificate: null };
-  return { ...nothing, reason, abstained: true, blocked: true };
+  const emptyResult = {
+    passed: false,
+    rttMs: 0,
+    noWayOut: false,
+    reused: false,
+    certificate: null,
+  };
+  return { ...emptyResult, reason, abstained: true, blocked: true };
 }
 
-/** For a plug-in that keeps no connections: its code is loaded before its first attempt begins. */
+/**
+ * Creates a runner whose code is loaded just before its first attempt. For plug-ins that keep no
+ * connections.
+ */
 export function lazyRunner(load: () => Promise<ProbeRunner["run"]>): ProbeRunner {
   let loading: Promise<ProbeRunner["run"]> | undefined;
   return {
@@ -195,7 +228,7 @@ export function lazyRunner(load: () => Promise<ProbeRunner["run"]>): ProbeRunner
   };
 }
 
-/** Reported by the peer, or detected by us (RFC 7301 §3.2). */
+/** The reason when ALPN fails, whether the peer reports it or we detect it (RFC 7301 §3.2). */
 export const NOT_THIS_PROTOCOL = "the port speaks TLS, but not this protocol";
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -215,7 +248,7 @@ const REASONS: Readonly<Record<string, string>> = {
   EAFNOSUPPORT: "the prober's machine does not have this address family",
 };
 
-/** See src/steering/health/abstain.ts. */
+/** Errors that mean that there is no route to the target. See src/steering/health/abstain.ts. */
 const NO_WAY_OUT: ReadonlySet<string> = new Set([
   "ENETUNREACH",
   "EHOSTUNREACH",
@@ -224,6 +257,7 @@ const NO_WAY_OUT: ReadonlySet<string> = new Set([
   "EAFNOSUPPORT",
 ]);
 
+/** Errors that show a problem of the prober itself, which then abstains. */
 const OWN_FAULTS: ReadonlySet<string> = new Set([
   "EMFILE",
   "ENFILE",

@@ -6,7 +6,10 @@ import { probePluginOf, probePlugins } from "./gen/probe-plugins.ts";
 import { startLoadRequests } from "./load-http/run.ts";
 import type { ProbeRunner, ProbeTools } from "./probe.ts";
 
-/** All plug-ins as one, for a prober; and requests for load, which no `kind` stands for. */
+/**
+ * Combines all plug-ins into one runner for a prober. It also runs requests for load, which have no
+ * `kind` of their own.
+ */
 export function startProbes(tools: ProbeTools): ProbeRunner {
   const runners = new Map(probePlugins.map((plugin) => [plugin, plugin.start(tools)]));
   const loads = startLoadRequests(tools);

@@ -1,22 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The operator's own strategies: what their files export, and how their functions are called.
+ * Defines the interface of a *strategy*: a module, written by the operator, that scores the POPs
+ * which may serve a region. It validates such a module and calls its functions.
  *
- * They run before queries arrive, not for each query, in a thread that does nothing else. Their
- * results are checked first: a score that is not a number, or a region without any site, is an
+ * Strategies run before queries arrive, not for each query, in a thread that does nothing else.
+ * Their results are checked: a score that is not a number, or a filter that leaves no POP, is an
  * error for that region alone.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 
-/** A POP of the pool that serves the region, with what is known of it. */
+/** One candidate: a POP of a pool that serves the region, with its current figures. */
 export interface StrategySite {
   readonly pool: string;
   readonly pop: string;
   readonly country: string;
   readonly distanceKm: number;
-  /** Measured by clients; null if it is not. */
+  /** The round trip that clients have measured; null if there is none. */
   readonly rttMs: number | null;
-  /** Part of the machines that are up, 0..1. */
+  /** The share of its machines that are up, 0..1. */
   readonly health: number;
   /** Load ÷ capacity; null if one of them is not known. */
   readonly utilisation: number | null;
@@ -30,7 +31,7 @@ export interface StrategyRegion {
 
 /** The default export of a file. */
 export interface Strategy {
-  /** The name that policies use; that of the file if not given. */
+  /** The name that policies use. It defaults to the name of the file. */
   readonly name?: string;
   /** The higher, the better. */
   readonly score: (site: StrategySite, region: StrategyRegion) => number;
@@ -42,28 +43,36 @@ export interface StrategyInput {
   readonly strategy: string;
   readonly region: StrategyRegion;
   readonly sites: readonly StrategySite[];
-  /** The sites of a later pool, which take clients only when the first is full: none need be left. */
+  /**
+   * The sites belong to a later pool, which takes clients only when the first is full. The filter
+   * may remove all of them.
+   */
   readonly isOverflow?: boolean;
 }
 
 export interface StrategyAnswer {
-  /** One for each site, null for those that were filtered out. Null if the strategy gave none. */
+  /**
+   * One score for each site, null for a site that was filtered out. Null as a whole if the strategy
+   * failed or does not exist.
+   */
   readonly scores: readonly (number | null)[] | null;
   readonly error: string | null;
 }
 
-/** The strategy that a module exports; or why it has none. */
+/** Validates the default export of a module, and returns the strategy or an error. */
 export function strategyIn(
   module: unknown,
   fileName: string,
 ): Strategy | { readonly error: string } {
-  const { default: found } = (module ?? {}) as { readonly default?: Partial<Strategy> };
-  const { name = fileName, score, filter } = found ?? {};
+  const { default: exported } = (module ?? {}) as { readonly default?: Partial<Strategy> };
+  const { name = fileName, score, filter } = exported ?? {};
+
   if (typeof score !== "function") return { error: "the default export has no function score" };
   if (filter !== undefined && typeof filter !== "function")
     return { error: "filter is not a function" };
   if (typeof name !== "string" || !/^[\w.-]{1,63}$/.test(name))
     return { error: "name must be 1 to 63 letters, digits, dots, hyphens or underscores" };
+
   return { name, score, ...(filter === undefined ? {} : { filter }) };
 }
 
@@ -74,6 +83,7 @@ export function scoreInput(
 ): StrategyAnswer {
   const strategy = strategies.get(name);
   if (strategy === undefined) return { scores: null, error: `there is no strategy ${name}` };
+
   const scores: (number | null)[] = [];
   for (const site of sites) {
     const fail = (reason: string): StrategyAnswer => ({
@@ -91,9 +101,12 @@ export function scoreInput(
       return fail(reasonOf(error));
     }
   }
-  const isLeft = isOverflow || sites.length === 0 || scores.some((score) => score !== null);
+
+  const isAcceptable = isOverflow || sites.length === 0 || scores.some((score) => score !== null);
   return {
     scores,
-    error: isLeft ? null : `${name}: the strategy excludes every POP for the region ${region.name}`,
+    error: isAcceptable
+      ? null
+      : `${name}: the strategy excludes every POP for the region ${region.name}`,
   };
 }

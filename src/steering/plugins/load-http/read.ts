@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the load figures in a page. Invalid values are passed on unchanged: src/steering/health/load.ts
- * refuses them and reports the reason.
+ * Extracts load and capacity from the page that an endpoint serves: an agent's report, any JSON, or
+ * Prometheus text. Invalid values are passed on unchanged: src/steering/health/load.ts refuses them
+ * and reports the reason.
  */
 import { atPath } from "../../../base/common/json-path.ts";
 import { REASON_MAX } from "../../../base/common/latency-problem.ts";
@@ -11,7 +12,10 @@ import type { Figure, LoadFigures, LoadQuery } from "../../health/types.ts";
 
 type Names = Pick<LoadQuery, "load" | "capacity">;
 
-/** A returned string is the error message. `headerAge` counts if the page itself has no time. */
+/**
+ * A returned string is the error message. `headerAge`, in milliseconds, is used if the page itself
+ * has no time.
+ */
 export function readFigures(
   query: LoadQuery,
   page: string,
@@ -19,20 +23,22 @@ export function readFigures(
   headerAge: number | null,
 ): LoadFigures | string {
   if (query.format === "prometheus") return readMetrics(query, page, nowMs, headerAge);
+
   let value: unknown;
   try {
     value = JSON.parse(page);
   } catch {
     return "the page is not JSON";
   }
+
   if (query.format === "agent") return readReport(query, value, nowMs);
-  const read = ({ load, capacity }: Names) => ({
-    load: figureOf(atPath(value, load)),
-    capacity: capacity === "" ? null : figureOf(atPath(value, capacity)),
+  const readPair = ({ load, capacity }: Names) => ({
+    load: toFigure(atPath(value, load)),
+    capacity: capacity === "" ? null : toFigure(atPath(value, capacity)),
   });
   return {
-    ...read(query),
-    ...byResource(query.resources, read),
+    ...readPair(query),
+    ...byResource(query.resources, readPair),
     ageMs: headerAge,
     draining: false,
   };
@@ -40,33 +46,38 @@ export function readFigures(
 
 /** The document of `azimuth agent`: src/steering/agent/report.ts. */
 function readReport(query: LoadQuery, value: unknown, nowMs: number): LoadFigures | string {
-  const { at, draining, load, capacity, latencies, latencyProblem } = mappingOf(value);
+  const { at, draining, load, capacity, latencies, latencyProblem } = asMapping(value);
   if (typeof load !== "object") return "the page is not the report of an agent";
-  const read = (names: Names) => ({
-    load: figureOf(mappingOf(load)[names.load]),
-    capacity: figureOf(
-      mappingOf(names.capacity === "" ? capacity : load)[names.capacity || names.load],
+
+  const readPair = (names: Names) => ({
+    load: toFigure(asMapping(load)[names.load]),
+    /**
+     * A configured `capacity` names another load of the report. By default it is the load's own
+     * capacity.
+     */
+    capacity: toFigure(
+      asMapping(names.capacity === "" ? capacity : load)[names.capacity || names.load],
     ),
   });
   return {
-    ...read(query),
-    ...byResource(query.resources, read),
+    ...readPair(query),
+    ...byResource(query.resources, readPair),
     ageMs: typeof at === "number" && Number.isFinite(at) ? nowMs - at : null,
     draining: draining === true,
-    ...latenciesOf(latencies),
+    ...readLatencies(latencies),
     ...readLatencyProblem(latencyProblem),
   };
 }
 
-/** Networks in one report; an agent sends no more. */
+/** The most networks that are read from one report. An agent sends no more. */
 const NETWORKS_MAX = 256;
-/** What takes longer was no measurement of a network. */
+/** A longer round trip is not a plausible network latency. */
 const MS_MAX = 10_000;
 
-function latenciesOf(value: unknown): Pick<LoadFigures, "latencies"> {
-  const { at, ms } = mappingOf(value);
+function readLatencies(value: unknown): Pick<LoadFigures, "latencies"> {
+  const { at, ms } = asMapping(value);
   if (typeof at !== "number") return {};
-  const networks = Object.entries(mappingOf(ms))
+  const networks = Object.entries(asMapping(ms))
     .slice(0, NETWORKS_MAX)
     .filter((row): row is [string, number] => {
       return typeof row[1] === "number" && row[1] > 0 && row[1] <= MS_MAX;
@@ -75,7 +86,7 @@ function latenciesOf(value: unknown): Pick<LoadFigures, "latencies"> {
 }
 
 function readLatencyProblem(value: unknown): Pick<LoadFigures, "latencyProblem"> {
-  const { at, reason, mayBeIdle } = mappingOf(value);
+  const { at, reason, mayBeIdle } = asMapping(value);
   if (typeof at !== "number" || typeof reason !== "string") return {};
   return {
     latencyProblem: { at, reason: reason.slice(0, REASON_MAX), mayBeIdle: mayBeIdle === true },
@@ -88,18 +99,19 @@ function readMetrics(
   nowMs: number,
   headerAge: number | null,
 ): LoadFigures {
-  const sumOf = (name: string) => {
+  const sumMetric = (name: string) => {
     const selector = parseSelector(name);
     return selector === null ? null : sumSeries(page, selector);
   };
-  const found = sumOf(load);
-  const claimedAtMs = found?.claimedAtMs ?? null;
+
+  const loadSum = sumMetric(load);
+  const claimedAtMs = loadSum?.claimedAtMs ?? null;
   return {
-    load: found?.value ?? null,
-    capacity: sumOf(capacity)?.value ?? null,
-    ...byResource(resources, (one) => ({
-      load: sumOf(one.load)?.value ?? null,
-      capacity: sumOf(one.capacity)?.value ?? null,
+    load: loadSum?.value ?? null,
+    capacity: sumMetric(capacity)?.value ?? null,
+    ...byResource(resources, (resource) => ({
+      load: sumMetric(resource.load)?.value ?? null,
+      capacity: sumMetric(resource.capacity)?.value ?? null,
     })),
     ageMs: claimedAtMs === null ? headerAge : nowMs - claimedAtMs,
     draining: false,
@@ -107,8 +119,9 @@ function readMetrics(
 }
 
 /**
- * How old a file is that a web server sends: by its own clock, if it says that as well (RFC 9110
- * §8.8.2). Null for a page that is made for the request.
+ * Returns the age of a file from its Last-Modified header, measured by the server's own clock if it
+ * sends Date (RFC 9110 §8.8.2). Null without Last-Modified, as for a page that is generated for
+ * each request.
  */
 export function headerAgeMs(
   headers: { readonly date?: string | undefined; readonly "last-modified"?: string | undefined },
@@ -120,11 +133,12 @@ export function headerAgeMs(
   return Math.max(0, (Number.isNaN(sent) ? nowMs : sent) - modified);
 }
 
-function mappingOf(value: unknown): Readonly<Record<string, unknown>> {
+function asMapping(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null ? { ...value } : {};
 }
 
-function figureOf(value: unknown): Figure {
+/** Values of other types become a short text, for the message that refuses them. */
+function toFigure(value: unknown): Figure {
   if (typeof value === "number" || typeof value === "string") return value;
   if (value === undefined || value === null) return null;
   if (typeof value === "object") return Array.isArray(value) ? "a list" : "a mapping";

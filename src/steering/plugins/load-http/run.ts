@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Fetches the page with the load over HTTP/1.1, with or without TLS. Redirects are not followed: a
- * token must not be sent to another server.
+ * Polls the load of an endpoint: fetches its load page over HTTP/1.1, with or without TLS, and
+ * passes it to read.ts. Redirects are not followed, because a token must not be sent to another
+ * server.
  */
 import type { LoadQuery, ProbeTarget } from "../../health/types.ts";
 import {
@@ -15,7 +16,7 @@ import { startHttpRequests } from "../http-requests.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { headerAgeMs, readFigures } from "./read.ts";
 
-/** Octets of a page: a large Envoy has some megabytes without a filter. */
+/** The limit in octets. The unfiltered metrics of a large Envoy have some megabytes. */
 export const PAGE_SIZE_MAX = 4 * 1024 * 1024;
 
 const ACCEPT = {
@@ -27,12 +28,12 @@ const ACCEPT = {
 
 export function startLoadRequests(tools: ProbeTools): ProbeRunner {
   return startHttpRequests(
-    (target, line, settle, closed) => ask(tools, target, line, settle, closed),
+    (target, line, settle, closed) => sendLoadRequest(tools, target, line, settle, closed),
     tools,
   );
 }
 
-function ask(
+function sendLoadRequest(
   tools: ProbeTools,
   target: ProbeTarget,
   line: HttpLine,
@@ -45,16 +46,17 @@ function ask(
     settle.abstained(token.message);
     return;
   }
+
   const headers = {
     accept: ACCEPT[query.format],
     "accept-encoding": "identity",
     ...(token === "" ? {} : { authorization: `Bearer ${token}` }),
   };
-  const onResponse = (head: ResponseHead) => readPage(query, head, settle);
+  const onResponse = (head: ResponseHead) => createPageReader(query, head, settle);
   line.send({ target, headers, settle, closed, onResponse });
 }
 
-function readPage(query: LoadQuery, head: ResponseHead, settle: Settle): BodyReader | null {
+function createPageReader(query: LoadQuery, head: ResponseHead, settle: Settle): BodyReader | null {
   if (head.status !== 200) {
     settle.failed(`status ${head.status}`);
     return null;

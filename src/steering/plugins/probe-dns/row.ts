@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The kind `dns` in the configuration, and its key `query`. */
+/** The configuration of the probe kind `dns`: the schema and the validation of its key `query`. */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { isMetaType, RCODES, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
@@ -50,7 +50,7 @@ export type DnsSettings = SettingsWith<typeof row.keys>;
 export interface DnsQuery {
   /** Absolute, in lower case. */
   readonly name: string;
-  /** Mnemonics, as are the codes. */
+  /** The mnemonic, such as `A`. `rcodes` has mnemonics too. */
   readonly type: string;
   readonly rcodes: readonly string[];
   /** Records that the answer must all have, as `rdataToText` prints them. */
@@ -67,11 +67,13 @@ function decodeQuery(fields: z.infer<typeof query>, report: Report): DnsQuery {
     if (!isKnown) report("CONFIG_VALUE", ["query", "rcodes", i], `${text} is not a response code`);
     return code;
   });
+
   const type = typeNumber(fields.type);
   if (type < 0 || isMetaType(type)) {
     report("CONFIG_VALUE", ["query", "type"], `${fields.type} is not a record type`);
     return fields;
   }
+
   const data = fields.data.map((text, i) => {
     const rdata = readRecord(type, text);
     if (typeof rdata !== "string") return rdataToText(type, rdata);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends one query, and checks the code and the records of its answer. After a truncated answer the same
- * attempt goes on over TCP (RFC 7766 §5).
+ * Runs a `dns` probe: sends one query, and checks the response code and the records of the reply.
+ * After a truncated reply the same attempt continues over TCP (RFC 7766 §5).
  */
 import { randomInt } from "node:crypto";
 import { composeQuery } from "../../../dns/protocol/compose.ts";
@@ -32,57 +32,64 @@ export function runDnsProbe(target: ProbeTarget, tools: ProbeTools): Promise<Pro
     const message = composeQuery({ id, name, type, rd, edns: {} });
     const isReply = (octets: Buffer) =>
       octets.length >= HEADER_SIZE && octets.readUInt16BE() === id && (octets[2]! & QR) !== 0;
-    const overTcp = () => {
+
+    const queryOverTcp = () => {
       const request = Buffer.from([message.length >> 8, message.length & 0xff, ...message]);
       const wanted = "a complete DNS message";
       return exchangeOverStream(target, tools, settle, { request, wanted }, (octets) => {
         if (octets.length < 2 || octets.length < 2 + octets.readUInt16BE()) return;
         const reply = octets.subarray(2, 2 + octets.readUInt16BE());
-        if (isReply(reply)) judge(query, reply, settle);
+        if (isReply(reply)) judgeReply(query, reply, settle);
         else settle.failed("the reply does not match the query");
       });
     };
-    if (query.tcp) return overTcp();
+
+    if (query.tcp) return queryOverTcp();
     let close = exchangeDatagrams(target, settle, message, (reply) => {
       if (!isReply(reply)) {
-        // The right one may still come (RFC 5452 §9.1).
+        // The matching reply may still come (RFC 5452 §9.1).
         settle.awaits(() => "only replies that do not match the query");
       } else if ((reply[2]! & TC) === 0) {
-        judge(query, reply, settle);
+        judgeReply(query, reply, settle);
       } else {
         close();
-        close = overTcp();
+        close = queryOverTcp();
       }
     });
     return () => close();
   });
 }
 
-function judge(query: DnsQuery, octets: Uint8Array, settle: Settle): void {
+function judgeReply(query: DnsQuery, octets: Uint8Array, settle: Settle): void {
   const message = readMessage(octets);
   if (!isMessage(message)) {
     settle.failed(`the answer is malformed: ${message.error}`);
     return;
   }
+
   const rcode = rcodeText(message.rcode);
-  const failure = query.rcodes.includes(rcode) ? contentFailure(query, message) : "";
+  const failure = query.rcodes.includes(rcode) ? findContentFailure(query, message) : "";
   if (failure === null) settle.passed(rcode);
   else settle.failed(rcode + failure);
 }
 
-/** What follows the code in the reason; null if the answer is right. */
-function contentFailure(query: DnsQuery, { questions, answers }: Message): string | null {
+/**
+ * Returns the text to append to the response code in the reason of a failure. Null if the answer is
+ * right.
+ */
+function findContentFailure(query: DnsQuery, { questions, answers }: Message): string | null {
   const type = typeNumber(query.type);
   // Servers leave the question out of some refusals.
-  const isOther = questions.some(
-    (one) => one.type !== type || nameToText(lowerName(one.name)) !== query.name,
+  const isForOtherQuestion = questions.some(
+    (question) => question.type !== type || nameToText(lowerName(question.name)) !== query.name,
   );
-  if (isOther) return ", but for another question";
+  if (isForOtherQuestion) return ", but for another question";
+
   const isText = type === Type.TXT || type === Type.SPF;
-  const fold = (text: string) => (isText ? text : text.toLowerCase());
-  // Of any owner: a resolver gives the records at the end of a chain of CNAMEs.
-  const records = answers.filter((one) => one.type === type);
-  const found = new Set(records.map(({ rdata }) => fold(rdataToText(type, rdata))));
-  const missing = query.data.find((text) => !found.has(fold(text)));
+  const normalize = (text: string) => (isText ? text : text.toLowerCase());
+  // The owner is not compared, because a resolver returns the records at the end of a CNAME chain.
+  const records = answers.filter((record) => record.type === type);
+  const receivedData = new Set(records.map(({ rdata }) => normalize(rdataToText(type, rdata))));
+  const missing = query.data.find((text) => !receivedData.has(normalize(text)));
   return missing === undefined ? null : `, but without the record ${query.type} ${missing}`;
 }

@@ -23,7 +23,7 @@ const root = protobuf.Root.fromJSON({
 const request = root.lookupType("HealthCheckRequest");
 const response = root.lookupType("HealthCheckResponse");
 
-/** The request as it goes on the wire; "" asks for the server as a whole. */
+/** Encodes a request with its prefix. The service "" means the server as a whole. */
 export function encodeRequest(service: string): Buffer {
   const message = request.encode({ service }).finish();
   const prefix = Buffer.alloc(PREFIX_SIZE);
@@ -31,7 +31,10 @@ export function encodeRequest(service: string): Buffer {
   return Buffer.concat([prefix, message]);
 }
 
-/** The status in a response; null if the octets are no whole response. */
+/**
+ * Returns the status in a response, or null if the octets are not one complete, uncompressed
+ * response.
+ */
 export function decodeResponse(octets: Buffer): ServingStatus | null {
   if (octets.length < PREFIX_SIZE || octets[0] !== 0) return null;
   if (octets.length !== PREFIX_SIZE + octets.readUInt32BE(1)) return null;

@@ -30,7 +30,9 @@ import {
   type Settle,
 } from "../probe.ts";
 
-/** Octets of an answer; the message has two, and five before it. */
+/**
+ * The limit for a response body, in octets. A normal one has a prefix of five and a message of two.
+ */
 const ANSWER_SIZE_MAX = 1024;
 
 interface GrpcLine extends ReusedConnection {
@@ -40,7 +42,7 @@ interface GrpcLine extends ReusedConnection {
 /** Loaded with the first probe, together with protobufjs. */
 let messages: typeof import("./message.ts") | undefined;
 
-const grpc: ReusableProtocol<GrpcLine> = { alpn: "h2", begin, ask };
+const grpc: ReusableProtocol<GrpcLine> = { alpn: "h2", begin: beginSession, ask: sendHealthCheck };
 
 export function startGrpcProbes(tools: ProbeTools): ProbeRunner {
   const runner = startPooledProbes(grpc, tools);
@@ -61,31 +63,34 @@ export function startGrpcProbes(tools: ProbeTools): ProbeRunner {
   };
 }
 
-function begin(target: ProbeTarget, { socket }: Connection): GrpcLine | string {
+function beginSession(target: ProbeTarget, { socket }: Connection): GrpcLine | string {
   const isSecure = socket instanceof TLSSocket;
   if (isSecure && socket.alpnProtocol !== "h2") return NOT_THIS_PROTOCOL;
-  // Of this URL only the scheme is used: each request names its authority itself.
-  // Loaded with the first probe of this kind: most threads that know the kinds make none.
+
+  // The module is loaded with the first probe of this kind, because most threads never send one.
   const { connect } = process.getBuiltinModule("node:http2");
+  // Only the scheme of this URL is used: each request sets its own authority.
   const session = connect(`${isSecure ? "https" : "http"}://${addressWithPort(target)}`, {
     createConnection: () => socket,
   });
-  // Its streams report what goes wrong while something is asked.
+
+  // Errors during a request are reported by its stream.
   session.on("error", () => {});
-  // A kept connection holds up no end; the timer of an attempt does.
+  // An idle connection must not keep the thread alive. During an attempt, its timer does.
   session.unref();
+
   return {
     session,
     isOpen: () => !session.closed && !session.destroyed,
-    // The session owns the socket. A reset behind its back fails where a shutdown is under way, and
-    // leaves a descriptor that keeps the event loop busy for good.
+    // The session owns the socket. Resetting the socket directly fails during a shutdown, and
+    // leaves a descriptor that keeps the event loop busy forever.
     close: () => session.destroy(),
   };
 }
 
 type Headers = IncomingHttpHeaders & IncomingHttpStatusHeader;
 
-function ask(
+function sendHealthCheck(
   target: ProbeTarget,
   line: GrpcLine,
   settle: Settle,
@@ -93,11 +98,11 @@ function ask(
   metadata: RequestHeaders,
 ): void {
   const { service, timeoutMs } = target.probe;
-  let asking: ClientHttp2Stream;
+  let stream: ClientHttp2Stream;
   try {
-    asking = line.session.request({
+    stream = line.session.request({
       ":method": "POST",
-      // Not left to Node, which adds the port also where it is that of the scheme.
+      // Set explicitly, because Node would add the port even if it is the scheme's default.
       ":authority": authorityOf(target),
       ":path": "/grpc.health.v1.Health/Check",
       "grpc-timeout": `${timeoutMs}m`,
@@ -110,39 +115,44 @@ function ask(
     closed(error as Error);
     return;
   }
+
   let head: Headers | null = null;
   let trailers: IncomingHttpHeaders = {};
   let body = Buffer.alloc(0);
-  asking.on("response", (headers) => {
+
+  stream.on("response", (headers) => {
     head = headers;
   });
-  asking.on("trailers", (headers) => {
+  stream.on("trailers", (headers) => {
     trailers = headers;
   });
-  asking.on("data", (chunk: Buffer) => {
+  stream.on("data", (chunk: Buffer) => {
     if (body.length + chunk.length <= ANSWER_SIZE_MAX) body = Buffer.concat([body, chunk]);
     else settle.failed(`the answer has more than ${ANSWER_SIZE_MAX} bytes`);
   });
-  asking.on("error", (error) => {
+  stream.on("error", (error) => {
     if (head === null) closed(error);
     else settle.broken(error);
   });
-  asking.on("close", () => {
+  stream.on("close", () => {
     if (head === null) closed(Object.assign(new Error("closed"), { code: "ECONNRESET" }));
-    else judge({ ...head, ...trailers }, body, settle);
+    else judgeResponse({ ...head, ...trailers }, body, settle);
   });
-  asking.end(messages!.encodeRequest(service));
+
+  stream.end(messages!.encodeRequest(service));
 }
 
-/** Without a message the status stands in the headers, which are trailers at the same time. */
-function judge(headers: Headers, body: Buffer, settle: Settle): void {
+/**
+ * `headers` includes the trailers. A response without a message has its gRPC status in the headers.
+ */
+function judgeResponse(headers: Headers, body: Buffer, settle: Settle): void {
   const status = headers["grpc-status"];
   if (headers[":status"] !== 200) {
     settle.failed(`status ${headers[":status"]}`);
   } else if (status === undefined) {
     settle.failed("the answer is not gRPC");
   } else if (status !== "0") {
-    settle.failed(`gRPC status ${status}${meaningOf(String(status))}`);
+    settle.failed(`gRPC status ${status}${explainGrpcStatus(String(status))}`);
   } else {
     const serving = messages!.decodeResponse(body);
     if (serving === "SERVING") settle.passed(serving);
@@ -150,8 +160,8 @@ function judge(headers: Headers, body: Buffer, settle: Settle): void {
   }
 }
 
-/** The statuses that a health check ends with. */
-function meaningOf(status: string): string {
+/** Explains the gRPC error codes that are usual for a health check. */
+function explainGrpcStatus(status: string): string {
   if (status === "5") return ", the service is unknown to the server";
   if (status === "12") return ", the server does not support health checks";
   if (status === "14") return ", unavailable";

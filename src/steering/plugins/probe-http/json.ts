@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks one field of a JSON body. */
+/**
+ * For HTTP probes: checks that one field of a JSON response has an expected value, or is in a
+ * range.
+ */
 import { atPath } from "../../../base/common/json-path.ts";
 import type { JsonCheck, JsonScalar } from "./row.ts";
 
-/** Characters. Reasons reach the log and all readers of the API, and a longer text may be a secret. */
+/**
+ * The longest text that a reason quotes. Reasons reach the log and all readers of the API, and a
+ * longer text may be a secret.
+ */
 const SHOWN_MAX = 16;
 
-/** Why the body fails the check; null if it passes. */
+/** Returns why the body fails the check, or null if it passes. */
 export function jsonFailure({ path, oneOf, min, max }: JsonCheck, body: string): string | null {
   let value: unknown;
   try {
@@ -16,17 +22,19 @@ export function jsonFailure({ path, oneOf, min, max }: JsonCheck, body: string):
     return "the body is not JSON";
   }
   if (value === undefined) return `the body has no field ${path}`;
-  const found = `${path} is ${valueText(value)}`;
+
+  const actual = `${path} is ${describeValue(value)}`;
   if (oneOf !== undefined && !oneOf.includes(value as JsonScalar)) {
-    return `${found}, not ${oneOf.map((one) => JSON.stringify(one)).join(" or ")}`;
+    return `${actual}, not ${oneOf.map((expected) => JSON.stringify(expected)).join(" or ")}`;
   }
+
   if (min === undefined && max === undefined) return null;
-  if (typeof value !== "number") return `${found}, not a number`;
-  if (min !== undefined && value < min) return `${found}, less than ${min}`;
-  return max !== undefined && value > max ? `${found}, more than ${max}` : null;
+  if (typeof value !== "number") return `${actual}, not a number`;
+  if (min !== undefined && value < min) return `${actual}, less than ${min}`;
+  return max !== undefined && value > max ? `${actual}, more than ${max}` : null;
 }
 
-function valueText(value: unknown): string {
+function describeValue(value: unknown): string {
   if (Array.isArray(value)) return "a list";
   if (typeof value === "object" && value !== null) return "a mapping";
   if (typeof value !== "string") return String(value);

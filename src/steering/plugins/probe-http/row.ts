@@ -54,13 +54,16 @@ export interface JsonCheck {
 function decodeJson(fields: z.infer<typeof json>, report: Report): JsonCheck {
   const { path, equals, min, max } = fields;
   const oneOf = equals === undefined ? fields.oneOf : [equals];
-  const ways = [equals, fields.oneOf, min ?? max].filter((one) => one !== undefined);
-  if (ways.length > 1) {
+  const conditions = [equals, fields.oneOf, min ?? max].filter(
+    (condition) => condition !== undefined,
+  );
+  if (conditions.length > 1) {
     report("CONFIG_KEYS_EXCLUSIVE", ["json"], "give only one of equals, oneOf, and min with max");
   }
   if (min !== undefined && max !== undefined && min > max) {
     report("CONFIG_VALUE", ["json", "max"], "max is less than min");
   }
+
   return {
     path,
     ...(oneOf && { oneOf }),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends a request over HTTP/1.1, with or without TLS, and checks the status, and the body if a text
- * or a JSON field is expected in it. Redirects are not followed. RFC 9110 §15 status codes.
+ * Runs an `http` or `https` probe: sends an HTTP/1.1 request and checks the status (RFC 9110 §15).
+ * It also checks the body if a text or a JSON field is expected in it. Redirects are not followed.
  */
 
 import type { ProbeTarget } from "../../health/types.ts";
@@ -12,24 +12,24 @@ import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { jsonFailure } from "./json.ts";
 import type { HttpSettings } from "./row.ts";
 
-/** Octets of a body that are read: to find a text, and to use the connection again. */
+/** At most this many octets of a body are read, whether to check it or to reuse the connection. */
 export const BODY_SIZE_MAX = 65_536;
 
 export function startHttpProbes(tools: ProbeTools): ProbeRunner {
-  return startHttpRequests(ask, tools);
+  return startHttpRequests(sendProbeRequest, tools);
 }
 
-function ask(
+function sendProbeRequest(
   target: ProbeTarget,
   line: HttpLine,
   settle: Settle,
   closed: (error: Error) => void,
-  own: RequestHeaders,
+  probeHeaders: RequestHeaders,
 ): void {
   const { expect, json }: HttpSettings = target.probe;
-  // A text is not found in a compressed body (RFC 9110 §12.5.3).
-  const isRead = expect !== "" || json !== undefined;
-  const headers = isRead ? { "accept-encoding": "identity", ...own } : own;
+  // A compressed body could not be searched, so ask for none (RFC 9110 §12.5.3).
+  const checksBody = expect !== "" || json !== undefined;
+  const headers = checksBody ? { "accept-encoding": "identity", ...probeHeaders } : probeHeaders;
   const onResponse = (head: ResponseHead) => judgeHead(target.probe, head, line, settle);
   line.send({ target, headers, settle, closed, onResponse });
 }
@@ -52,7 +52,10 @@ function judgeHead(
   return skipBody(line);
 }
 
-/** The connection can only be used again after the body. A new one is cheaper than a large body. */
+/**
+ * Discards the body, so that the connection can be reused. A large body costs more than a new
+ * connection.
+ */
 function skipBody(line: HttpLine): BodyReader {
   let size = 0;
   return {
@@ -76,23 +79,24 @@ function judgeBody(
     settle.failed(`${reason}, but ${text}${encodingHint(probe, head)}`);
   let body = Buffer.alloc(0);
   let size = 0;
-  let found = expect === "";
+  let hasExpectedText = expect === "";
 
   return {
     data(chunk) {
-      const isNeeded = !found || json !== undefined;
+      const isNeeded = !hasExpectedText || json !== undefined;
       if (isNeeded) body = Buffer.concat([body, chunk.subarray(0, BODY_SIZE_MAX - body.length)]);
       size += chunk.length;
-      found ||= body.includes(expect);
-      if (found && json === undefined) settle.passed(reason);
+      hasExpectedText ||= body.includes(expect);
+      if (hasExpectedText && json === undefined) settle.passed(reason);
       if (size < BODY_SIZE_MAX) return;
 
-      if (found) fail(`the body is too large for a JSON check: ${BODY_SIZE_MAX} bytes or more`);
+      if (hasExpectedText)
+        fail(`the body is too large for a JSON check: ${BODY_SIZE_MAX} bytes or more`);
       else fail(`the first ${BODY_SIZE_MAX} bytes do not contain the expected text`);
       line.close();
     },
     end() {
-      const failure = found
+      const failure = hasExpectedText
         ? json && jsonFailure(json, body.toString("utf8"))
         : "the body does not contain the expected text";
       if (failure) fail(failure);

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends an echo request and waits for its reply (RFC 792, RFC 4443 §4).
+ * Runs an `icmp` probe: sends an echo request and waits for its reply (RFC 792, RFC 4443 §4).
  *
  * All attempts of an address family share one socket, which is open only while one of them waits. A reply
  * is recognised by its random data, so neither a late one nor that of another program counts.
  *
- * The socket is read by a timer. The system notes when each packet arrived, so the round trip includes
- * neither that delay nor the other work of the prober.
+ * A timer polls the socket. The kernel timestamps each packet, so the round trip includes neither
+ * the polling delay nor the other work of the prober.
  */
 import { randomBytes } from "node:crypto";
 import type { ProbeTarget } from "../../health/types.ts";
@@ -24,54 +24,57 @@ const HEADER_SIZE = 8;
 const DATA_SIZE = 16;
 /** Half of the shortest `timeoutMs`. */
 const READ_INTERVAL_MS = 5;
-/** Packets in one turn: a flood of replies must not stop the other probes. */
+/** Packets that are read at a time. A flood of replies must not stall the other probes. */
 const READ_MAX = 2048;
 
 type Family = ProbeTarget["family"];
 
-interface Shared {
+interface SharedSocket {
   readonly family: Family;
   readonly socket: IcmpSocket;
   readonly timer: NodeJS.Timeout;
-  /** By the data of the request, in hex. */
+  /** The attempts that await a reply, by the data of their request in hex. */
   readonly waiting: Map<string, Settle>;
 }
 
 export function startPings(open: OpenIcmp): ProbeRunner["run"] {
-  const families = new Map<Family, Shared>();
-  const share = (family: Family): Shared | string | Error => {
+  const socketsByFamily = new Map<Family, SharedSocket>();
+  const openShared = (family: Family): SharedSocket | string | Error => {
     const socket = open(family);
     if (typeof socket === "string" || socket instanceof Error) return socket;
-    const timer = setInterval(() => read(shared), READ_INTERVAL_MS);
-    const shared: Shared = { family, socket, timer, waiting: new Map() };
-    families.set(family, shared);
+    const timer = setInterval(() => readReplies(shared), READ_INTERVAL_MS);
+    const shared: SharedSocket = { family, socket, timer, waiting: new Map() };
+    socketsByFamily.set(family, shared);
     return shared;
   };
+
   return async ({ address, family, probe }) => {
     // Makes room in the socket's buffer when many attempts begin at once.
-    if (families.has(family)) read(families.get(family)!);
-    const shared = families.get(family) ?? share(family);
+    if (socketsByFamily.has(family)) readReplies(socketsByFamily.get(family)!);
+    const shared = socketsByFamily.get(family) ?? openShared(family);
     if (typeof shared === "string") return blocked(shared);
+
     return attempt(probe.timeoutMs, (settle) => {
       if (shared instanceof Error) throw shared;
-      const request = echoRequest(family);
+      const request = buildEchoRequest(family);
       const data = request.toString("hex", HEADER_SIZE);
       shared.waiting.set(data, settle);
       settle.asked({ reused: false });
       const error = shared.socket.send(address, request);
       if (error !== null) settle.broken(error);
+
       return () => {
         shared.waiting.delete(data);
         if (shared.waiting.size > 0) return;
         clearInterval(shared.timer);
         shared.socket.close();
-        families.delete(family);
+        socketsByFamily.delete(family);
       };
     });
   };
 }
 
-function read({ family, socket, waiting }: Shared): void {
+function readReplies({ family, socket, waiting }: SharedSocket): void {
   for (let count = 0; count < READ_MAX && waiting.size > 0; count += 1) {
     const packet = socket.receive();
     if (packet === null) return;
@@ -82,7 +85,7 @@ function read({ family, socket, waiting }: Shared): void {
 }
 
 /** Identifier and sequence number are random too. A ping socket replaces the identifier. */
-function echoRequest(family: Family): Buffer {
+function buildEchoRequest(family: Family): Buffer {
   const request = randomBytes(HEADER_SIZE + DATA_SIZE).fill(0, 0, 4);
   request[0] = TYPES[family].request;
   // The system computes the checksum of ICMPv6, which covers the addresses (RFC 3542 §3.1).
@@ -93,7 +96,7 @@ function echoRequest(family: Family): Buffer {
 /** RFC 1071, for an even number of octets. */
 function checksum(octets: Buffer): number {
   let sum = 0;
-  for (let at = 0; at < octets.length; at += 2) sum += octets.readUInt16BE(at);
+  for (let offset = 0; offset < octets.length; offset += 2) sum += octets.readUInt16BE(offset);
   while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
   return sum ^ 0xffff;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Opens a connection, with or without TLS. If the probe has something to send or to expect, it passes
- * with the answer; else the connection suffices.
+ * Runs a `tcp` or `tls` probe: opens a connection. If the probe has something to send or to expect,
+ * it needs a reply with the expected octets to pass. Otherwise the connection suffices.
  */
 import type { ProbeTarget } from "../../health/types.ts";
 import { openConnection } from "../connect.ts";
