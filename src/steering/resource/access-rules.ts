@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Compares access lists. */
+/**
+ * Compares two access lists of a zone, to find the rules of one that admit clients which the other
+ * may not admit.
+ */
 import { addressFromText } from "../../base/common/address.ts";
 import type { AccessRule } from "./types.ts";
 
-/** The rules with clients that no single rule of `others` admits. */
+/** Lists the rules that are not fully covered by a single rule of `others`. */
 export function listUncovered(
   rules: readonly AccessRule[],
   others: readonly AccessRule[],

@@ -1,22 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Remotes that a zone of the API gives by their address. The id of such a remote describes all of it,
- * so it needs no row, and no list of remotes changes when a zone is made.
+ * A zone that is created through the API may give a remote (another name server) by address instead
+ * of by id. The id of such a remote encodes its address and key. So it needs no row in `remotes`,
+ * and that list does not change when a zone is created.
  */
 import { parseServer, printServer } from "./server-address.ts";
 import type { Remote } from "./types.ts";
 
-/** An export gives such a remote a row, whose id begins with this. */
+/** An export of the configuration gives such a remote a row, whose id has this prefix. */
 export const EXPORTED_REMOTES = "at-";
 
-/** `192.0.2.1:53`, or `192.0.2.1:53 key`; null if `text` is no address. No id of a row has a colon. */
+/**
+ * Returns `192.0.2.1:53` or `192.0.2.1:53 key`; null if `text` is not an address. No id of a row
+ * has a colon.
+ */
 export function addressId(text: string, key: string | undefined): string | null {
   const server = parseServer(text, 53);
   if (typeof server === "string") return null;
   return key === undefined ? printServer(server) : `${printServer(server)} ${key}`;
 }
 
-/** The remote of such an id; undefined for any other id. */
+/** Builds the remote that such an id encodes. Undefined for any other id. */
 export function remoteAt(id: string): Remote | undefined {
   const [address = "", key = null] = id.split(" ");
   const server = address.includes(":") ? parseServer(address, 53) : "";

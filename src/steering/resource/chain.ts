@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Policies in the lists of other policies: `policy:eu` among pools stands for the answer that the
- * policy `eu` would give the same client.
+ * Follows references between policies. In a policy's list of pools, the entry `policy:eu` means the
+ * answer that the policy `eu` would give the same client. A policy with such entries is an *outer*
+ * policy.
  */
 
 import { indexById, remembered } from "../../base/common/remembered.ts";
@@ -13,7 +14,7 @@ import type { DesiredState, GeoMatch, Policy } from "./types.ts";
 
 const PREFIX = "policy:";
 
-/** The policy that an entry of a list of pools names; null if it is a pool. */
+/** Returns the id of the policy that an entry refers to, or null if the entry is a pool. */
 export function namedPolicy(entry: string): string | null {
   return entry.startsWith(PREFIX) ? entry.slice(PREFIX.length) : null;
 }
@@ -24,27 +25,27 @@ export function findNamedPolicy(entry: string, byId: PolicyFinder): Policy | und
   return id === null ? undefined : byId.get(id);
 }
 
-/** Policies that the rows of `match` name, each once. */
+/** Lists the ids of the policies that a policy refers to directly, each once. */
 export const namedBy = remembered(({ match }: Policy): readonly string[] => {
-  const named = match.flatMap((row) => row.pools.flatMap((one) => namedPolicy(one) ?? []));
+  const named = match.flatMap((row) => row.pools.flatMap((entry) => namedPolicy(entry) ?? []));
   return [...new Set(named)];
 });
 
-/** The policies that name others. */
+/** Lists the policies that refer to others. */
 export const listOuterPolicies = createPolicyFilter((policy) => namedBy(policy).length > 0);
 
 export interface Reach {
-  /** The policy itself, those that it names, and those that they name. */
+  /** The policy itself, and all that it refers to, directly or indirectly. */
   readonly policies: ReadonlySet<Policy>;
-  /** Their pools. An entry that names an unknown policy is among them as it is written. */
+  /** Their pools. A reference to an unknown policy is included as it is written. */
   readonly pools: ReadonlySet<string>;
 }
 
-/** Everything that may answer for a policy. */
+/** Collects all policies and pools that may answer for a policy. */
 export function reachOf(policy: Policy, byId: PolicyFinder): Reach {
   const policies = new Set([policy]);
   const pools = new Set<string>();
-  // A set that grows while it is walked is walked to its new end.
+  // The loop also visits the policies that are added to the set meanwhile.
   for (const { match } of policies) {
     for (const entry of match.flatMap((row) => row.pools)) {
       const named = findNamedPolicy(entry, byId);
@@ -57,7 +58,10 @@ export function reachOf(policy: Policy, byId: PolicyFinder): Reach {
 
 type PoolsAndPolicies = Pick<DesiredState, "pools" | "policies">;
 
-/** Ids of the policies that have come, gone or changed, or that reach a pool or a policy that has. */
+/**
+ * Returns the ids of the policies that were added, removed or changed, or that use such a pool or
+ * policy.
+ */
 export function findChangedPolicies(
   before: PoolsAndPolicies,
   after: PoolsAndPolicies,
@@ -88,7 +92,10 @@ function findChangedRows<T extends { readonly id: string }>(
   return new Set([...changed.map(({ id }) => id), ...removed]);
 }
 
-/** Policies that answer no name themselves, only for other policies: clients are those of the others. */
+/**
+ * Returns the ids of the policies that other policies refer to, but that no steered name uses
+ * directly.
+ */
 export function innerPolicies({
   policies,
   zones,
@@ -100,7 +107,10 @@ export function innerPolicies({
   return inner;
 }
 
-/** Pools that may serve any client: those of the default row first. */
+/**
+ * Lists the pools that may serve any client, those of the default row first. Rows for a network or
+ * an AS are left out.
+ */
 export function sharedPools(match: readonly GeoMatch[]): string[] {
   const rows = match.filter(({ location }) => !/^(net|asn)\//.test(location));
   const isDefault = ({ location }: GeoMatch): boolean => location === "default";

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Changes of the two lists of a desired state that can be very long: zones and policies.
+ * Finds rows in, and computes and applies changes to, the two sorted lists of the configuration
+ * (`DesiredState`) that can be very long: zones and policies.
  *
- * After an edit of a few rows all others are the same objects as before (src/state/config/edit.ts). So
- * whatever follows the configuration can skip them.
+ * After an edit of a few rows, all others are the same objects as before
+ * (src/state/config/edit.ts). So the consumers of the configuration can skip them.
  */
 import { indexById, remembered } from "../../base/common/remembered.ts";
 import {
@@ -36,7 +37,10 @@ export function policyChanges(before: Policies, after: Policies): ListChanges<Po
   return changesOf(before.policies, after.policies, idOf);
 }
 
-/** Gives the policies that pass `test`, by their ids. Of each list it tests only those that the last one lacked. */
+/**
+ * Returns a function that lists the policies that pass `test`, sorted by id. It tests only those
+ * that were not in the previous list.
+ */
 export function createPolicyFilter(
   test: (policy: Policy) => boolean,
 ): (policies: readonly Policy[]) => readonly Policy[] {
@@ -46,24 +50,29 @@ export function createPolicyFilter(
   );
 }
 
-/** Null unless all other lists are the same objects. */
+/**
+ * Returns the changes of zones, policies and written rows. Null if anything else is not the same
+ * object as before.
+ */
 export function stateChanges(before: DesiredState, after: DesiredState): StateChanges | null {
   const { zones: _zones, policies: _policies, written = [], ...others } = after;
-  const isSame = Object.entries(others).every(([name, list]) => {
+  const isRestUnchanged = Object.entries(others).every(([name, list]) => {
     return list === before[name as keyof typeof others];
   });
-  if (!isSame) return null;
+  if (!isRestUnchanged) return null;
+
   const changes = { zones: zoneChanges(before, after), policies: policyChanges(before, after) };
   if (before.written === after.written) return changes;
   return { ...changes, written: changesOf(before.written ?? [], written, idOf) };
 }
 
-/** The same state if there are no changes. */
+/** Applies changes. Returns the same object if there are none. */
 export function changeState(state: PlainState, changes: Partial<StateChanges>): PlainState {
   const none = { removed: [], put: [] };
   const zones = arrayWithChanges(state.zones, changes.zones ?? none, apexOf);
   const policies = arrayWithChanges(state.policies, changes.policies ?? none, idOf);
   const written = state.written && arrayWithChanges(state.written, changes.written ?? none, idOf);
+
   const isSame = zones === state.zones && policies === state.policies && written === state.written;
   return isSame ? state : { ...state, zones, policies, ...(written && { written }) };
 }
@@ -82,7 +91,7 @@ export function zoneAt({ zones }: Zones, apex: string): Zone | undefined {
   return findRow(zones, apex, apexOf);
 }
 
-/** A policy, a pool or any other resource with an id. */
+/** Finds a policy, a pool or any other resource by its id, in a sorted list. */
 export function resourceOf<T extends { readonly id: string }>(
   list: readonly T[],
   id: string,
@@ -92,17 +101,20 @@ export function resourceOf<T extends { readonly id: string }>(
 
 export type PolicyFinder = Pick<ReadonlyMap<string, Policy>, "get">;
 
-/** Needs no index of all policies, unless one is missing or the list is not sorted. */
+/**
+ * Uses binary search. It builds an index of all policies only if that fails, as the list may be
+ * unsorted.
+ */
 export function createPolicyFinder(policies: readonly Policy[]): PolicyFinder {
   return { get: (id) => resourceOf(policies, id) ?? indexById(policies).get(id) };
 }
 
-/** The zone that answers for a name. */
+/** Finds the closest zone that contains a name. */
 export function zoneAbove(state: Pick<DesiredState, "zones">, name: string): Zone | undefined {
   return zoneAt(state, name) ?? (name === "." ? undefined : zoneAbove(state, parentOf(name)));
 }
 
-/** Of the root it is the root. */
+/** Removes the first label of a name. The parent of the root is the root. */
 export const parentOf = (name: string): string => name.replace(/^(?:\\.|[^.\\])*\./, "") || ".";
 
 export const isRollback = ({ restores }: Pick<DesiredState, "restores">): boolean =>

@@ -13,7 +13,7 @@ import { type CountryRow, continents, countries } from "../../base/common/countr
 import { distanceKm } from "../geo/distance.ts";
 import { suggest } from "./suggest.ts";
 
-/** What is known of the place beside its code. */
+/** Other facts about the place, which help to choose a country. */
 export interface CountryHint {
   readonly latitude?: number;
   readonly longitude?: number;
@@ -21,10 +21,10 @@ export interface CountryHint {
 }
 
 /**
- * Exceptional reservations of ISO 3166-1, withdrawn codes (ISO 3166-3) with what came after them,
- * and EL, which the European Union writes for Greece.
+ * Codes that are in use outside ISO 3166-1, with the countries they may mean: its exceptional
+ * reservations, withdrawn codes (ISO 3166-3), and EL, which the European Union uses for Greece.
  */
-const replaced: ReadonlyMap<string, readonly string[]> = new Map(
+const replacedCodes: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
     UK: "GB",
     EL: "GR",
@@ -63,36 +63,43 @@ const replaced: ReadonlyMap<string, readonly string[]> = new Map(
   }).map(([code, successors]) => [code, successors.split(" ")]),
 );
 
-/** Codes that ISO 3166-1 leaves to its users: they stand for "none" or "unknown", and are no slips. */
+/** The user-assigned codes of ISO 3166-1. They mean "none" or "unknown", and are not typos. */
 const PRIVATE = /^(?:AA|Q[M-Z]|X[A-Z]|ZZ)$/;
 
-/** A slip is not believed to be a country whose centre is farther away. */
-const SLIP_KM_MAX = 2000;
+/**
+ * A country whose centre is farther from the coordinates is not suggested among several candidates.
+ */
+const TYPO_KM_MAX = 2000;
 
 /** The country of a code that is in use without being in ISO 3166-1; null for any other code. */
 export function replacementOf(code: string, hint: CountryHint = {}): string | null {
-  const successors = replaced.get(code) ?? [];
-  const inside = successors.filter((one) => isIn(one, hint));
-  return byDistance(inside.length > 0 ? inside : successors, hint)[0]?.code ?? null;
+  const successors = replacedCodes.get(code) ?? [];
+  const onContinent = successors.filter((successor) => isOnContinent(successor, hint));
+  return sortByDistance(onContinent.length > 0 ? onContinent : successors, hint)[0]?.code ?? null;
 }
 
 /** The code that was probably meant by `written`: a wrong code, or a name. Null if it is unclear. */
 export function meantCountry(written: string, hint: CountryHint = {}): string | null {
   const code = written.trim().toUpperCase();
   if (countries.has(code)) return code;
+
   const replacement = replacementOf(code, hint);
   if (replacement !== null || continents.has(code) || PRIVATE.test(code)) return replacement;
+
   if (code.length > 3) {
     const name = suggest(written, [...countries.values()].map(nameOf));
     return [...countries].find(([, row]) => row.name === name)?.[0] ?? null;
   }
-  const similar = [...countries.keys()].filter((one) => isSlip(code, one) && isIn(one, hint));
-  const [best, next] = byDistance(similar, hint);
+
+  const similar = [...countries.keys()].filter(
+    (country) => isLikelyTypo(code, country) && isOnContinent(country, hint),
+  );
+  const [best, next] = sortByDistance(similar, hint);
   if (best === undefined || next === undefined) return best?.code ?? null;
-  return best.km <= SLIP_KM_MAX && best.km * 2 < next.km ? best.code : null;
+  return best.km <= TYPO_KM_MAX && best.km * 2 < next.km ? best.code : null;
 }
 
-/** What is wrong with the country of a POP, and which one was meant. */
+/** Builds the message for an unknown country of a POP, with a suggestion if there is one. */
 export function countryRefusal(pop: string, written: string, hint: CountryHint): string {
   const meant = meantCountry(written, hint);
   const refusal = `pops.${pop}.country: ${JSON.stringify(written)} is not a country code`;
@@ -103,19 +110,22 @@ function nameOf(row: CountryRow): string {
   return row.name;
 }
 
-function isIn(code: string, { continent }: CountryHint): boolean {
+function isOnContinent(code: string, { continent }: CountryHint): boolean {
   return continent === undefined || countries.get(code)?.continent === continent;
 }
 
-/** One letter is wrong, both are swapped, or it is a code of three letters, as DEU is for DE. */
-function isSlip(code: string, country: string): boolean {
+/**
+ * Whether `code` may be a typo for `country`: one letter is wrong, the letters are swapped, or it
+ * has three letters, as DEU for DE.
+ */
+function isLikelyTypo(code: string, country: string): boolean {
   const [first, second] = country as unknown as [string, string];
   if (code.length === 3) return code[0] === first && code.includes(second, 1);
   return code[0] === first || code[1] === second || code === second + first;
 }
 
-/** The nearest first; without coordinates all are equally far, and their order stays. */
-function byDistance(
+/** Sorts the nearest first. Without coordinates, the order is unchanged. */
+function sortByDistance(
   codes: readonly string[],
   { latitude, longitude }: CountryHint,
 ): readonly { readonly code: string; readonly km: number }[] {

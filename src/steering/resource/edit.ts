@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decodes and checks a few edited rows of `policies` or `zones`, against a state that has no errors.
+ * The fast path for a small change of the configuration: decodes and checks only the edited rows of
+ * `policies` or `zones`, against a state that has no errors.
  *
- * The result is null if the rows have a finding, or if the edit may change what is found in other rows.
- * Then the whole configuration has to be checked.
+ * The result is null if the rows have a fault or a warning, or if the edit may affect the checks of
+ * other rows. The caller must then check the whole configuration.
  */
 
 import { sameValue } from "../../base/common/same-value.ts";
@@ -28,7 +29,7 @@ export type EditOptions = Pick<DecodeOptions, "resolvePath" | "zonesFolder">;
 export interface ZonesEdit {
   readonly before: Rows;
   readonly after: Rows;
-  /** Of zone folders: what has gone and come, and all that is there now, sorted. */
+  /** The files in zone folders: those removed and added, and in `all` the current ones, sorted. */
   readonly files: ListChanges<string> & {
     readonly all: readonly string[];
     /** The name of a file's zone, in any form. */
@@ -38,7 +39,10 @@ export interface ZonesEdit {
 
 const NOWHERE = placeNowhere("");
 
-/** Policies with other options. None may come or go. */
+/**
+ * Handles edits of options only. Null if a policy was added or removed, or an option changed that
+ * other checks read.
+ */
 export function editPolicies(
   state: PlainState,
   before: Rows,
@@ -46,16 +50,19 @@ export function editPolicies(
   options: EditOptions,
 ): ListChanges<Policy> | null {
   const ids = Object.keys(after);
-  const isAlike = (id: string): boolean =>
+  const hasSameCrossCheckedOptions = (id: string): boolean =>
     Object.hasOwn(before, id) &&
     CROSS_CHECKED_OPTIONS.every((key) =>
       sameValue(valueAt(before, [id, key]), valueAt(after, [id, key])),
     );
-  if (ids.length !== Object.keys(before).length || !ids.every(isAlike)) return null;
+  if (ids.length !== Object.keys(before).length || !ids.every(hasSameCrossCheckedOptions))
+    return null;
+
   const changed = ids.filter((id) => !sameValue(before[id], after[id]));
   const raw = { policies: Object.fromEntries(changed.map((id) => [id, after[id]])) };
   const decoded = decodeRows(state, raw, [], options);
-  if (decoded === null || !areSound(state, decoded, raw)) return null;
+  if (decoded === null || !passChecks(state, decoded, raw)) return null;
+
   const put = decoded.state.policies.map((policy) => {
     const { site } = resourceOf(state.policies, policy.id)!;
     return site === undefined ? policy : { ...policy, site };
@@ -63,7 +70,10 @@ export function editPolicies(
   return { removed: [], put };
 }
 
-/** Zones whose rows or files have come, gone or changed. `shared`: keys, remotes, signing and zoneDefaults. */
+/**
+ * Handles zones whose rows or files were added, removed or changed. `shared` has the sections
+ * `keys`, `remotes`, `signing` and `zoneDefaults`.
+ */
 export function editZones(
   state: PlainState,
   { before, after, files }: ZonesEdit,
@@ -73,26 +83,32 @@ export function editZones(
   const hadRow = new Set(Object.keys(before).map(canonicalName));
   const names = [...Object.keys(after), ...[...files.removed, ...files.put].map(files.zoneOf)];
   const apexes = new Set([...hadRow, ...names.map(canonicalName)]);
-  const old = [...apexes].flatMap((apex) => zoneAt(state, apex) ?? []);
-  // A row outside of the edit has a say in it.
+  const oldZones = [...apexes].flatMap((apex) => zoneAt(state, apex) ?? []);
+  // Give up if a catalog, or a row outside the edit, also defines one of these zones.
   if (state.catalogs?.some(({ apex }) => apexes.has(apex))) return null;
-  if (old.some(({ apex, isFromFolder }) => !isFromFolder && !hadRow.has(apex))) return null;
+  if (oldZones.some(({ apex, isFromFolder }) => !isFromFolder && !hadRow.has(apex))) return null;
 
   const isListed = ({ apex, file }: Zone): boolean =>
-    findRow(files.all, file, (one) => one) !== undefined &&
+    findRow(files.all, file, (listed) => listed) !== undefined &&
     canonicalName(files.zoneOf(file)) === apex;
-  const found = [...old.filter(isListed).map(({ file }) => file), ...files.put].map((file) => {
-    return { apex: files.zoneOf(file), file, place: NOWHERE([]) };
-  });
+  const folderZones = [...oldZones.filter(isListed).map(({ file }) => file), ...files.put].map(
+    (file) => {
+      return { apex: files.zoneOf(file), file, place: NOWHERE([]) };
+    },
+  );
+
   const raw = { ...shared, zones: after };
-  const decoded = decodeRows(state, raw, found, options);
-  if (decoded === null || !areSound(state, decoded, raw)) return null;
+  const decoded = decodeRows(state, raw, folderZones, options);
+  if (decoded === null || !passChecks(state, decoded, raw)) return null;
+
   const { zones } = decoded.state;
-  if (!areSamePoliciesUsed(state, old, zones)) return null;
-  // They use maps, which only the check of the whole configuration follows.
-  if ([...old, ...zones].some(({ aliases }) => aliases !== undefined)) return null;
+  if (!areSamePoliciesUsed(state, oldZones, zones)) return null;
+  // Aliases refer to maps, which only the check of the whole configuration validates.
+  if ([...oldZones, ...zones].some(({ aliases }) => aliases !== undefined)) return null;
   return {
-    removed: old.flatMap(({ apex }) => (zoneAt(decoded.state, apex) === undefined ? apex : [])),
+    removed: oldZones.flatMap(({ apex }) =>
+      zoneAt(decoded.state, apex) === undefined ? apex : [],
+    ),
     put: zones.filter((zone) => !sameValue(zone, zoneAt(state, zone.apex))),
   };
 }
@@ -115,35 +131,53 @@ function decodeRows(
   return faults.length === 0 ? decoded : null;
 }
 
-/** Checks the rows beside those resources of `state` that they name. Chains and shares are left out. */
-function areSound(state: PlainState, decoded: Decoded, raw: Rows): boolean {
-  const { policies: own } = decoded.state;
-  const policies = [...own, ...pick(state.policies, policiesOf(decoded.state.zones))];
+/**
+ * Checks the edited rows together with the resources of `state` that they refer to. False if a
+ * policy has chains or shares, which need the full check.
+ */
+function passChecks(state: PlainState, decoded: Decoded, raw: Rows): boolean {
+  const { policies: editedPolicies } = decoded.state;
+  const policies = [
+    ...editedPolicies,
+    ...findAllById(state.policies, listUsedPolicyIds(decoded.state.zones)),
+  ];
   if (policies.some((policy) => namedBy(policy).length > 0 || hasShares(policy))) return false;
+
   const rows = policies.flatMap(({ match }) => match);
-  const pools = pick(state.pools, new Set(rows.flatMap((row) => row.pools)));
-  return checkRows({ ...decoded, state: { ...state, policies, pools } }, own, raw).length === 0;
+  const pools = findAllById(state.pools, new Set(rows.flatMap((row) => row.pools)));
+  return (
+    checkRows({ ...decoded, state: { ...state, policies, pools } }, editedPolicies, raw).length ===
+    0
+  );
 }
 
-/** No policy gets its first name or loses its last one: there are warnings about unused ones. */
+/**
+ * Whether the same policies are used as before. Otherwise the warnings about unused policies would
+ * change.
+ */
 function areSamePoliciesUsed(
   { zones }: PlainState,
   before: readonly Zone[],
   after: readonly Zone[],
 ): boolean {
-  const [was, is] = [policiesOf(before), policiesOf(after)];
+  const [usedBefore, usedAfter] = [listUsedPolicyIds(before), listUsedPolicyIds(after)];
   const edited = new Set(before);
   const isUsedElsewhere = (id: string): boolean =>
     zones.some(
       (zone) => steeringIn(zone.steered).some(({ policy }) => policy === id) && !edited.has(zone),
     );
-  return [...was, ...is].every((id) => was.has(id) === is.has(id) || isUsedElsewhere(id));
+  return [...usedBefore, ...usedAfter].every(
+    (id) => usedBefore.has(id) === usedAfter.has(id) || isUsedElsewhere(id),
+  );
 }
 
-function policiesOf(zones: readonly Zone[]): ReadonlySet<string> {
+function listUsedPolicyIds(zones: readonly Zone[]): ReadonlySet<string> {
   return new Set(zones.flatMap(({ steered }) => policiesIn(steered)));
 }
 
-function pick<T extends { readonly id: string }>(list: readonly T[], ids: Iterable<string>): T[] {
+function findAllById<T extends { readonly id: string }>(
+  list: readonly T[],
+  ids: Iterable<string>,
+): T[] {
   return [...ids].flatMap((id) => resourceOf(list, id) ?? []);
 }

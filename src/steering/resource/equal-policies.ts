@@ -1,23 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds what policies have in common, so that it is computed and stored once. */
+/**
+ * Finds policies that are equal except for their ids, so that their plans are computed and stored
+ * once. It also counts the rows that plans take in memory.
+ */
 import { remembered } from "../../base/common/remembered.ts";
 import { createKindCounter, type Kind } from "../../base/common/sorted-list.ts";
 import { namedBy } from "./chain.ts";
 import { hasShares } from "./shares.ts";
 import type { Policy } from "./types.ts";
 
-/** All that decides the plans of a policy, but for its `match`. */
+/** A text of all options that determine a policy's plans, except its `match`. */
 export const describeOptions = remembered(
   ({ id, match, copyOf, target, staged, ...options }: Policy) => JSON.stringify(options),
 );
 
-/** Policies with the same text have the same plans. Plans of chains and shares name their policy. */
+/**
+ * Policies with the same text have the same plans. A policy with chains or shares gets its id,
+ * because its plans name it.
+ */
 export const describeRules = remembered((policy: Policy): string => {
   if (hasShares(policy) || namedBy(policy).length > 0) return policy.id;
   return describeOptions(policy) + JSON.stringify(policy.match);
 });
 
-/** Equal for policies that differ only in their ids. Most have a text for that already. */
+/**
+ * A text that is equal for policies that differ only in their ids. For most, the cached
+ * `describeRules` suffices.
+ */
 function describeKind(policy: Policy): string {
   const rules = describeRules(policy);
   const isComplete = rules !== policy.id && !(policy.copyOf ?? policy.target ?? policy.staged);
@@ -29,8 +38,8 @@ const describeWhole = remembered((policy: Policy) => JSON.stringify({ ...policy,
 const countKinds = createKindCounter<Policy>(({ id }) => id, describeKind);
 
 /**
- * The policies that differ in more than their ids, each with the number of its equals. Sums over all policies are
- * taken from here, so a change visits only the policies that it touches.
+ * Groups the policies into *kinds* that differ only in their ids, each with a sample and a count.
+ * Sums over all policies use these, so a change visits only the policies that it touches.
  */
 export const listPolicyKinds: (policies: readonly Policy[]) => readonly Kind<Omit<Policy, "id">>[] =
   remembered(countKinds);
@@ -50,8 +59,9 @@ const LARGE_ROWS_MIN = 65_536;
 const LARGE_POLICIES_MIN = 32;
 
 /**
- * Whether policies share rows of plan memory, and their load is estimated together. Smaller configurations
- * would gain little, and after a rollback a release before 0.5.0 could not start from their saved table.
+ * Whether the configuration is large enough for policies to share rows of plan memory, and to have
+ * their load estimated together. Smaller ones would gain little, and after a rollback a release
+ * before 0.5.0 could not start from their saved table.
  */
 export function isLarge<T>(policies: readonly T[], countRegions: (policy: T) => number): boolean {
   return (

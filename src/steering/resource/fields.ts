@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Kinds of fields. They define type, bounds, unit and meaning of an option in one line of a schema.
+ * Builders for the fields of the configuration's schemas. With them, one line of a schema defines
+ * the type, bounds, unit and description of an option.
  *
- * A field is a zod schema whose metadata hold the rest, so that the check, the JSON schema of
- * editors, the reference page and the sample file come from one row. The default belongs to the row
- * too (`.default()`), never to the code that reads the value.
+ * A field is a zod schema with the rest as metadata. So the validation, the JSON schema for
+ * editors, the reference page and the sample file all come from that line. The default belongs
+ * there too (`.default()`), never in the code that reads the value.
  *
- * A check of form (address, prefix, name) names its fault in `params.fault`; `issues.ts` reads it
- * from there.
+ * A check of syntax (address, prefix, name) puts the key of its fault in `params.fault`, where
+ * `issues.ts` reads it.
  *
- * `.min()`, `.max()` and `.meta()` each copy a schema, and a start waits for hundreds of fields. So
- * checks are given in one call, and metadata by `.register()`.
+ * `.min()`, `.max()` and `.meta()` each copy a schema, which with hundreds of fields slows the
+ * start. So checks are given in one call, and metadata by `.register()`.
  */
 import * as z from "zod";
 import type { FaultKey } from "../../base/common/faults.ts";
@@ -23,17 +24,20 @@ import { suggestionText } from "./suggest.ts";
 import { timeZoneRefusal } from "./time-zone.ts";
 import { parseWeekly } from "./weekly.ts";
 
-// No schema of ours contains itself. To find that out by itself, zod would walk through all of them at
-// the first reading.
+// Turn off zod's detection of recursive schemas. None of ours is recursive, and the detection would
+// walk all of them at the first parse.
 z.config({ memoizer: { attach() {}, guard() {}, alloc: (_schema, _payload, empty) => empty } });
 
-/** Ids are the keys of the configuration; they stand in logs, metrics and paths of the API. */
+/**
+ * Ids are the keys of resources in the configuration. They appear in logs, metrics and paths of the
+ * API.
+ */
 const ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 const ID_WANTED = "use letters, digits, dot, hyphen and underscore";
 
 /** Text that matches a pattern. `wanted` describes the form in error messages. */
-export function pattern(form: RegExp, wanted: string) {
-  return z.string().regex(form, wanted);
+export function pattern(regex: RegExp, wanted: string) {
+  return z.string().regex(regex, wanted);
 }
 
 /** An integer within bounds, both inclusive. `unit` is "" for a mere count. */
@@ -67,7 +71,7 @@ export function text(row: { max: number; doc: string }) {
     .check(
       z.minLength(1),
       z.maxLength(row.max),
-      form(
+      checkThat(
         "CONFIG_VALUE",
         (value) => !/[\u0000-\u001f\u007f]/.test(value),
         "control characters are not allowed",
@@ -82,7 +86,7 @@ export function optionalText(row: { max: number; doc: string }) {
     .string()
     .check(
       z.maxLength(row.max),
-      form(
+      checkThat(
         "CONFIG_VALUE",
         (value) => !/[\u0000-\u001f\u007f]/.test(value),
         "control characters are not allowed",
@@ -92,16 +96,16 @@ export function optionalText(row: { max: number; doc: string }) {
 }
 
 /**
- * A host that may have a port; empty stands for "not said". `isLoose`: any text that fits into a header,
- * which the decoder then judges.
+ * A host with an optional port; empty means "not set". With `isLoose` it accepts any text that fits
+ * into a header, and leaves the check to the decoder.
  */
 export function hostField(doc: string, isLoose = false) {
-  const right = (value: string) =>
+  const isValid = (value: string) =>
     value === "" || asciiAuthority(value) !== null || (isLoose && /^[\t -~]+$/.test(value));
   return z
     .string()
     .max(255)
-    .check(form("CONFIG_VALUE", right, "not a host, or host and port"))
+    .check(checkThat("CONFIG_VALUE", isValid, "not a host, or host and port"))
     .register(z.globalRegistry, { description: doc, "x-type": "host or host:port" });
 }
 
@@ -118,11 +122,11 @@ export function momentField(doc: string) {
   const wanted = "not a date such as 2026-12-31, or a date and time such as 2026-12-31 18:00+01:00";
   return z
     .string()
-    .check(form("CONFIG_VALUE", (value) => parseMoment(value) !== null, wanted))
+    .check(checkThat("CONFIG_VALUE", (value) => parseMoment(value) !== null, wanted))
     .register(z.globalRegistry, { description: doc, "x-type": "date, or date and time" });
 }
 
-/** Times that come back every week. */
+/** Times that recur every week. */
 export function weeklyField(doc: string) {
   const spans = z.string().check((context) => {
     const spans = parseWeekly(context.value);
@@ -137,7 +141,7 @@ export function weeklyField(doc: string) {
 /** Days, such as holidays. */
 export function datesField(doc: string) {
   const isDate = (text: string): boolean => text.length === 10 && parseMoment(text) !== null;
-  const date = z.string().check(form("CONFIG_VALUE", isDate, "not a date such as 2026-12-31"));
+  const date = z.string().check(checkThat("CONFIG_VALUE", isDate, "not a date such as 2026-12-31"));
   return z
     .union([date, z.array(date).min(1).max(400)])
     .register(z.globalRegistry, { description: doc, "x-type": "date, or a list of them" });
@@ -159,7 +163,7 @@ export const idField = pattern(ID_PATTERN, ID_WANTED).register(z.globalRegistry,
   "x-type": "id",
 });
 
-/** The id of something else. */
+/** A reference to another resource, by its id. */
 export function reference(doc: string) {
   return z
     .string()
@@ -177,13 +181,13 @@ export function referenceList(doc: string) {
 
 export function addressField(family: 4 | 6 | 0, doc: string) {
   const kind = family === 0 ? "IP address" : `IPv${family} address`;
-  const right = (value: string) => {
+  const isValid = (value: string) => {
     const address = parseAddress(value);
     return address !== null && (family === 0 || address.family === family);
   };
   return z
     .string()
-    .check(form("CONFIG_ADDRESS", right, `not an ${kind}`))
+    .check(checkThat("CONFIG_ADDRESS", isValid, `not an ${kind}`))
     .register(z.globalRegistry, { description: doc, "x-type": kind });
 }
 
@@ -207,11 +211,11 @@ export const networkField = z
     "x-type": "prefix",
   });
 
-/** A domain name in text form; absolute unless `origin` is given. */
+/** A domain name in text form. */
 export function nameField(doc: string) {
   return z
     .string()
-    .check(form("CONFIG_NAME", (value) => nameFromText(value) !== null, "not a domain name"))
+    .check(checkThat("CONFIG_NAME", (value) => nameFromText(value) !== null, "not a domain name"))
     .register(z.globalRegistry, { description: doc, "x-type": "domain name" });
 }
 
@@ -219,11 +223,14 @@ export function nameField(doc: string) {
 export function hostNameField(doc: string) {
   return z
     .string()
-    .check(form("CONFIG_NAME", (value) => absoluteHost(value) !== null, "not a host name"))
+    .check(checkThat("CONFIG_NAME", (value) => absoluteHost(value) !== null, "not a host name"))
     .register(z.globalRegistry, { description: doc, "x-type": "host name" });
 }
 
-/** Types of one steered name, and types of records of one endpoint or POP: a node counts up to 255. */
+/**
+ * The limit for the types of one steered name, and for those of the records of one endpoint or POP.
+ * A node of the table can count up to 255.
+ */
 export const STEERED_TYPES_MAX = 64;
 
 /** The mnemonic of a record type whose answers can depend on the client, in any case. */
@@ -235,7 +242,7 @@ export const recordTypeField = z
   })
   .register(z.globalRegistry, { description: "Record type such as TXT.", "x-type": "record type" });
 
-/** Why a policy cannot answer this type; null if it can. */
+/** Returns why a policy cannot answer this type, or null if it can. */
 export function typeRefusal(text: string): string | null {
   const type = typeNumber(text);
   if (type < 0) return `not a record type${suggestionText(text.toUpperCase(), TYPE_WORDS)}`;
@@ -243,14 +250,14 @@ export function typeRefusal(text: string): string | null {
 }
 const TYPE_WORDS = RR_TYPES.map((row) => row.mnemonic);
 
-/** A path of a file or folder; relative ones count from the folder of the configuration. */
+/** A path of a file or folder. A relative one is resolved from the folder of the configuration. */
 export function pathField(doc: string) {
   return z
     .string()
     .check(
       z.minLength(1),
       z.maxLength(4096),
-      form("CONFIG_VALUE", (value) => !value.includes("\u0000"), "zero bytes are not allowed"),
+      checkThat("CONFIG_VALUE", (value) => !value.includes("\u0000"), "zero bytes are not allowed"),
     )
     .register(z.globalRegistry, { description: doc, "x-type": "path" });
 }
@@ -258,11 +265,11 @@ export function pathField(doc: string) {
 /** The part of zod's check context that is used here. */
 export interface CheckContext {
   readonly value: string;
-  // zod gathers its findings in this list; the type of its rows is not exported in a usable form.
+  // zod collects its issues in this list. Their type is not exported in a usable form.
   readonly issues: { push(issue: never): unknown };
 }
 
-/** Adds a finding that stands for the fault `key`. */
+/** Adds a zod issue that issues.ts turns into the fault `key`. */
 export function push(context: CheckContext, key: FaultKey, message: string): void {
   context.issues.push({
     code: "custom",
@@ -272,8 +279,8 @@ export function push(context: CheckContext, key: FaultKey, message: string): voi
   } as never);
 }
 
-function form(key: FaultKey, right: (value: string) => boolean, message: string) {
+function checkThat(key: FaultKey, isValid: (value: string) => boolean, message: string) {
   return (context: CheckContext): void => {
-    if (!right(context.value)) push(context, key, message);
+    if (!isValid(context.value)) push(context, key, message);
   };
 }

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds what the TSIG keys of a configuration are used for. */
+/**
+ * Finds which TSIG keys of a configuration are used by a zone, and which a follower server needs.
+ */
 import { remoteAt } from "./address-remote.ts";
 import { resourceOf } from "./changes.ts";
 import type { DesiredState, ZoneTransfer } from "./types.ts";
 
 export type KeyUsers = Pick<DesiredState, "zones" | "remotes" | "catalogs">;
 
-/** Ids, with those of the members if the zone is a catalog. */
+/** Lists the ids of the keys that a zone uses. For a catalog, those of its members are included. */
 export function listZoneKeys(transfer: ZoneTransfer, state: KeyUsers): string[] {
   return listSettings(transfer).flatMap((settings) => [
     ...listTransferKeys(settings, state),
@@ -29,11 +31,16 @@ export function findFollowerKeys(state: KeyUsers): ReadonlySet<string> {
 
 function listSettings(transfer: ZoneTransfer): ZoneTransfer[] {
   const { catalog } = transfer;
-  const members = catalog ? [catalog.members, ...catalog.groups.map((one) => one.template)] : [];
+  const members = catalog
+    ? [catalog.members, ...catalog.groups.map((group) => group.template)]
+    : [];
   return [transfer, ...members.map((template) => template.transfer)];
 }
 
-/** For queries and forwarded updates, and for transfers and NOTIFY in both directions. */
+/**
+ * Lists the keys for queries, for forwarded updates, and for transfers and NOTIFY in both
+ * directions.
+ */
 function listTransferKeys(transfer: ZoneTransfer, state: KeyUsers): string[] {
   const { primaries, notify, allowTransfer, allowNotify, allowQuery = [] } = transfer;
   const remotes = [...primaries, ...notify].flatMap(

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A map with AS numbers gives large providers their own regions while one of its policies has `learn`. The map itself is
- * marked, so that everything that compares maps sees a change when the first such policy comes or the last one goes.
+ * Sets `splitsProviders` on each map that has an ASN database and is used by a policy with `learn`.
+ * Such a map gives large providers their own regions. The flag is on the map itself, so that code
+ * that compares maps sees a change when the first such policy is added or the last one removed.
  */
 import { remembered } from "../../base/common/remembered.ts";
 import type { GeoMap, Policy } from "./types.ts";

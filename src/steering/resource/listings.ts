@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The lookups of files, URLs, Kubernetes and Consul. Paths are absolute, and "" means "not given". */
+/**
+ * The decoded settings of each kind of discovery source: files, URLs, SRV records, Kubernetes and
+ * Consul. Each lists endpoints. Paths are absolute, and "" means "not given".
+ */
 
 interface Common {
-  /** Names of the labels that targets are to carry. */
+  /** Names of the labels to read for each target. */
   readonly labels: readonly string[];
-  /** From one look to the next; for a source that waits for changes, the length of one request. */
+  /** The polling interval. For a source that waits for changes, the duration of one request. */
   readonly intervalMs: number;
 }
 
-/** How a server is asked over HTTP. */
+/** How to reach a server over HTTP. */
 export interface HttpSettings {
   readonly url: string;
   readonly tokenFile: string;
@@ -37,12 +40,12 @@ export interface KubernetesLookup extends Common {
   /** Not given: the service account of the Pod. */
   readonly kubeconfig: string;
   readonly context: string;
-  /** Of this server. A kubeconfig in it may not run a program. */
+  /** This server's state folder. A kubeconfig inside it may not run a program. */
   readonly stateFolder: string;
   readonly role: "endpoints" | "nodes" | "loadBalancers" | "ingress" | "gateway";
-  /** Of the Ingress or Gateway, with `namespace/` before it if that is another one. */
+  /** The name of the Ingress or Gateway, prefixed by `namespace/` if it is in another namespace. */
   readonly name?: string;
-  /** `*`: all. Not given: that of the context or the service account. */
+  /** `*` means all. By default, that of the context or the service account. */
   readonly namespace: string;
   readonly service: string;
   readonly selector: string;
@@ -62,7 +65,7 @@ export interface ConsulLookup extends Common, HttpSettings {
   /** Such as `wan`. */
   readonly taggedAddress: string;
   readonly onlyPassing: boolean;
-  /** 0: only the leader of Consul is asked. */
+  /** The accepted age of a stale answer. With 0, only Consul's leader is asked. */
   readonly staleMaxMs: number;
 }
 
@@ -70,7 +73,10 @@ export interface SrvLookup {
   readonly kind: "srv";
   /** Absolute, in lower case. */
   readonly name: string;
-  /** For each label of a target's name, as in `*-{pop}`; empty: names give no labels. */
+  /**
+   * A pattern for each DNS label of a target's name, such as `*-{pop}`, which extracts labels.
+   * Empty if there is none.
+   */
   readonly pattern: readonly string[];
   readonly labels: readonly string[];
 }

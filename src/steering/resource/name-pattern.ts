@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Patterns of domain names, for rights and for the members of a produced catalog.
+ * Parses and matches wildcard patterns of domain names, which select the names that a right covers
+ * and the members of a produced catalog.
  *
- * The label `*` stands for one label, and `**` for any number of them, also none. Any other label is
- * compared without regard to case; `\*` is the asterisk itself.
+ * The label `*` matches one label, and `**` any number of them, including none. Any other label is
+ * compared without regard to case; `\*` is a literal asterisk.
  */
 import { lowerName, nameFromText } from "../../dns/protocol/names.ts";
 
@@ -24,17 +25,18 @@ const LABEL = /(?:\\.|[^.\\])+/gs;
 export function labelsOf(name: Uint8Array): Labels {
   const lower = lowerName(name);
   const labels: string[] = [];
-  for (let at = 0; lower[at]! > 0; at += 1 + lower[at]!) {
-    labels.push(String.fromCharCode(...lower.subarray(at + 1, at + 1 + lower[at]!)));
+  for (let offset = 0; lower[offset]! > 0; offset += 1 + lower[offset]!) {
+    labels.push(String.fromCharCode(...lower.subarray(offset + 1, offset + 1 + lower[offset]!)));
   }
   return labels;
 }
 
-/** The pattern, or why the text is none. `@` has no labels, and so stands for the apex. */
+/** Returns the pattern, or an error message. `@` has no labels, and so matches the apex. */
 export function parsePattern(text: string): NamePattern | string {
   if (text === "@" || text === ".") return { parts: [], isAbsolute: text === "." };
   const name = nameFromText(text);
   if (name === null) return "not a domain name";
+
   const labels = labelsOf(name);
   const written = text.match(LABEL)!;
   const parts: NamePattern["parts"][number][] = [];
@@ -44,14 +46,19 @@ export function parsePattern(text: string): NamePattern | string {
     else if (!label.replaceAll(/\\./gs, "").includes("*")) parts.push(labels[i]!);
     else return "* and ** stand for whole labels; write \\* for the character";
   }
+
   return { parts, isAbsolute: written.join(".") !== text };
 }
 
-/** Its time is at most the product of both lengths, however many wildcards there are. */
+/**
+ * A glob match that backtracks only to the last `**`. Its time is at most the product of both
+ * lengths.
+ */
 export function matches({ parts }: NamePattern, labels: Labels): boolean {
   let part = 0;
   let label = 0;
   let retry: { readonly part: number; label: number } | null = null;
+
   while (label < labels.length) {
     if (parts[part] === ANY_LABELS) {
       part += 1;
@@ -65,19 +72,22 @@ export function matches({ parts }: NamePattern, labels: Labels): boolean {
       ({ part, label } = retry);
     }
   }
-  return parts.slice(part).every((one) => one === ANY_LABELS);
+  return parts.slice(part).every((remaining) => remaining === ANY_LABELS);
 }
 
 /**
- * For a name of the zone `apex`. As for steered names, a pattern is relative to the zone unless it ends
- * with a dot or with the name of the zone.
+ * Matches a name in the zone `apex`. As with steered names, a pattern is relative to the zone
+ * unless it ends with a dot or with the name of the zone.
  */
 export function matchesInZone(pattern: NamePattern, labels: Labels, apex: Labels): boolean {
-  const isWhole = pattern.isAbsolute || endsWithZone(pattern, apex);
-  return matches(pattern, isWhole ? labels : labels.slice(0, labels.length - apex.length));
+  const isFullName = pattern.isAbsolute || endsWithZone(pattern, apex);
+  return matches(pattern, isFullName ? labels : labels.slice(0, labels.length - apex.length));
 }
 
-/** The zone `lan` may well have a name `lan`. */
+/**
+ * Whether the pattern ends with the zone's name. A single label does not count: in the zone `lan`,
+ * the pattern `lan` is relative.
+ */
 export function endsWithZone({ parts }: NamePattern, apex: Labels): boolean {
   const extra = parts.length - apex.length;
   if (extra < 0 || (extra === 0 && apex.length < 2)) return false;
@@ -85,19 +95,25 @@ export function endsWithZone({ parts }: NamePattern, apex: Labels): boolean {
 }
 
 const keyOf = (labels: NamePattern["parts"]): string => JSON.stringify(labels);
-const tests = new WeakMap<readonly string[], (zone: Labels) => boolean>();
+const cachedTests = new WeakMap<readonly string[], (zone: Labels) => boolean>();
 
-/** Whether one of these valid patterns matches a zone. Thousands of plain names cost one lookup. */
+/**
+ * Returns a test for whether one of these valid patterns matches a zone. Patterns without wildcards
+ * cost one lookup in all.
+ */
 export function zoneTest(texts: readonly string[]): (zone: Labels) => boolean {
-  const known = tests.get(texts);
-  if (known !== undefined) return known;
+  const cached = cachedTests.get(texts);
+  if (cached !== undefined) return cached;
+
   const patterns = texts.map((text) => parsePattern(text) as NamePattern);
   const isPlain = ({ parts }: NamePattern): boolean =>
-    parts.every((one) => typeof one === "string");
+    parts.every((part) => typeof part === "string");
   const plain = new Set(patterns.filter(isPlain).map(({ parts }) => keyOf(parts)));
-  const others = patterns.filter((one) => !isPlain(one));
+  const wildcards = patterns.filter((pattern) => !isPlain(pattern));
+
   const test = (zone: Labels): boolean =>
-    (plain.size > 0 && plain.has(keyOf(zone))) || others.some((one) => matches(one, zone));
-  tests.set(texts, test);
+    (plain.size > 0 && plain.has(keyOf(zone))) ||
+    wildcards.some((pattern) => matches(pattern, zone));
+  cachedTests.set(texts, test);
   return test;
 }

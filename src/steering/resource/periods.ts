@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Resources that are in service only at certain times: `active: { until: 2027-01-15 }` ends a
- * canary by itself, and `active: { weekly: weekdays 18:00-23:00, timeZone: Europe/Berlin }` adds
- * machines every evening. Outside of its time a POP, pool or endpoint counts as drained: clients
- * use it only if nothing else is left.
+ * Applies the schedules of resources that are in service only at certain times. `active: { until:
+ * 2027-01-15 }` ends a canary by itself, and `active: { weekly: weekdays 18:00-23:00, timeZone:
+ * Europe/Berlin }` adds machines every evening. Outside its period a POP, pool or endpoint counts
+ * as drained: clients use it only if nothing else is left.
  */
 import { remembered } from "../../base/common/remembered.ts";
 import type { DesiredState, Period } from "./types.ts";
@@ -14,37 +14,43 @@ interface Row {
   readonly drain?: boolean;
 }
 
-/** The state at this moment, and when it is next another one; infinity: never. */
+/**
+ * Returns the state with inactive resources drained, and the time of its next change (infinity if
+ * there is none).
+ */
 export function applyPeriods(
   state: DesiredState,
   unixMs: number,
 ): { readonly state: DesiredState; readonly nextAt: number } {
   let nextAt = Number.POSITIVE_INFINITY;
-  let isOther = false;
-  const periodOf = periodsAt(unixMs);
+  let hasChanged = false;
+  const evaluatePeriod = periodsAt(unixMs);
+
   const applyPeriod = <T extends Row>(row: T): T => {
     if (row.active === undefined) return row;
     if (row.drain === true) {
-      // Its times mean nothing until somebody puts it into service.
-      isOther = true;
+      // A resource that the operator has drained ignores its schedule.
+      hasChanged = true;
       const { active: _active, ...drained } = row;
       return drained as T;
     }
-    const now = periodOf(row.active);
-    nextAt = Math.min(nextAt, now.nextAt);
-    if (now.isActive) return row;
-    isOther = true;
+
+    const status = evaluatePeriod(row.active);
+    nextAt = Math.min(nextAt, status.nextAt);
+    if (status.isActive) return row;
+    hasChanged = true;
     return { ...row, drain: true };
   };
+
   const pops = state.pops.map(applyPeriod);
   const pools = state.pools.map((pool) => {
     if (!hasPeriods(pool.endpoints)) return applyPeriod(pool);
 
     const endpoints = pool.endpoints.map(applyPeriod);
-    const isSame = endpoints.every((one, i) => one === pool.endpoints[i]);
+    const isSame = endpoints.every((endpoint, i) => endpoint === pool.endpoints[i]);
     return applyPeriod(isSame ? pool : { ...pool, endpoints });
   });
-  return { state: isOther ? { ...state, pops, pools } : state, nextAt };
+  return { state: hasChanged ? { ...state, pops, pools } : state, nextAt };
 }
 
 const hasPeriods = remembered((rows: readonly Row[]) =>
@@ -52,55 +58,66 @@ const hasPeriods = remembered((rows: readonly Row[]) =>
 );
 
 /**
- * When endpoints in service are out of it again, by `pool/endpoint`: by their own schedule, or that of
- * their pool or POP. `now` is the present time on the clock of the result.
+ * Returns when each endpoint in service will leave it, by `pool/endpoint`: by its own schedule, or
+ * that of its pool or POP. The times are on the clock of `now`, which is the same moment as
+ * `unixMs`.
  */
 export function plannedEnds(
   { pops, pools }: DesiredState,
   unixMs: number,
   now: number,
 ): ReadonlyMap<string, number> {
-  const periodOf = periodsAt(unixMs);
-  const endOf = ({ active }: Row): number => {
-    const found = active === undefined ? null : periodOf(active);
-    return found?.isActive === true ? found.nextAt : Number.POSITIVE_INFINITY;
+  const evaluatePeriod = periodsAt(unixMs);
+  const findEnd = ({ active }: Row): number => {
+    const status = active === undefined ? null : evaluatePeriod(active);
+    return status?.isActive === true ? status.nextAt : Number.POSITIVE_INFINITY;
   };
-  const popEnds = new Map(pops.map((pop) => [pop.id, endOf(pop)]));
+
+  const popEnds = new Map(pops.map((pop) => [pop.id, findEnd(pop)]));
   const ends = new Map<string, number>();
   for (const pool of pools) {
-    const poolEnd = endOf(pool);
-    for (const one of pool.endpoints) {
-      const end = Math.min(poolEnd, endOf(one), popEnds.get(one.pop) ?? poolEnd);
-      if (Number.isFinite(end)) ends.set(`${pool.id}/${one.id}`, end - unixMs + now);
+    const poolEnd = findEnd(pool);
+    for (const endpoint of pool.endpoints) {
+      const end = Math.min(poolEnd, findEnd(endpoint), popEnds.get(endpoint.pop) ?? poolEnd);
+      if (Number.isFinite(end)) ends.set(`${pool.id}/${endpoint.id}`, end - unixMs + now);
     }
   }
   return ends;
 }
 
-/** The same for many rows: those of one POP often have one schedule, and it takes a while to look at. */
+/**
+ * Returns `periodAt` for one moment, with a cache: the resources of a POP often share a schedule,
+ * and evaluating it is slow.
+ */
 export function periodsAt(unixMs: number): (period: Period) => ReturnType<typeof periodAt> {
-  const known = new Map<string, ReturnType<typeof periodAt>>();
+  const cache = new Map<string, ReturnType<typeof periodAt>>();
   return (period) => {
     const key = JSON.stringify(period);
-    const now = known.get(key) ?? periodAt(period, unixMs);
-    known.set(key, now);
-    return now;
+    const status = cache.get(key) ?? periodAt(period, unixMs);
+    cache.set(key, status);
+    return status;
   };
 }
 
-/** Whether it is in service, and when to look again; infinity: that is for ever. */
+/**
+ * Returns whether the period is active, and when to evaluate it again (infinity if it never
+ * changes).
+ */
 export function periodAt(
   { fromMs, untilMs, weekly }: Period,
   unixMs: number,
 ): { readonly isActive: boolean; readonly nextAt: number } {
   const never = { isActive: false, nextAt: Number.POSITIVE_INFINITY };
   if (untilMs !== null && unixMs >= untilMs) return never;
+
   const from = Math.max(unixMs, fromMs ?? unixMs);
   const endsAt = untilMs ?? Number.POSITIVE_INFINITY;
-  const first = weekly === undefined ? { isActive: true, nextAt: endsAt } : weeklyAt(weekly, from);
-  if (from === unixMs && first.isActive) {
-    return { isActive: true, nextAt: Math.min(first.nextAt, endsAt) };
+  const earliest =
+    weekly === undefined ? { isActive: true, nextAt: endsAt } : weeklyAt(weekly, from);
+  if (from === unixMs && earliest.isActive) {
+    return { isActive: true, nextAt: Math.min(earliest.nextAt, endsAt) };
   }
-  const startsAt = first.isActive ? from : first.nextAt;
+
+  const startsAt = earliest.isActive ? from : earliest.nextAt;
   return startsAt < endsAt ? { isActive: false, nextAt: startsAt } : never;
 }

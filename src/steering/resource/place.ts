@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Paths into the operator's configuration, and the places in the text that they lead to.
+ * Defines paths into the operator's configuration, such as `pools.www.probes[0]`, and how they are
+ * mapped to *places*: file, line and column.
  *
  * Values do not contain places, because they are compared, hashed and sent between threads, and a
  * new comment above must not change them. A check reports the path of an error instead, and the
@@ -13,24 +14,27 @@ import { SortedMap } from "../../base/common/sorted-map.ts";
 export type Path = readonly (string | number)[];
 
 /**
- * Where a path stands. A path that leads nowhere stands where its nearest ancestor does. With `key`
- * the place is that of the key and not of its value.
+ * Returns the place of a path. A path that does not exist gets that of its nearest ancestor. With
+ * `key`, it is the place of the key and not of its value.
  */
 export type PlaceOf = (path: Path, part?: "key") => Place;
 
-/** Finds places by a function that is made when the first one is needed. */
+/** A `PlaceOf` that is created only when the first place is needed. */
 export function placesWhenAsked(make: () => PlaceOf): PlaceOf {
   let placeOf: PlaceOf | null = null;
   return (path, part) => (placeOf ??= make())(path, part);
 }
 
-/** For input without lines: every path stands for the whole of `file`. */
+/** For input without lines: every path is mapped to `file` as a whole. */
 export function placeNowhere(file: string): PlaceOf {
   const place = { file, line: 0, column: 0 };
   return () => place;
 }
 
-/** `pools.www.probes[0]`: a path for people. A key that is no plain word is quoted. */
+/**
+ * Formats a path for a message, as in `pools.www.probes[0]`. A key that is not a plain word is
+ * quoted.
+ */
 export function pathText(path: Path): string {
   let text = "";
   for (const step of path) {
@@ -41,14 +45,15 @@ export function pathText(path: Path): string {
   return text;
 }
 
-/** The value that `path` leads to in plain data; undefined if it leads nowhere. */
+/** Returns the value at `path` in plain data, or undefined if there is none. */
 export function valueAt(value: unknown, path: Path): unknown {
-  let at = value;
+  let current = value;
   for (const step of path) {
-    if (typeof at !== "object" || at === null) return undefined;
-    if (at instanceof SortedMap) at = at.get(String(step));
-    else if (Object.hasOwn(at, step)) at = (at as Record<string | number, unknown>)[step];
+    if (typeof current !== "object" || current === null) return undefined;
+    if (current instanceof SortedMap) current = current.get(String(step));
+    else if (Object.hasOwn(current, step))
+      current = (current as Record<string | number, unknown>)[step];
     else return undefined;
   }
-  return at;
+  return current;
 }

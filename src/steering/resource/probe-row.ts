@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The form of `row.ts` in the folder of a probe plug-in: its kinds, and the keys that only they have.
+ * Defines the type of the `row.ts` in each probe plug-in's folder. That *row* declares the
+ * plug-in's kinds of probes, and the configuration keys that only they have.
  *
- * A row lies beside its runner, but the rules on imports count it to this folder: it is pure, and never imports
- * the runner. The runner takes only types from it, because the prober must not load schemas.
+ * A row is beside its runner, but the rules on imports treat it as part of this folder: it is pure,
+ * and never imports the runner. The runner imports only types from it, because the prober must not
+ * load schemas.
  */
 import type * as z from "zod";
 import type { FaultKey } from "../../base/common/faults.ts";
@@ -14,7 +16,7 @@ import type { Path } from "./place.ts";
 export interface ProbeRow {
   /** What it sends, for the description of `kind`: "a DNS query". */
   readonly summary: string;
-  /** The first one names the folder. */
+  /** The folder is named after the first kind. */
   readonly kinds: { readonly [Kind in SentKind]?: KindRow };
   /** All its kinds have these keys. Probes that differ in one of them never share a target. */
   readonly keys?: Readonly<Record<string, OwnKey>> & { readonly [Key in TakenKey]?: never };
@@ -24,7 +26,7 @@ export interface ProbeRow {
 type TakenKey = keyof ProbeSettings | "id" | "send" | "headerFiles" | "tokenFile";
 
 export interface OwnKey<Schema extends z.ZodType = z.ZodType, Value = unknown> {
-  /** It has no default, which would be stored with the probes of all kinds. */
+  /** It must have no default, because that would be stored with the probes of all kinds. */
   readonly schema: Schema;
   /** Checks what was written, and returns plain data. Equal meanings should give equal data. */
   decode(written: z.output<Schema>, report: Report): Value;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts the records of endpoints and POPs from the configuration to the form of a zone file.
+ * Parses the `records` of endpoints and POPs in the configuration, and converts them to canonical
+ * zone-file text.
  *
  * Two things differ from a zone file, since a record here belongs to no zone:
  *
@@ -24,78 +25,84 @@ import { STEERED_TYPES_MAX, typeRefusal } from "./fields.ts";
 import type { Path, PlaceOf } from "./place.ts";
 import type { EndpointRecords } from "./types.ts";
 
-/** Octets of a record in an answer in front of its data. */
+/** Octets of a record in an answer before its data. */
 const RR_HEAD_SIZE = 12;
 
 const NO_VALUE =
   "this key has no value; if a record between { and } contains a comma, put the record in quotes";
 
-/** Where an address or a target stands instead. */
+/** Types that are written under another key of the endpoint. */
 const OTHER_KEYS: Readonly<Record<string, string>> = { A: "v4", AAAA: "v6", CNAME: "target" };
 
-/** The records at `path` in order of their types; what is wrong is added to `faults`. */
+/** Decodes the records at `path`, sorted by type. Errors are added to `faults`. */
 export function decodeRecords(
   written: Readonly<Record<string, readonly string[] | null>>,
   path: Path,
   placeOf: PlaceOf,
   faults: Fault[],
 ): readonly EndpointRecords[] {
-  const found = new Map<string, EndpointRecords>();
+  const byType = new Map<string, EndpointRecords>();
   for (const [key, texts] of Object.entries(written)) {
-    const at = [...path, key];
-    const refusal = texts === null ? NO_VALUE : keyRefusal(key, found);
+    const typePath = [...path, key];
+    const refusal = texts === null ? NO_VALUE : findKeyRefusal(key, byType);
     if (texts === null || refusal !== null) {
-      faults.push(fault("CONFIG_RECORD", placeOf(at, "key"), `${key}: ${refusal}`));
+      faults.push(fault("CONFIG_RECORD", placeOf(typePath, "key"), `${key}: ${refusal}`));
       continue;
     }
-    const number = typeNumber(key);
-    const type = typeText(number);
+
+    const typeCode = typeNumber(key);
+    const type = typeText(typeCode);
     const data = new Set<string>();
     let size = 0;
     for (const [i, text] of texts.entries()) {
-      const rdata = readRecord(number, text);
+      const rdata = readRecord(typeCode, text);
       if (typeof rdata === "string") {
-        faults.push(fault("CONFIG_RECORD", placeOf([...at, i]), `${type}: ${rdata}`));
+        faults.push(fault("CONFIG_RECORD", placeOf([...typePath, i]), `${type}: ${rdata}`));
         continue;
       }
-      data.add(rdataToText(number, rdata));
+      data.add(rdataToText(typeCode, rdata));
       size += RR_HEAD_SIZE + rdata.length;
     }
+
     if (size > ENDPOINT_RECORDS_SIZE_MAX) {
       const detail = `${type}: ${size} bytes of records exceed the maximum of ${ENDPOINT_RECORDS_SIZE_MAX}`;
-      faults.push(fault("CONFIG_RECORD", placeOf(at), detail));
+      faults.push(fault("CONFIG_RECORD", placeOf(typePath), detail));
     }
-    // Even if none of them is right: nobody is to be told that there are none.
-    found.set(type, { type, data: [...data].sort() });
+
+    // Keep the type even if all its records are invalid, so that no later check reports it as
+    // missing.
+    byType.set(type, { type, data: [...data].sort() });
   }
-  return [...found.values()].sort((a, b) => (a.type < b.type ? -1 : 1));
+  return [...byType.values()].sort((a, b) => (a.type < b.type ? -1 : 1));
 }
 
-function keyRefusal(key: string, found: ReadonlyMap<string, EndpointRecords>): string | null {
+function findKeyRefusal(key: string, byType: ReadonlyMap<string, EndpointRecords>): string | null {
   const refusal = typeRefusal(key);
   if (refusal !== null) return refusal;
+
   const type = typeText(typeNumber(key));
   const other = OTHER_KEYS[type];
   if (other !== undefined) return `write ${other} instead`;
-  if (found.has(type)) return "this type is listed twice";
-  return found.size < STEERED_TYPES_MAX ? null : `more than ${STEERED_TYPES_MAX} types`;
+  if (byType.has(type)) return "this type is listed twice";
+  return byType.size < STEERED_TYPES_MAX ? null : `more than ${STEERED_TYPES_MAX} types`;
 }
 
-/** The data of one record; or what is wrong with it, in words. */
+/** Parses the data of one record. A returned string is the error message. */
 export function readRecord(type: number, text: string): Uint8Array | string {
   const isText = type === Type.TXT || type === Type.SPF;
-  if (isText && !text.trimStart().startsWith('"')) return plainText(type, text.trimEnd());
-  const read = rdataFromText(type, text.trim(), ROOT_NAME);
-  if ("error" in read) return read.error;
-  const { rdata } = read;
+  if (isText && !text.trimStart().startsWith('"')) return encodePlainText(type, text.trimEnd());
+
+  const parsed = rdataFromText(type, text.trim(), ROOT_NAME);
+  if ("error" in parsed) return parsed.error;
+  const { rdata } = parsed;
   if (awaitsHints(type, rdata)) {
     return "`auto` hints are for zone files: write the address, or leave the hint out";
   }
-  return nameRefusal(type, text, rdata) ?? rdata;
+  return findNameRefusal(type, text, rdata) ?? rdata;
 }
 
-/** A text as it is, in as many strings as it takes. */
-function plainText(type: number, text: string): Uint8Array | string {
+/** Encodes a literal text, split into as many character strings as it needs. */
+function encodePlainText(type: number, text: string): Uint8Array | string {
   const tokens = createTokenList(new TextEncoder().encode(text), 1);
   tokens.end[0] = tokens.octets.length;
   tokens.flags[0] = TOKEN_QUOTED;
@@ -105,19 +112,24 @@ function plainText(type: number, text: string): Uint8Array | string {
   return size < 0 ? sink.error : sink.octets.slice(0, size);
 }
 
-/** A zone of one label: names that it completes are those without a final dot. */
+/**
+ * A dummy origin. Parsing with it shows whether a name lacks its final dot, because such a name
+ * gets longer.
+ */
 const ANY_ZONE = Uint8Array.of(1, 0x2a, 0);
 
-function nameRefusal(type: number, text: string, rdata: Uint8Array): string | null {
+/** Refuses an IP address in place of a name, and a single label without a final dot. */
+function findNameRefusal(type: number, text: string, rdata: Uint8Array): string | null {
   const names = rdataNames(type, rdata).map(({ at }) => rdata.subarray(at));
   const address = names.map((name) => nameToText(name)).find(isAddress);
   if (address !== undefined)
     return `${address.slice(0, -1)} is an IP address, but the record needs a domain name there`;
+
   const single = names.find((name) => labelCount(name) === 1);
   if (single === undefined) return null;
   const completed = rdataFromText(type, text.trim(), ANY_ZONE);
-  const isWhole = "rdata" in completed && completed.rdata.length === rdata.length;
-  if (isWhole) return null;
+  const isAbsolute = "rdata" in completed && completed.rdata.length === rdata.length;
+  if (isAbsolute) return null;
   const name = nameToText(single);
   return `${name.slice(0, -1)} is not a complete name: write it with its domain, or as ${name}`;
 }

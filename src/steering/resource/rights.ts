@@ -30,28 +30,38 @@ export interface ZoneRights {
   readonly mayRead: boolean;
   /** Whether it may create and delete the zone, and change its settings. */
   readonly mayManage: boolean;
-  /** The first of these that it may not change, in words; null if there is none. */
+  /** Returns the first target that it may not change, as `name TYPE`; null if all are allowed. */
   firstDenied(targets: Iterable<Target>, typesOf?: TypesOf): string | null;
 }
 
-/** The types that a name has now. Without it, a target of the type ANY needs the right for all types. */
+/**
+ * Lists the types that a name currently has. Without it, a target of the type ANY needs the right
+ * for all types.
+ */
 type TypesOf = (owner: Uint8Array) => readonly number[];
 
-/** `apex` and the names that are asked for may be in any case. */
+/** Evaluates `rights` for one zone. `apex` and the names of targets may be in any case. */
 export function rightsIn(rights: Rights, apex: Uint8Array): ZoneRights {
   const zone = labelsOf(apex);
   const rules = rights.filter(({ zones }) => zoneTest(zones)(zone));
-  const isWhole = (rule: RightsRule): boolean => rule.names === undefined && isUntyped(rule);
-  const forReading = rules.find((rule) => !rule.deny || isWhole(rule));
+  const coversWholeZone = (rule: RightsRule): boolean =>
+    rule.names === undefined && isUntyped(rule);
+  // Any allowing rule permits reading, unless an earlier rule denies the whole zone.
+  const readRule = rules.find((rule) => !rule.deny || coversWholeZone(rule));
+
   return {
-    mayRead: forReading !== undefined && !forReading.deny,
+    mayRead: readRule !== undefined && !readRule.deny,
     mayManage: rules.find(({ deny, manage }) => deny || manage)?.manage === true,
     firstDenied(targets, typesOf) {
       for (const target of targets) {
         const owner = lowerName(target.owner);
         const labels = labelsOf(owner);
-        const named = rules.filter((rule) => hasName(rule, labels, zone));
-        const denied = deniedType(named, target.type, typesOf && (() => typesOf(owner)));
+        const matchingRules = rules.filter((rule) => hasName(rule, labels, zone));
+        const denied = findDeniedType(
+          matchingRules,
+          target.type,
+          typesOf && (() => typesOf(owner)),
+        );
         if (denied !== undefined) return `${nameToText(owner)} ${typeText(denied)}`;
       }
       return null;
@@ -59,23 +69,29 @@ export function rightsIn(rights: Rights, apex: Uint8Array): ZoneRights {
   };
 }
 
-function deniedType(
+/**
+ * Returns the type that the rules do not allow, or undefined. For ANY, that may be any type that
+ * the name has (R3).
+ */
+function findDeniedType(
   rules: readonly RightsRule[],
   type: number,
-  present: (() => readonly number[]) | undefined,
+  listPresentTypes: (() => readonly number[]) | undefined,
 ): number | undefined {
-  const ruleFor = (one: number) => rules.find((rule) => hasType(rule, one));
-  const isDenied = (one: number): boolean => {
-    const rule = ruleFor(one);
+  const ruleFor = (candidate: number) => rules.find((rule) => hasType(rule, candidate));
+  const isDenied = (candidate: number): boolean => {
+    const rule = ruleFor(candidate);
     return rule === undefined || rule.deny === true;
   };
+
   if (type !== Type.ANY) return isDenied(type) ? type : undefined;
-  if (present === undefined) {
+  if (listPresentTypes === undefined) {
     const first = rules.find((rule) => rule.deny || isUntyped(rule));
     return first === undefined || first.deny ? type : undefined;
   }
-  // R3: only a rule that denies can list ANY.
-  return ruleFor(type)?.types === undefined ? present().find(isDenied) : type;
+
+  // Only a denying rule can list ANY, and it refuses the deletion in any case (R3).
+  return ruleFor(type)?.types === undefined ? listPresentTypes().find(isDenied) : type;
 }
 
 const isUntyped = ({ types, exceptTypes }: RightsRule): boolean =>
@@ -91,6 +107,6 @@ function hasName({ names }: RightsRule, labels: Labels, zone: Labels): boolean {
 }
 
 function hasType({ types, exceptTypes }: RightsRule, type: number): boolean {
-  const isMeant = (text: string): boolean => typeNumber(text) === type;
-  return (types?.some(isMeant) ?? true) && !exceptTypes?.some(isMeant);
+  const isThisType = (text: string): boolean => typeNumber(text) === type;
+  return (types?.some(isThisType) ?? true) && !exceptTypes?.some(isThisType);
 }

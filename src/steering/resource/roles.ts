@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where the data of a zone comes from. A reload may change that at any time. */
+/**
+ * Predicates for the role of a zone: primary or secondary, from a file or from the store, and its
+ * use of ZONEMD. A reload may change the role at any time.
+ */
 import type { Zone } from "./types.ts";
 
-/** It is received from primaries, by its own row or as a member of a catalog. */
+/** The zone is transferred from primaries, by its own configuration or as a member of a catalog. */
 export function isSecondary({ transfer }: Pick<Zone, "transfer">): boolean {
   return transfer.primaries.length > 0;
 }
 
-/** Its records are made here. Only such a zone is served with the rows of the store. */
+/**
+ * The zone's records originate here. Only such a zone is served with the changes from the store.
+ */
 export function isPrimary(zone: Pick<Zone, "transfer" | "forward">): boolean {
   return !isSecondary(zone) && zone.forward === undefined;
 }
 
-/** It is read from the operator's file. */
+/** The zone is read from the operator's file. */
 export function hasOwnFile(zone: Pick<Zone, "transfer" | "forward" | "isFromStore">): boolean {
   return isPrimary(zone) && zone.isFromStore !== true;
 }

@@ -1,29 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Shares: a step of a failover list in which pools or policies share the clients, such as
- * `[{ own: 90, rented: 10 }, backup]`.
+ * Expands policies with *shares* into plain policies. A step of a failover list has shares if
+ * several pools or policies split the clients by weight, as in `[{ own: 90, rented: 10 }, backup]`.
  *
- * Each way through the shares of a policy is planned as a policy of its own, a branch: `www/own` is
- * `www` with the list `[own, backup]`. A branch that meets further shares has branches in turn. So
- * failover and load sharing see plain lists. Branches are in the table and in the plans, and never in the
- * desired state.
+ * Each choice among the shares is planned as a policy of its own, a *branch*: `www/own` is `www`
+ * with the list `[own, backup]`. A branch that meets further shares has branches in turn; a
+ * sequence of such choices is a *way*. So failover and load sharing see only plain lists. Branches
+ * exist in the table and in the plans, never in the desired state.
  *
  * Invariants
- *   H1  Branches follow from the policies alone. Some may be of no use for a region, or for any.
- *   H2  The id of a branch has the names that lead to it, and no weight or position. Its hash seed
- *       follows from the id, so other weights or other neighbours move no more clients than they must.
+ *   H1  Branches depend only on the policies. Some may be unused for a region, or for all regions.
+ *   H2  The id of a branch consists of the names that lead to it, without weights or positions. Its
+ *       hash seed comes from the id, so a change of weights or of sibling branches moves no more
+ *       clients than necessary.
  */
 import { findNamedPolicy, namedBy } from "./chain.ts";
 import { createPolicyFilter, createPolicyFinder, type PolicyFinder } from "./changes.ts";
 import type { GeoMatch, Policy } from "./types.ts";
 
-/** Branches of one policy, those of its branches included: each has a plan for every region. */
+/** The limit for one policy, including nested branches. Each branch has a plan for every region. */
 export const BRANCHES_MAX = 64;
-/** Of a policy with the picker `name` that does not say it. */
+/** The default of `machines` for the picker `name`. */
 export const MACHINES_DEFAULT = 2;
 
-/** Ids of the configuration do not contain it. */
-const MARK = "/";
+/** Separates the parts of a branch's id. Ids of the configuration cannot contain it. */
+const BRANCH_SEPARATOR = "/";
 
 /** A pool or policy in a step with shares. */
 export interface WeightedEntry {
@@ -31,7 +32,10 @@ export interface WeightedEntry {
   readonly weight: number;
 }
 
-/** The steps of a row in failover order: entries by themselves, and those that share. */
+/**
+ * Lists the steps of a row in failover order. Each is a single entry, or a list of entries that
+ * share the clients.
+ */
 export function stepsOf({ pools, shares = [] }: GeoMatch): (string | readonly WeightedEntry[])[] {
   const steps: (string | readonly WeightedEntry[])[] = [];
   for (let i = 0; i < pools.length; ) {
@@ -50,59 +54,74 @@ export function hasShares({ match }: Policy): boolean {
 export const listSharing = createPolicyFilter(hasShares);
 
 export function branchId(parent: string, entry: string): string {
-  return `${parent}${MARK}${entry}`;
+  return `${parent}${BRANCH_SEPARATOR}${entry}`;
 }
 
-/** The policy that a branch belongs to; the id of a policy stays as it is. */
+/**
+ * Returns the id of the policy that a branch belongs to. The id of a policy is returned unchanged.
+ */
 export function policyOfBranch(id: string): string {
-  return id.split(MARK, 1)[0]!;
+  return id.split(BRANCH_SEPARATOR, 1)[0]!;
 }
 
-/** What leads to a branch, as in `policy:eu/own`; "" for a policy. */
+/** Returns the part of a branch's id after its policy, such as `policy:eu/own`; "" for a policy. */
 export function wayOfBranch(id: string): string {
   return id.slice(policyOfBranch(id).length + 1);
 }
 
 export function isBranch(id: string): boolean {
-  return id.includes(MARK);
+  return id.includes(BRANCH_SEPARATOR);
 }
 
-/** The entries that a client is given at one step with shares after the other. */
+/** The entry that a client gets at each step with shares, in order. */
 type Way = readonly string[];
 
-/** Gives all ways through the shares of a policy; of more than BRANCHES_MAX only one more. */
+/**
+ * Returns a function that lists all ways through the shares of a policy. It stops at BRANCHES_MAX +
+ * 1.
+ */
 export function createWays(byId: PolicyFinder): (policy: Policy) => readonly Way[] {
-  const known = new Map<Policy, readonly Way[]>();
-  const bounded = (ways: readonly Way[]): readonly Way[] =>
-    [...new Map(ways.map((way) => [way.join(MARK), way])).values()].slice(0, BRANCHES_MAX + 1);
-  const ofEntry = (entry: string): readonly Way[] => {
+  const cache = new Map<Policy, readonly Way[]>();
+  const dedupeAndLimit = (ways: readonly Way[]): readonly Way[] =>
+    [...new Map(ways.map((way) => [way.join(BRANCH_SEPARATOR), way])).values()].slice(
+      0,
+      BRANCHES_MAX + 1,
+    );
+
+  const listEntryWays = (entry: string): readonly Way[] => {
     const named = findNamedPolicy(entry, byId);
-    return named === undefined ? [[]] : ofPolicy(named);
+    return named === undefined ? [[]] : listPolicyWays(named);
   };
-  const ofRow = (row: GeoMatch): readonly Way[] => {
+
+  const listRowWays = (row: GeoMatch): readonly Way[] => {
     let ways: readonly Way[] = [[]];
     for (const step of stepsOf(row)) {
-      const next =
+      const stepWays =
         typeof step === "string"
-          ? ofEntry(step)
-          : step.flatMap(({ entry }) => ofEntry(entry).map((way) => [entry, ...way]));
-      ways = bounded(ways.flatMap((way) => next.map((more) => [...way, ...more])));
+          ? listEntryWays(step)
+          : step.flatMap(({ entry }) => listEntryWays(entry).map((way) => [entry, ...way]));
+      ways = dedupeAndLimit(
+        ways.flatMap((way) => stepWays.map((continuation) => [...way, ...continuation])),
+      );
     }
     return ways;
   };
-  const ofPolicy = (policy: Policy): readonly Way[] => {
-    const before = known.get(policy);
-    if (before !== undefined) return before;
-    // Ends a circle, which check-chains.ts reports.
-    known.set(policy, [[]]);
-    const ways = bounded(policy.match.flatMap(ofRow));
-    known.set(policy, ways);
+
+  const listPolicyWays = (policy: Policy): readonly Way[] => {
+    const cached = cache.get(policy);
+    if (cached !== undefined) return cached;
+
+    // This placeholder ends the recursion in a cycle, which check-chains.ts reports.
+    cache.set(policy, [[]]);
+    const ways = dedupeAndLimit(policy.match.flatMap(listRowWays));
+    cache.set(policy, ways);
     return ways;
   };
-  return ofPolicy;
+
+  return listPolicyWays;
 }
 
-/** The ids of the branches on these ways, each before its own branches. */
+/** Lists the ids of the branches on these ways, each before its own branches. */
 export function branchIds(policy: string, ways: readonly Way[]): readonly string[] {
   const ids = ways.flatMap((way) =>
     way.map((_, i) => way.slice(0, i + 1).reduce(branchId, policy)),
@@ -114,23 +133,25 @@ const expanded = new WeakMap<readonly Policy[], readonly Policy[]>();
 
 /** The policies, each followed by its branches. A branch has the options and rows of its policy. */
 export function withBranches(policies: readonly Policy[]): readonly Policy[] {
-  const before = expanded.get(policies);
-  if (before !== undefined) return before;
+  const cached = expanded.get(policies);
+  if (cached !== undefined) return cached;
+
   const all = listSharing(policies).length > 0 ? expand(policies) : policies;
   expanded.set(policies, all);
   return all;
 }
 
 function expand(policies: readonly Policy[]): readonly Policy[] {
-  const waysOf = createWays(createPolicyFinder(policies));
+  const listWays = createWays(createPolicyFinder(policies));
   return policies.flatMap((policy) => {
     if (!hasShares(policy) && namedBy(policy).length === 0) return policy;
-    // The stage is decided before the branch.
+
+    // A staged version is chosen before the branch, so branches have no `staged`.
     const { staged: _staged, ...options } = policy;
     const branch = (id: string): Policy => {
       const copyOf = policy.copyOf && branchId(policy.copyOf, wayOfBranch(id));
       return { ...options, id, ...(copyOf && { copyOf }) };
     };
-    return [policy, ...branchIds(policy.id, waysOf(policy)).map(branch)];
+    return [policy, ...branchIds(policy.id, listWays(policy)).map(branch)];
   });
 }

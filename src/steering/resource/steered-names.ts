@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The steered names of a zone. A few of them are a list of rows. More are a packed map by owner, because a
- * zone may have a million, and they are kept, saved and sent to other threads.
+ * Reads, compares and changes the steered names of a zone (`SteeredNames`), which have two forms. A
+ * few names are a plain list of *rows*, each with owner, types and policy. More are a packed map by
+ * owner, because a zone may have a million, and they are kept in memory, saved and sent to other
+ * threads.
  *
  * Both forms are arrays that are empty without names, and every function here takes either.
  */
@@ -23,10 +25,13 @@ import { remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
 import type { SteeredName, SteeredNames, Steering, Zone } from "./types.ts";
 
-/** Owners of the longest list of rows. */
+/** The most owners that are kept as a plain list. */
 const PLAIN_MAX = 16;
 
-/** So many names are saved as rows, which earlier releases can read. With more, each save would take too long. */
+/**
+ * Up to this many names are saved as plain rows, which earlier releases can read. With more, each
+ * save would take too long.
+ */
 export const RELEASED_NAMES_MAX = 20_000;
 
 export function isPacked(names: SteeredNames): names is PackedMap<Steering> {
@@ -43,19 +48,23 @@ export function packedNames(names: SteeredNames): PackedMap<Steering> {
   );
 }
 
-/** In the form that suits their number. Rows must be sorted by owner. */
+/** Converts the names to the form that suits their number. Rows must be sorted by owner. */
 export function compactNames(names: SteeredNames): SteeredNames {
   if (!isPacked(names) && names.length <= PLAIN_MAX) return names;
   const packed = packedNames(names);
   return sizeOf(packed) <= PLAIN_MAX ? [...namesIn(packed)] : packed;
 }
 
-/** The zones as earlier releases can read them; null if they have too many names for that. */
+/**
+ * Converts all names to plain rows, which earlier releases can read. Null if there are too many for
+ * that.
+ */
 export function unpackedZones(zones: readonly Zone[]): readonly Zone[] | null {
   const count = zones.reduce(
     (sum, { steered }) => sum + (isPacked(steered) ? sizeOf(steered) : 0),
     0,
   );
+
   if (count > RELEASED_NAMES_MAX) return null;
   return count === 0
     ? zones
@@ -81,18 +90,21 @@ export function* namesIn(names: SteeredNames): Generator<SteeredName> {
 
 export function namesAt(names: SteeredNames, owner: string): readonly SteeredName[] {
   if (isPacked(names)) return rowsOf(owner, lookUp(names, owner));
-  return names.filter((one) => one.owner === owner);
+  return names.filter((row) => row.owner === owner);
 }
 
-/** Owners that end in `.${name}`: all below the name, and any with an escaped dot there. */
+/**
+ * Lists the owners that end in `.${name}`: all below the name, and any that have an escaped dot
+ * there.
+ */
 export function ownersBelow(names: SteeredNames, name: string): readonly string[] {
-  const end = name === "." ? name : `.${name}`;
+  const suffix = name === "." ? name : `.${name}`;
   return packedNames(names)
-    .filter(({ keys }) => keys.includes(`${end}\n`))
-    .flatMap((page) => keysOfPage(page).filter((owner) => owner.endsWith(end)));
+    .filter(({ keys }) => keys.includes(`${suffix}\n`))
+    .flatMap((page) => keysOfPage(page).filter((owner) => owner.endsWith(suffix)));
 }
 
-/** Of rows, as `namesIn` gives them. */
+/** Counts the rows. An owner with several policies counts several times. */
 export function countNames(names: SteeredNames): number {
   if (!isPacked(names)) return names.length;
   let count = 0;
@@ -103,7 +115,7 @@ export function countNames(names: SteeredNames): number {
   return count;
 }
 
-/** Rows without their owners: each that occurs, at least once. */
+/** Lists each combination of types and policy that occurs, at least once. */
 export function steeringIn(names: SteeredNames): Steering {
   return isPacked(names) ? [...valuesOf(names)].flat() : names;
 }
@@ -122,7 +134,10 @@ const listPoliciesOfPage = remembered(({ values }: Page<Steering>) =>
 
 const answersAlike = (a: Steering, b: Steering): boolean => sameValue(a, b, "isFromApi");
 
-/** The owners that are answered differently. Where a name comes from does not count. */
+/**
+ * Lists the owners that are answered differently. Whether a name comes from the API or a file is
+ * ignored.
+ */
 export function changedNames(
   before: SteeredNames,
   after: SteeredNames,
@@ -136,7 +151,7 @@ export function sameNames(a: SteeredNames, b: SteeredNames): boolean {
   return changedNames(a, b).next().done === true;
 }
 
-/** `changes`: all rows of some owners. An owner without rows is removed. */
+/** Replaces all rows of the owners in `changes`. An owner without rows is removed. */
 export function withNames(
   names: SteeredNames,
   changes: Iterable<readonly [owner: string, rows: Steering]>,
@@ -151,19 +166,22 @@ export function withNames(
   return entries.size === 0 ? names : compactNames(withEntries(packedNames(names), entries));
 }
 
-/** Some owners of two versions, which stand for all. */
+/** A representative sample of the steered names of two versions of a configuration. */
 export interface NameSample {
-  /** By zone and owner. */
+  /** Sorted by zone and owner. */
   readonly names: readonly [before: SteeredName[], after: SteeredName[]];
-  /** For some of the owners: how many others are like it in both versions, and are left out. */
+  /**
+   * For some of the owners: how many others are steered in the same way in both versions, and were
+   * left out.
+   */
   readonly more: ReadonlyMap<string, number>;
 }
 
 type Zones = Iterable<{ readonly apex: string; readonly steered: SteeredNames }>;
 
 /**
- * All owners that have changed, and of the others `alikeMax` for each way in which a zone steers them, if that
- * `isWanted`. `hasWanted` tells the same of a whole page.
+ * Picks all owners that have changed, and up to `alikeMax` unchanged ones for each way in which a
+ * zone steers them, if that way `isWanted`. `hasWanted` is the same test for a whole page.
  */
 export function sampleNames(
   before: Zones,
@@ -172,26 +190,29 @@ export function sampleNames(
   isWanted: (steering: Steering) => boolean = () => true,
   hasWanted = ({ values }: Page<Steering>): boolean => values.some(isWanted),
 ): NameSample {
-  const [olds, news] = [before, after].map((zones) => {
-    const steering = Iterator.from(zones).filter(({ steered }) => steered.length > 0);
-    return new Map(steering.map(({ apex, steered }) => [apex, steered]));
+  const [oldByApex, newByApex] = [before, after].map((zones) => {
+    const steeredZones = Iterator.from(zones).filter(({ steered }) => steered.length > 0);
+    return new Map(steeredZones.map(({ apex, steered }) => [apex, steered]));
   });
+
   const names: NameSample["names"] = [[], []];
   const more = new Map<string, number>();
-  for (const apex of [...new Set([...olds!.keys(), ...news!.keys()])].sort()) {
-    const old = olds!.get(apex) ?? [];
-    const taken = [...changedNames(old, news!.get(apex) ?? [])];
-    const changed = new Set(taken.map(([owner]) => owner));
+  for (const apex of [...new Set([...oldByApex!.keys(), ...newByApex!.keys()])].sort()) {
+    const old = oldByApex!.get(apex) ?? [];
+    const sampled = [...changedNames(old, newByApex!.get(apex) ?? [])];
+    const changed = new Set(sampled.map(([owner]) => owner));
+
     const pages = packedNames(old).filter((page) => hasWanted(page));
     for (const { value: steering, keys: owners, count } of groupKeys(pages, alikeMax, changed)) {
       if (!isWanted(steering)) continue;
 
-      for (const owner of owners) taken.push([owner, steering, steering]);
+      for (const owner of owners) sampled.push([owner, steering, steering]);
       if (count > owners.length) more.set(owners[0]!, count - owners.length);
     }
-    for (const [owner, was, is] of taken.sort(([a], [b]) => (a < b ? -1 : 1))) {
-      names[0].push(...rowsOf(owner, was));
-      names[1].push(...rowsOf(owner, is));
+
+    for (const [owner, oldSteering, newSteering] of sampled.sort(([a], [b]) => (a < b ? -1 : 1))) {
+      names[0].push(...rowsOf(owner, oldSteering));
+      names[1].push(...rowsOf(owner, newSteering));
     }
   }
   return { names, more };

@@ -1,27 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * "Did you mean …?": the known word that a mistyped one was probably meant to be.
+ * Finds the known word that a mistyped one was probably meant to be, for "did you mean …?" in
+ * messages.
  *
- * Optimal string alignment distance: besides insertions, deletions and replacements, the swap of
- * two neighbours counts as one edit, because that is the most common typing error.
+ * It uses the optimal string alignment distance: besides insertions, deletions and replacements,
+ * the swap of two neighbours counts as one edit, because that is the most common typing error.
  */
 
-/** More edits than this are another word and not a slip. */
+/** A word with more edits is a different word, not a typo. */
 const EDITS_MAX = 2;
-/** One more word: `Secs`, `Ms`, `MiB`. */
+/** A unit at the end of a key: `Secs`, `Ms`, `MiB`. */
 const UNIT = /^[A-Z][a-z]+B?$/;
-/** Longer words are cut off from the search, so that hostile input costs nothing. */
+/** Longer words get no suggestion, so that hostile input costs nothing. */
 const WORD_SIZE_MAX = 64;
 
 /**
- * The closest of `known` within two edits of `word`, ignoring case; else the only one that has
- * just a unit behind it, as `ttlSecs` behind `ttl`. Null if there is none.
+ * Returns the closest of `known` within two edits of `word`, ignoring case. Failing that, it
+ * returns the only one that is `word` plus a unit, as `ttlSecs` for `ttl`. Null if there is none.
  */
 export function suggest(word: string, known: Iterable<string>): string | null {
   if (word.length > WORD_SIZE_MAX) return null;
   const typed = word.toLowerCase();
   // A word of three letters is two edits away from every other short word.
   const editsMax = Math.min(EDITS_MAX, Math.floor(typed.length / 2));
+
   let best: string | null = null;
   let bestEdits = editsMax + 1;
   for (const candidate of known) {
@@ -33,10 +35,12 @@ export function suggest(word: string, known: Iterable<string>): string | null {
     }
   }
   if (best !== null) return best;
-  const longer = [...known].filter(
-    (one) => one.toLowerCase().startsWith(typed) && UNIT.test(one.slice(word.length)),
+
+  const withUnit = [...known].filter(
+    (candidate) =>
+      candidate.toLowerCase().startsWith(typed) && UNIT.test(candidate.slice(word.length)),
   );
-  return longer.length === 1 && word !== "" ? longer[0]! : null;
+  return withUnit.length === 1 && word !== "" ? withUnit[0]! : null;
 }
 
 /** The suggestion as the end of a sentence: `; did you mean www?`, or nothing. */
@@ -46,8 +50,8 @@ export function suggestionText(word: string, known: Iterable<string>): string {
 }
 
 /**
- * Whether a mapping has one of the keys `wanted` with a slip of typing. The slip is a fault of its own,
- * and that the key is missing would only follow from it.
+ * Whether a mapping has a misspelt form of one of the keys `wanted`. The typo is a fault of its
+ * own, so the key need not also be reported as missing.
  */
 export function hasMistyped(
   mapping: unknown,
@@ -62,19 +66,19 @@ export function hasMistyped(
 
 /** Edits that turn `a` into `b`: insert, delete, replace one character, or swap two neighbours. */
 export function editDistance(a: string, b: string): number {
-  let before: number[] = [];
+  let twoAbove: number[] = [];
   let above = Array.from({ length: b.length + 1 }, (_, k) => k);
   for (let i = 1; i <= a.length; i += 1) {
     const row = [i];
     for (let k = 1; k <= b.length; k += 1) {
-      const same = a[i - 1] === b[k - 1] ? 0 : 1;
-      let edits = Math.min(row[k - 1]! + 1, above[k]! + 1, above[k - 1]! + same);
+      const replaceCost = a[i - 1] === b[k - 1] ? 0 : 1;
+      let edits = Math.min(row[k - 1]! + 1, above[k]! + 1, above[k - 1]! + replaceCost);
       if (i > 1 && k > 1 && a[i - 1] === b[k - 2] && a[i - 2] === b[k - 1]) {
-        edits = Math.min(edits, before[k - 2]! + 1);
+        edits = Math.min(edits, twoAbove[k - 2]! + 1);
       }
       row.push(edits);
     }
-    before = above;
+    twoAbove = above;
     above = row;
   }
   return above[b.length]!;

@@ -1,22 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts local time to UNIX time, in any time zone with its daylight saving time.
+ * Converts between local (*wall*) time and UNIX time in any time zone, with daylight saving time,
+ * and validates the names of time zones.
  *
- * Twice a year the clock changes. A local time that is skipped means the moment of the change, and
- * one that occurs twice means the first of the two. So later times never lead to earlier moments.
+ * When the clock changes, a local time that is skipped means the moment of the change, and one that
+ * occurs twice means the first of the two. So a later local time never gives an earlier moment.
  */
 import { suggest } from "./suggest.ts";
 
 const DAY_MS = 86_400_000;
 
-/** By name: to make one costs as much as hundreds of its answers. */
+/** Formatters by time zone. Creating one costs as much as hundreds of conversions. */
 const clocks = new Map<string, Intl.DateTimeFormat>();
 
 /**
- * Abbreviations by the city that people mean. The library does not know them, or takes them for other
- * clocks: EST for those of Panama, which never change, and BST for those of Bangladesh.
+ * The time zone that people mean by each abbreviation. `Intl` does not know these, or takes them
+ * for other zones: EST for Panama, which has no daylight saving time, and BST for Bangladesh.
  */
-const cities: ReadonlyMap<string, string> = new Map(
+const zonesByAbbreviation: ReadonlyMap<string, string> = new Map(
   Object.entries({
     "America/New_York": "EST EDT ET",
     "America/Chicago": "CDT CT",
@@ -42,36 +43,38 @@ const cities: ReadonlyMap<string, string> = new Map(
   }).flatMap(([city, names]) => names.split(" ").map((name) => [name, city] as const)),
 );
 
-/** Why it cannot be used; null if it can. Any letter case will do, as for the library. */
+/** Returns why the name cannot be used, or null if it can. Like `Intl`, it ignores letter case. */
 export function timeZoneRefusal(name: string): string | null {
-  const city = cities.get(name.toUpperCase());
+  const city = zonesByAbbreviation.get(name.toUpperCase());
   if (city !== undefined) return `${name} is ambiguous: write the name of a city, ${city}`;
   if (/^Etc\/GMT[+-]/i.test(name)) {
     return `${name} has its sign reversed: write a name such as Europe/Berlin, or UTC`;
   }
+
   try {
-    clockOf(name);
+    getFormatter(name);
     return null;
   } catch {
-    const meant = meantZone(name);
-    return meant === null
+    const suggestion = suggestZone(name);
+    return suggestion === null
       ? "there is no such time zone: write a name such as Europe/Berlin, or UTC"
-      : `there is no such time zone; did you mean ${meant}?`;
+      : `there is no such time zone; did you mean ${suggestion}?`;
   }
 }
 
-/** By a city alone, or with a slip of typing. */
-function meantZone(name: string): string | null {
+/** Suggests a time zone for a bare city name or a typo. */
+function suggestZone(name: string): string | null {
   const zones = Intl.supportedValuesOf("timeZone");
-  const end = `/${name.toLowerCase().replaceAll(" ", "_")}`;
-  return zones.find((one) => one.toLowerCase().endsWith(end)) ?? suggest(name, zones);
+  const suffix = `/${name.toLowerCase().replaceAll(" ", "_")}`;
+  return zones.find((zone) => zone.toLowerCase().endsWith(suffix)) ?? suggest(name, zones);
 }
 
-/** What clocks show at a moment, as if it were UTC. Milliseconds. */
+/** Returns the local time at a moment, in milliseconds as if it were UTC. */
 export function wallTime(unixMs: number, timeZone: string): number {
   if (timeZone === "UTC") return unixMs;
+
   const parts = new Map(
-    clockOf(timeZone)
+    getFormatter(timeZone)
       .formatToParts(unixMs)
       .map(({ type, value }) => [type, Number(value)]),
   );
@@ -79,18 +82,21 @@ export function wallTime(unixMs: number, timeZone: string): number {
   const [hour, minute, second] = (["hour", "minute", "second"] as const).map(
     (part) => parts.get(part)!,
   );
+
   const secs = hour! * 3600 + minute! * 60 + second!;
   return daysTo(year!, month!, day!) * DAY_MS + secs * 1000 + (unixMs % 1000);
 }
 
-/** The moment at which clocks show `wallMs`. */
+/** Returns the UNIX time at which the local time is `wallMs`. */
 export function momentAt(wallMs: number, timeZone: string): number {
   const offsetAt = (unixMs: number): number => wallTime(unixMs, timeZone) - unixMs;
-  // Clocks are not set twice within two days.
+  // The offset is assumed to change at most once within two days.
   const [before, after] = [offsetAt(wallMs - DAY_MS), offsetAt(wallMs + DAY_MS)];
   for (const offset of [before, after]) {
     if (offsetAt(wallMs - offset) === offset) return wallMs - offset;
   }
+
+  // The local time was skipped. Find the moment of the change by bisection.
   let [early, late] = [wallMs - DAY_MS, wallMs + DAY_MS];
   while (late - early > 1) {
     const middle = Math.floor((early + late) / 2);
@@ -100,17 +106,19 @@ export function momentAt(wallMs: number, timeZone: string): number {
   return late;
 }
 
-/** Days since 1970. Years begin in March here, so that the leap day is the last of one. */
+/** Days since 1970. Years begin in March here, so that the leap day is the last day of a year. */
 export function daysTo(year: number, month: number, day: number): number {
-  const from = month > 2 ? year : year - 1;
+  const marchYear = month > 2 ? year : year - 1;
   const monthDays = Math.floor((153 * ((month + 9) % 12) + 2) / 5);
-  const leapDays = Math.floor(from / 4) - Math.floor(from / 100) + Math.floor(from / 400);
-  return 365 * from + leapDays + monthDays + day - 1 - 719_468;
+  const leapDays =
+    Math.floor(marchYear / 4) - Math.floor(marchYear / 100) + Math.floor(marchYear / 400);
+  return 365 * marchYear + leapDays + monthDays + day - 1 - 719_468;
 }
 
-function clockOf(timeZone: string): Intl.DateTimeFormat {
-  const known = clocks.get(timeZone);
-  if (known !== undefined) return known;
+function getFormatter(timeZone: string): Intl.DateTimeFormat {
+  const cached = clocks.get(timeZone);
+  if (cached !== undefined) return cached;
+
   const parts = { year: "numeric", month: "numeric", day: "numeric" } as const;
   const time = { hour: "numeric", minute: "numeric", second: "numeric" } as const;
   const options = { ...parts, ...time, timeZone, hourCycle: "h23", calendar: "gregory" } as const;

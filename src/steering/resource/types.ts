@@ -484,9 +484,12 @@ export interface ZoneTransfer {
   readonly allowUpdateForwarding?: readonly AccessRule[];
   /** For a catalog zone that this server consumes (RFC 9432): the settings of its members. Otherwise null. */
   readonly catalog: CatalogTemplates | null;
-  /** What is done about its digest. Missing for nothing. */
+  /** Whether the zone's ZONEMD digest is verified, generated, or both. Missing if neither. */
   readonly zonemd?: "verify" | "generate" | "both";
-  /** Whether a zone with steered names refuses transfers, or sends the endpoints of the public. */
+  /**
+   * Whether a zone with steered names refuses transfers, or sends them with the endpoints that
+   * public clients get.
+   */
   readonly steered: "refuse" | "flatten";
 }
 
@@ -567,7 +570,7 @@ export interface SigningPolicy {
   readonly replacesSignatures?: true | undefined;
 }
 
-/** What the SOA and NS records of a new zone are made from. */
+/** The values for the SOA and NS records of a new zone. */
 export interface ZoneTemplate {
   readonly nameservers: readonly string[];
   readonly primary?: string | undefined;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The steering resources as the operator has written them. The API shows and changes this form, and
- * decoded values cannot be turned back into it. They are kept as JSON, which takes little memory.
+ * Keeps the steering resources in their *written* form, as in azimuth.yaml, and has helpers for
+ * such values. The API shows and changes this form, and decoded values cannot be turned back into
+ * it. Resources are kept as JSON text, which takes little memory.
  */
 import { byCode } from "./decode/decode-rows.ts";
 import type { WrittenRow } from "./types.ts";
@@ -9,7 +10,7 @@ import type { WrittenRow } from "./types.ts";
 export const writtenSections = ["pops", "probes", "maps", "pools", "policies"] as const;
 export type WrittenSection = (typeof writtenSections)[number];
 
-/** The rows of a configuration without errors, or of a part of one. */
+/** Extracts the rows of a valid configuration, or of a part of one, sorted by id. */
 export function writtenRows(raw: Readonly<Record<string, unknown>>): readonly WrittenRow[] {
   const rows = writtenSections.flatMap((section) =>
     Object.entries(raw[section] ?? {}).map(([id, value]) => {
@@ -52,14 +53,14 @@ export function mergePatch(value: unknown, patch: unknown): unknown {
   return Object.fromEntries(merged);
 }
 
-/** Is added when a policy needs a map and there is none. */
+/** The map that is added when there are policies but no map. */
 export const BUILTIN_MAP = { id: "world", value: { database: "builtin" } } as const;
 
-/** Policies need no section `maps`. */
+/** Adds BUILTIN_MAP if there are policies but no maps, so that the section `maps` is optional. */
 export function withDefaultMap(raw: Written): Written {
   const isEmpty = (name: string): boolean => Object.keys(raw[name] ?? {}).length === 0;
-  const isAbsent = isEmpty("maps") && isMapping(raw["maps"] ?? {});
-  return isAbsent && !isEmpty("policies")
+  const hasNoMaps = isEmpty("maps") && isMapping(raw["maps"] ?? {});
+  return hasNoMaps && !isEmpty("policies")
     ? { ...raw, maps: { [BUILTIN_MAP.id]: { ...BUILTIN_MAP.value } } }
     : raw;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The settings of a zone that was made by API. They mean what they mean in a row of `zones`, with
- * `zoneDefaults` for those that are not given. Other servers may also be given by address.
+ * Decodes and validates the settings of a zone that was created by API. They mean the same as in a
+ * row of `zones`, with `zoneDefaults` for those that are not given. Other servers may also be given
+ * by address.
  */
 import type { Fault } from "../../base/common/faults.ts";
 import { addressId } from "./address-remote.ts";
@@ -24,7 +25,7 @@ export interface ZoneSettings extends ZoneDefaultsFields {
 export type SettingsBasis = Pick<DesiredState, "keys" | "remotes" | "signing" | "zoneDefaults">;
 
 export interface DecodedSettings extends Dnssec {
-  /** With errors too: a reference that leads nowhere then allows nothing. */
+  /** Present even with errors. An unknown reference then allows nothing. */
   readonly transfer: ZoneTransfer;
   readonly strict: boolean;
   /** `field` is a path in the settings, such as `notify.0`. */
@@ -51,33 +52,42 @@ export function decodeSettings(settings: ZoneSettings, basis: SettingsBasis): De
     resolvePath: (path) => path,
   };
   const lists = decodeDefaults(defaults, { ...context, faults: [] });
+
   const { key } = settings;
-  const idOf = (text: string): string => {
+  const toRemoteId = (text: string): string => {
     const id = remotes.has(text) ? null : addressId(text, key);
     if (id !== null) remoteIds.add(id);
     return id ?? text;
   };
   const fields = {
     ...settings,
-    primaries: settings.primaries?.map(idOf),
-    notify: settings.notify?.map(idOf),
-    // Defaults that let clients update all zones must not rule out secondaries.
+    primaries: settings.primaries?.map(toRemoteId),
+    notify: settings.notify?.map(toRemoteId),
+    // A default `allowUpdate` would conflict with `primaries`, so a secondary does not inherit it.
     allowUpdate: settings.allowUpdate ?? (hasPrimaries(settings) ? [] : undefined),
   };
   const transfer = decodeTransfer(fields, defaults, lists, [], context);
-  // This warning must not refuse settings that are in the store already.
-  const refusals = faults.filter((found) => found.key !== "CONFIG_TRANSFER_CLEAR");
+
+  // This is only a warning, and must not refuse settings that are already in the store.
+  const refusals = faults.filter((fault) => fault.key !== "CONFIG_TRANSFER_CLEAR");
   const errors = refusals.map(({ place, detail }) => ({ field: place.file, detail }));
   if (key !== undefined && !keyIds.has(key)) {
     const detail = `there is no key ${JSON.stringify(key)}${suggestionText(key, keyIds)}`;
     errors.push({ field: "key", detail });
   }
+
   const strict = settings.strict ?? defaults.strict ?? false;
   const dnssec = readDnssec(settings.dnssec ?? defaults.dnssec, basis.signing);
   if (typeof dnssec === "string") errors.push({ field: "dnssec", detail: dnssec });
-  const own = { transfer, strict, ...(typeof dnssec !== "string" && dnssec) };
-  if (!settings.catalog) return { ...own, errors };
+
+  const zoneSettings = { transfer, strict, ...(typeof dnssec !== "string" && dnssec) };
+  if (!settings.catalog) return { ...zoneSettings, errors };
+
   if (!hasPrimaries(settings)) errors.push({ field: "catalog", detail: "needs primaries" });
-  // As in the files, `dnssec` is for the members alone.
-  return { transfer: { ...transfer, catalog: { members: own, groups: [] } }, strict, errors };
+  // As in the files, a catalog's `dnssec` applies only to its members.
+  return {
+    transfer: { ...transfer, catalog: { members: zoneSettings, groups: [] } },
+    strict,
+    errors,
+  };
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks of policies that name other policies: no cycles, one map, and no option without effect.
+ * Validates policies that refer to other policies (`policy:eu`): no cycles, limited depth, one
+ * common map, and no option without effect. An *outer* policy refers to an *inner* one.
  *
- * That every chain ends with an answer follows from here and from `check-policies.ts`: each list
- * names something, each pool has an endpoint, and each endpoint that may answer for a name, through
+ * Together with `check-policies.ts`, this ensures that every chain ends with an answer: each list
+ * has an entry, each pool has an endpoint, and each endpoint that may answer for a name, through
  * any number of policies, has records of the requested type.
  */
 
@@ -25,10 +26,10 @@ import type { Policy } from "../types.ts";
 import { add, addAtKey, type CheckContext } from "./check-context.ts";
 import { entriesOf } from "./check-policies.ts";
 
-/** Policies that name others are followed no deeper: more is the work of a program, and nobody can read it. */
+/** The longest chain of policies. A longer one would be too hard for an operator to follow. */
 const DEPTH_MAX = 8;
 
-/** Where a policy names another one. */
+/** A reference from one policy to another, and its path in the configuration. */
 interface Link {
   readonly from: Policy;
   readonly to: Policy;
@@ -38,8 +39,9 @@ interface Link {
 export function checkChains(context: CheckContext): void {
   const { state, broken } = context.decoded;
   const outer = listOuterPolicies(state.policies);
-  const before = context.faults.length;
-  const links = outer.flatMap((policy) => linksOf(policy, context));
+  const faultCountBefore = context.faults.length;
+  const links = outer.flatMap((policy) => listLinks(policy, context));
+
   for (const { from, to, path } of links) {
     if (from.map === to.map || from.map === "" || to.map === "") continue;
     const maps = `${from.id} has map ${from.map}, and ${to.id} has map ${to.map}`;
@@ -50,41 +52,48 @@ export function checkChains(context: CheckContext): void {
       `policies that refer to each other must use the same map: ${maps}`,
     );
   }
+
   checkDepth(links, context);
-  if (context.faults.length === before) checkBranches(context);
+  if (context.faults.length === faultCountBefore) checkBranches(context);
+
   for (const policy of outer) {
-    const isAll = policy.match.every((row) => row.pools.every((one) => namedPolicy(one) !== null));
-    if (isAll) checkOuter(policy, context);
+    const listsOnlyPolicies = policy.match.every((row) =>
+      row.pools.every((entry) => namedPolicy(entry) !== null),
+    );
+    if (listsOnlyPolicies) checkOuterOptions(policy, context);
   }
+
   if (outer.length === 0 || broken.zones.size > 0) return;
   const steered = new Set(context.decoded.steers.map((steer) => steer.steered.policy));
   const inner = new Set(links.map(({ to }) => to));
-  for (const policy of inner) if (!steered.has(policy.id)) checkInner(policy, context);
+  for (const policy of inner) if (!steered.has(policy.id)) checkInnerOptions(policy, context);
 }
 
-/** A policy that leaves out the best POPs needs others, in each row. */
+/** A policy whose `skip` leaves out the best POPs must have further POPs in each row. */
 export function checkSkip(policy: Policy, context: CheckContext): void {
   const { id, skip = 0, fence, match } = policy;
   if (skip === 0) return;
-  const last = fence ? [] : sharedPools(match);
+
+  const fallbackPools = fence ? [] : sharedPools(match);
   for (const row of match) {
     const { pools } = reachOf(
-      { ...policy, match: [{ ...row, pools: [...row.pools, ...last] }] },
+      { ...policy, match: [{ ...row, pools: [...row.pools, ...fallbackPools] }] },
       context.policies,
     );
-    const known = [...pools].map((one) => context.pools.get(one));
-    // Other faults tell of what is broken or missing.
-    if (known.includes(undefined)) continue;
-    // Sources may bring any POP.
-    if (known.some((pool) => pool!.discover !== undefined)) continue;
-    const pops = new Set(known.flatMap((pool) => pool!.endpoints.map(({ pop }) => pop)));
+    const reachedPools = [...pools].map((poolId) => context.pools.get(poolId));
+    // Broken or missing pools are reported by other checks.
+    if (reachedPools.includes(undefined)) continue;
+    // A discovery source may add endpoints at any POP.
+    if (reachedPools.some((pool) => pool!.discover !== undefined)) continue;
+
+    const pops = new Set(reachedPools.flatMap((pool) => pool!.endpoints.map(({ pop }) => pop)));
     if (pops.size > skip) continue;
     const detail = `policy ${id}, rule ${row.location}: skip leaves out ${[...pops].join(", ")}, and no other POP is left: lower skip, or add endpoints at another POP`;
     add(context, "CONFIG_SKIP", ["policies", id, "skip"], detail);
   }
 }
 
-function linksOf(from: Policy, context: CheckContext): Link[] {
+function listLinks(from: Policy, context: CheckContext): Link[] {
   return from.match.flatMap((row) =>
     entriesOf(from, row, context).flatMap(({ entry, path }) => {
       const to = findNamedPolicy(entry, context.policies);
@@ -93,10 +102,14 @@ function linksOf(from: Policy, context: CheckContext): Link[] {
   );
 }
 
-/** Kernels follow a few steps with shares, and every branch takes plans. */
+/**
+ * Limits shares: the kernel follows only a few levels of them, and every branch needs its own
+ * plans.
+ */
 function checkBranches(context: CheckContext): void {
   const { policies } = context.decoded.state;
   if (listSharing(policies).length === 0) return;
+
   const waysOf = createWays(context.policies);
   for (const policy of policies) {
     if (!hasShares(policy) && namedBy(policy).length === 0) continue;
@@ -112,54 +125,64 @@ function checkBranches(context: CheckContext): void {
   }
 }
 
-/** Takes away the last link of every chain, again and again. Circles stay, and what leads to them. */
+/**
+ * Repeatedly removes the last link of every chain. Only cycles, and the links that lead to them,
+ * remain in the end.
+ */
 function checkDepth(links: readonly Link[], context: CheckContext): void {
-  let left = links;
-  let deep: readonly Link[] = [];
-  for (let depth = 1, before = -1; left.length !== before; depth += 1) {
-    before = left.length;
-    const outer = new Set(left.map(({ from }) => from));
-    left = left.filter(({ to }) => outer.has(to));
-    if (depth === DEPTH_MAX) deep = left;
+  let remaining = links;
+  let tooDeep: readonly Link[] = [];
+  for (let depth = 1, previousCount = -1; remaining.length !== previousCount; depth += 1) {
+    previousCount = remaining.length;
+    const outer = new Set(remaining.map(({ from }) => from));
+    remaining = remaining.filter(({ to }) => outer.has(to));
+    if (depth === DEPTH_MAX) tooDeep = remaining;
   }
-  const first = deep.find((link) => !left.includes(link));
+
+  const first = tooDeep.find((link) => !remaining.includes(link));
   if (first !== undefined) {
     const detail = `policy ${first.from.id} starts a chain of more than ${DEPTH_MAX} policies`;
     add(context, "CONFIG_POLICY_CHAIN", first.path, detail);
   }
-  checkCircles(left, context);
+  checkCycles(remaining, context);
 }
 
-/** `links`: each leads to the beginning of another one, so whoever follows them comes to a circle. */
-function checkCircles(links: readonly Link[], context: CheckContext): void {
-  const first = new Map(links.toReversed().map((link) => [link.from, link]));
+/**
+ * Reports each cycle once. Every link ends where another begins, so following them always reaches a
+ * cycle.
+ */
+function checkCycles(links: readonly Link[], context: CheckContext): void {
+  const firstLinks = new Map(links.toReversed().map((link) => [link.from, link]));
   const seen = new Set<Policy>();
-  for (const start of first.keys()) {
-    const way: Link[] = [];
-    let at = start;
-    for (; !seen.has(at); at = way.at(-1)!.to) {
-      seen.add(at);
-      way.push(first.get(at)!);
+  for (const start of firstLinks.keys()) {
+    const route: Link[] = [];
+    let current = start;
+    for (; !seen.has(current); current = route.at(-1)!.to) {
+      seen.add(current);
+      route.push(firstLinks.get(current)!);
     }
-    const begin = way.findIndex(({ from }) => from === at);
-    // Else it leads to a circle that was told of before.
-    if (begin < 0) continue;
-    const circle = way.slice(begin);
-    const names = [...circle.map(({ from }) => from.id), at.id].join(" → ");
+
+    const cycleStart = route.findIndex(({ from }) => from === current);
+    // The route has joined a cycle that was already reported.
+    if (cycleStart < 0) continue;
+
+    const cycle = route.slice(cycleStart);
+    const names = [...cycle.map(({ from }) => from.id), current.id].join(" → ");
     add(
       context,
       "CONFIG_POLICY_CHAIN",
-      circle[0]!.path,
+      cycle[0]!.path,
       `policies refer to each other in a loop: ${names}`,
     );
   }
 }
 
-function checkOuter(policy: Policy, context: CheckContext): void {
+/** Warns of options that have no effect in a policy that lists only other policies. */
+function checkOuterOptions(policy: Policy, context: CheckContext): void {
   const { id } = policy;
   const path = ["policies", id];
   for (const key of keysOf(policyFields)) {
-    // It says how a branch is picked.
+    // With shares, the picker chooses the branch.
     if (key === "picker" && hasShares(policy)) continue;
     if (OUTER_OPTIONS.some((option) => option === key)) continue;
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
@@ -175,7 +198,8 @@ const INNER_WARNING_ORDER = new Set<(typeof NAME_OPTIONS)[number]>([
   ...NAME_OPTIONS,
 ]);
 
-function checkInner({ id }: Policy, context: CheckContext): void {
+/** Warns of options that have no effect in a policy that no name uses directly. */
+function checkInnerOptions({ id }: Policy, context: CheckContext): void {
   const path = ["policies", id];
   for (const key of INNER_WARNING_ORDER) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Shared by all checks: the state with its indices, the lookup of places in the text, the list of
- * findings.
+ * The context that all checks of the configuration share: the decoded state with its indices, the
+ * lookup of positions in the text, and the list of *findings* (errors and warnings).
  *
  * The indices are built once for each list. Policies are found by binary search, since a large operator has ten
  * thousand of them, and each change gives a new list.
@@ -28,9 +28,12 @@ export interface CheckContext {
   readonly pools: ReadonlyMap<string, Pool>;
   readonly maps: ReadonlyMap<string, GeoMap>;
   readonly policies: PolicyFinder;
-  /** Endpoints of policies that were asked for already; see `check-policies.ts`. */
+  /** Caches the endpoints of policies; see `check-policies.ts`. */
   readonly endpoints: Map<string, readonly (readonly [string, Endpoint])[] | null>;
-  /** Rows without an address of a type, by policy and type; null: there is none. */
+  /**
+   * Caches, by policy and type, a row that has no address of that type; null if there is no such
+   * row.
+   */
   readonly rowsWithout: Map<string, string | null>;
   /** Findings are added here. */
   readonly faults: Fault[];
@@ -40,19 +43,19 @@ export function createContext(decoded: Decoded, raw: unknown, placeOf: PlaceOf):
   const { state, broken } = decoded;
   const policies = createPolicyFinder(state.policies);
   const ids = {
-    pops: idsOf(state.pops, broken.pops),
-    probes: idsOf(state.probes, broken.probes),
-    loads: idsOf(state.loads ?? [], broken.loads),
-    sources: idsOf(state.sources ?? [], broken.sources),
-    pools: idsOf(state.pools, broken.pools),
-    maps: idsOf(state.maps, broken.maps),
+    pops: collectIds(state.pops, broken.pops),
+    probes: collectIds(state.probes, broken.probes),
+    loads: collectIds(state.loads ?? [], broken.loads),
+    sources: collectIds(state.sources ?? [], broken.sources),
+    pools: collectIds(state.pools, broken.pools),
+    maps: collectIds(state.maps, broken.maps),
     policies: {
       has: (id: string) => broken.policies.has(id) || policies.get(id) !== undefined,
-      [Symbol.iterator]: () => idsOf(state.policies, broken.policies).values(),
+      [Symbol.iterator]: () => collectIds(state.policies, broken.policies).values(),
     },
-    keys: idsOf(state.keys, broken.keys),
-    remotes: idsOf(state.remotes, broken.remotes),
-    signing: idsOf(state.signing ?? [], broken.signing),
+    keys: collectIds(state.keys, broken.keys),
+    remotes: collectIds(state.remotes, broken.remotes),
+    signing: collectIds(state.signing ?? [], broken.signing),
     zones: new Set<string>(),
     catalogs: new Set<string>(),
   };
@@ -72,7 +75,10 @@ export function createContext(decoded: Decoded, raw: unknown, placeOf: PlaceOf):
 
 const listIds = remembered((rows: readonly { id: string }[]) => new Set(rows.map(({ id }) => id)));
 
-function idsOf(rows: readonly { id: string }[], broken: ReadonlySet<string>): ReadonlySet<string> {
+function collectIds(
+  rows: readonly { id: string }[],
+  broken: ReadonlySet<string>,
+): ReadonlySet<string> {
   return broken.size === 0 ? listIds(rows) : new Set([...listIds(rows), ...broken]);
 }
 
@@ -86,7 +92,7 @@ export function addAtKey(context: CheckContext, key: FaultKey, path: Path, detai
   context.faults.push(fault(key, context.placeOf(path, "key"), detail));
 }
 
-/** Sections by what one of their rows is called. */
+/** What messages call one row of each section. */
 export const WORDS: Readonly<Record<SectionName, string>> = {
   pops: "POP",
   probes: "probe",
@@ -102,7 +108,7 @@ export const WORDS: Readonly<Record<SectionName, string>> = {
   catalogs: "catalog",
 };
 
-/** Whether `id` exists in `section`; if not, a finding at `path`. */
+/** Returns whether `id` exists in `section`. If not, it adds a finding at `path`. */
 export function refer(
   context: CheckContext,
   section: SectionName,
@@ -111,9 +117,10 @@ export function refer(
 ): boolean {
   const known = context.ids[section];
   if (known.has(id)) return true;
+
   const isPolicy = section === "pools" && context.ids.policies.has(id);
-  const meant = isPolicy ? `; did you mean policy:${id}?` : suggestionText(id, known);
-  const detail = `${pathText(path)}: there is no ${WORDS[section]} ${JSON.stringify(id)}${meant}`;
+  const suggestion = isPolicy ? `; did you mean policy:${id}?` : suggestionText(id, known);
+  const detail = `${pathText(path)}: there is no ${WORDS[section]} ${JSON.stringify(id)}${suggestion}`;
   add(context, "CONFIG_REFERENCE", path, detail);
   return false;
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks of POPs and maps: locations are valid, and a network belongs to one rule.
+ * Validates POPs and maps: locations must be valid, and a network or AS may belong to only one
+ * rule.
  *
- * Overlapping networks of different length are no fault: the longer one wins, which is how an office
- * inside a campus is written. Equal networks in two rules have no winner.
+ * Overlapping networks of different length are allowed: the longer prefix wins, which is how an
+ * office inside a campus is written. Equal networks in two rules would have no winner.
  */
 import { countries } from "../../../base/common/countries.ts";
 import { countryRefusal } from "../country.ts";
@@ -15,7 +16,7 @@ import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
 
 const V6_LENGTH_MAX = 64;
 
-/** A POP's id may stand where a location may; the id must not look like one. */
+/** A POP's id can be used in place of a location, so it must not look like one. */
 export function checkPop(pop: Pop, context: CheckContext): void {
   checkCountry(pop, context);
   if (parseLocation(pop.id) === null) return;
@@ -23,7 +24,7 @@ export function checkPop(pop: Pop, context: CheckContext): void {
   addAtKey(context, "CONFIG_VALUE", ["pops", pop.id], detail);
 }
 
-/** Only a warning, because servers were started with such codes before they were checked. */
+/** Only a warning, because existing configurations have such codes and must still load. */
 function checkCountry(pop: Pop, context: CheckContext): void {
   const path = ["pops", pop.id, "country"];
   const written = valueAt(context.raw, path);
@@ -39,44 +40,48 @@ export function checkMap(map: GeoMap, context: CheckContext): void {
   if (refusal !== null) {
     add(context, "CONFIG_LOCATION", [...path, "default"], `${map.defaultLocation}: ${refusal}`);
   }
+
   map.reachability?.pools?.forEach((pool, i) => {
     refer(context, "pools", pool, [...path, "reachability", "pools", i]);
   });
+
   const prefixes = new Map<string, string>();
   for (const rule of map.networks) {
-    const at = [...path, "networks", rule.name];
+    const rulePath = [...path, "networks", rule.name];
     rule.prefixes.forEach((prefix, i) => {
-      const path = (): Path => [...at, "prefixes", i];
+      const path = (): Path => [...rulePath, "prefixes", i];
       checkLength(prefix, path, context);
-      claim(prefixes, prefix, rule.name, path, context);
+      claimForRule(prefixes, prefix, rule.name, path, context);
     });
-    checkWhere(rule, at, context);
+    checkRuleLocation(rule, rulePath, context);
   }
+
   const asns = new Map<string, string>();
   for (const rule of map.asns) {
-    const at = [...path, "asns", rule.name];
+    const rulePath = [...path, "asns", rule.name];
     rule.asns.forEach((asn, i) => {
-      claim(asns, `AS${asn}`, rule.name, () => [...at, "asns", i], context);
+      claimForRule(asns, `AS${asn}`, rule.name, () => [...rulePath, "asns", i], context);
     });
-    checkWhere(rule, at, context);
+    checkRuleLocation(rule, rulePath, context);
   }
 }
 
-function claim(
+/** Records that a network or an AS belongs to `rule`, or reports that it belongs to another. */
+function claimForRule(
   owners: Map<string, string>,
-  thing: string,
+  networkOrAsn: string,
   rule: string,
   path: () => Path,
   context: CheckContext,
 ): void {
-  const owner = owners.get(thing);
+  const owner = owners.get(networkOrAsn);
   if (owner === undefined) {
-    owners.set(thing, rule);
+    owners.set(networkOrAsn, rule);
     return;
   }
-  // Twice in one rule says nothing new and harms nobody.
+  // Twice in the same rule is harmless.
   if (owner === rule) return;
-  add(context, "CONFIG_NETWORK_TWICE", path(), `${thing} already belongs to ${owner}`);
+  add(context, "CONFIG_NETWORK_TWICE", path(), `${networkOrAsn} already belongs to ${owner}`);
 }
 
 /** A map distinguishes IPv6 clients by the first 64 bits of their address (src/base/layout/table.ts). */
@@ -91,18 +96,21 @@ function checkLength(prefix: string, path: () => Path, context: CheckContext): v
   );
 }
 
-function checkWhere(rule: NetworkRule | AsnRule, path: Path, context: CheckContext): void {
+function checkRuleLocation(rule: NetworkRule | AsnRule, path: Path, context: CheckContext): void {
   const { location } = rule;
   if (location === null || context.ids.pops.has(location)) return;
   const refusal = locationRefusal(location);
   if (refusal === null) return;
-  const at = [...path, "location"];
-  // Something with a slash or in capitals was meant as a path; anything else as the id of a POP.
+
+  const locationPath = [...path, "location"];
+  // A text with a slash, or of two capitals, was probably meant as a path; anything else as the id
+  // of a POP.
   if (location.includes("/") || /^[A-Z]{2}$/.test(location)) {
-    add(context, "CONFIG_LOCATION", at, `${location}: ${refusal}`);
+    add(context, "CONFIG_LOCATION", locationPath, `${location}: ${refusal}`);
     return;
   }
-  const meant = suggestionText(location, context.ids.pops);
-  const detail = `${pathText(at)}: ${JSON.stringify(location)} is neither a location nor a POP${meant}`;
-  add(context, "CONFIG_REFERENCE", at, detail);
+
+  const suggestion = suggestionText(location, context.ids.pops);
+  const detail = `${pathText(locationPath)}: ${JSON.stringify(location)} is neither a location nor a POP${suggestion}`;
+  add(context, "CONFIG_REFERENCE", locationPath, detail);
 }

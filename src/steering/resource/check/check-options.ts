@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Warns of options of a policy that its scorer or its other options make useless. The checks read decoded values, so a policy
- * without such options costs a few comparisons.
+ * Warns of options of a policy that have no effect because of its scorer or its other options. The
+ * checks read decoded values, so a policy without such options costs only a few comparisons.
  */
 import { namedBy } from "../chain.ts";
 import { valueAt } from "../place.ts";
@@ -10,7 +10,10 @@ import type { Policy } from "../types.ts";
 import { addAtKey, type CheckContext } from "./check-context.ts";
 
 const TOLERANCE_DEFAULT = policyFields.shape.toleranceRatio.parse(undefined);
-/** With shorter prefixes, a region has too few networks for a small part of them to try another POP. */
+/**
+ * With a shorter `sticky.v4`, a region has too few networks to send a small share of them to
+ * another POP on trial.
+ */
 const LEARN_BITS_MIN = 12;
 
 export function checkOptions(policy: Policy, context: CheckContext): void {
@@ -22,26 +25,30 @@ export function checkOptions(policy: Policy, context: CheckContext): void {
   const obstacle = findLearnObstacle(policy);
   if (obstacle !== null) warn("learn", obstacle);
 
-  const named = policy.learn === undefined ? [] : namedBy(policy);
-  const unlearning = named.find((id) => context.policies.get(id)?.learn === undefined);
-  if (unlearning !== undefined)
-    warn("learn", `learn has no effect on the pools of policy ${unlearning}; set it there too`);
+  const referencedIds = policy.learn === undefined ? [] : namedBy(policy);
+  const idWithoutLearn = referencedIds.find((id) => context.policies.get(id)?.learn === undefined);
+  if (idWithoutLearn !== undefined)
+    warn("learn", `learn has no effect on the pools of policy ${idWithoutLearn}; set it there too`);
 
   // With order: weight, check-policies.ts has reported all of the following.
-  const chooser = policy.order === "weight" ? null : nameChooser(policy);
+  const chooser = policy.order === "weight" ? null : describeChooser(policy);
   if (chooser === null) return;
 
   const isWritten = (key: string): boolean =>
     valueAt(context.raw, ["policies", policy.id, key]) !== undefined;
-  const why = `has no effect with ${chooser}; it needs ${chooser === "learn: on" ? "learn: off" : "preset: nearest"}`;
-  if (policy.spread > 1) warn("spread", `spread ${why}`);
-  if (policy.toleranceRatio !== TOLERANCE_DEFAULT) warn("toleranceRatio", `toleranceRatio ${why}`);
+  const noEffect = `has no effect with ${chooser}; it needs ${chooser === "learn: on" ? "learn: off" : "preset: nearest"}`;
+  if (policy.spread > 1) warn("spread", `spread ${noEffect}`);
+  if (policy.toleranceRatio !== TOLERANCE_DEFAULT)
+    warn("toleranceRatio", `toleranceRatio ${noEffect}`);
   if (["scorer", "allocator", "preset"].every(isWritten))
     warn("preset", "preset has no effect if both scorer and allocator are given");
 }
 
-/** What chooses the POPs in place of their distance; null if nothing does. */
-function nameChooser({
+/**
+ * Names, for a message, the setting that chooses the POPs instead of their distance. Null if there
+ * is none.
+ */
+function describeChooser({
   strategy,
   scorer = "distance",
   allocator = "water-fill",
@@ -53,6 +60,7 @@ function nameChooser({
   return allocator === "water-fill" ? null : `the allocator ${allocator}`;
 }
 
+/** Returns why `learn` does not do what it promises in this policy, or null. */
 function findLearnObstacle(policy: Policy): string | null {
   const { learn, scorer = "distance" } = policy;
   if (learn === undefined) return null;

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks of policies and steered names: every row can be reached and leads to pools, and the
- * endpoints have records of the types that a name needs.
+ * Validates policies and steered names. Every row of a policy (`match`) must be reachable by some
+ * client and lead to existing pools, and the endpoints must have records of the types that a name
+ * needs.
  *
- * A row that no client can reach is a warning and not an error: it harms nobody, and becomes right
- * with a finer database. A policy without endpoints for a needed type is an error, because its
- * answers would be empty.
+ * A row that no client can reach is only a warning: it is harmless, and may be right with a finer
+ * database. A policy without endpoints for a needed type is an error, because its answers would be
+ * empty.
  */
 
 import { namedPolicy, reachOf } from "../chain.ts";
@@ -22,137 +23,167 @@ import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
 import { checkOptions } from "./check-options.ts";
 
 export function checkPolicy(policy: Policy, context: CheckContext): void {
-  const path = ["policies", policy.id];
-  const known = policy.map !== "" && refer(context, "maps", policy.map, [...path, "map"]);
+  const mapPath = ["policies", policy.id, "map"];
+  const isMapKnown = policy.map !== "" && refer(context, "maps", policy.map, mapPath);
   const map = context.maps.get(policy.map);
+
+  checkInapplicableOptions(policy, context);
+  checkTtlRange(policy, context);
+  checkPicker(policy, context);
+  checkOptions(policy, context);
+
+  for (const row of policy.match) {
+    const [rowPath] = findRowPath(policy, row, context);
+    checkRowEntries(policy, row, context);
+    if (isMapKnown && map !== undefined) checkRowLocation(row, map, rowPath, context);
+    else if (!isMapKnown) checkLocationSyntax(row, rowPath, context);
+  }
+}
+
+/** Warns of options that belong to another order or scorer. */
+function checkInapplicableOptions(policy: Policy, context: CheckContext): void {
+  const path = ["policies", policy.id];
   for (const key of policy.order === "weight" ? NEAREST_OPTIONS : []) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${policy.id}: ${key} has no effect with order: weight`;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
+
   const isInverse = policy.scorer === "geo-latency-inverse";
   for (const key of isInverse ? [] : INVERSE_OPTIONS) {
     if (valueAt(context.raw, [...path, key]) === undefined) continue;
     const detail = `policy ${policy.id}: ${key} has no effect without scorer: geo-latency-inverse`;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
   }
+}
+
+function checkTtlRange(policy: Policy, context: CheckContext): void {
   const { ttlSecs, ttlMinSecs = 0, ttlMaxSecs = ttlSecs } = policy;
   if (ttlMinSecs > ttlSecs || ttlMaxSecs < ttlSecs) {
     const [key, word] = ttlMinSecs > ttlSecs ? ["ttlMinSecs", "more"] : ["ttlMaxSecs", "less"];
     const detail = `policy ${policy.id}: ${key} must not be ${word} than ttlSecs, which is ${ttlSecs}`;
-    add(context, "CONFIG_VALUE", [...path, key!], detail);
+    add(context, "CONFIG_VALUE", ["policies", policy.id, key!], detail);
   }
-  checkPicker(policy, context);
-  checkOptions(policy, context);
-  for (const row of policy.match) {
-    const [at] = pathOf(policy, row, context);
-    const alone = new Set<string>();
-    for (const { entry, path: written, isShared } of entriesOf(policy, row, context)) {
-      const named = namedPolicy(entry);
-      if (named === null) refer(context, "pools", entry, written);
-      else refer(context, "policies", named, written);
-      // What has a share may come again, for the clients of the other branches.
-      if (alone.has(entry)) {
-        const what = named === null ? `pool ${entry}` : entry;
-        const detail = `policy ${policy.id}, rule ${row.location}: ${what} is listed twice`;
-        add(context, "CONFIG_POOL_TWICE", written, detail);
-      }
-      if (!isShared) alone.add(entry);
+}
+
+/** Checks that the pools and policies of a row exist, and that none is listed twice. */
+function checkRowEntries(policy: Policy, row: GeoMatch, context: CheckContext): void {
+  const listed = new Set<string>();
+  for (const { entry, path, isShared } of entriesOf(policy, row, context)) {
+    const policyId = namedPolicy(entry);
+    if (policyId === null) refer(context, "pools", entry, path);
+    else refer(context, "policies", policyId, path);
+
+    if (listed.has(entry)) {
+      const subject = policyId === null ? `pool ${entry}` : entry;
+      const detail = `policy ${policy.id}, rule ${row.location}: ${subject} is listed twice`;
+      add(context, "CONFIG_POOL_TWICE", path, detail);
     }
-    if (known && map !== undefined) checkRow(row, map, at, context);
-    else if (!known) checkForm(row, at, context);
+
+    // An entry with a share may be listed again later, for the clients of the other branches.
+    if (!isShared) listed.add(entry);
   }
 }
 
 function checkPicker({ id, picker, machines, answers }: Policy, context: CheckContext): void {
   const path = ["policies", id];
-  const used = machines ?? MACHINES_DEFAULT;
+  const machineCount = machines ?? MACHINES_DEFAULT;
   if (picker !== "name" && machines !== undefined) {
     const detail = `policy ${id}: \`machines\` has no effect without \`picker: name\``;
     addAtKey(context, "CONFIG_NO_EFFECT", [...path, "machines"], detail);
-  } else if (picker === "name" && answers > used) {
-    const detail = `policy ${id}: \`answers\` must not be more than \`machines\`, which is ${used}`;
+  } else if (picker === "name" && answers > machineCount) {
+    const detail = `policy ${id}: \`answers\` must not be more than \`machines\`, which is ${machineCount}`;
     add(context, "CONFIG_VALUE", [...path, "answers"], detail);
   }
 }
 
-/** The pools and policies of a row, and where each is written. */
+/** Lists the pools and policies of a row, each with its path in the configuration. */
 export function entriesOf(
   policy: Policy,
   row: GeoMatch,
   context: CheckContext,
 ): readonly { entry: string; path: Path; isShared: boolean }[] {
-  const [at, isList] = pathOf(policy, row, context);
+  const [rowPath, isList] = findRowPath(policy, row, context);
   const overflow = ["policies", policy.id, "overflow"];
   const isOverflowList = Array.isArray(valueAt(context.raw, overflow));
+
   return stepsOf(row).flatMap((step, i) => {
-    const later = isOverflowList ? [...overflow, i - 1] : overflow;
-    const path = isList ? [...at, i] : i === 0 ? at : later;
+    const overflowPath = isOverflowList ? [...overflow, i - 1] : overflow;
+    const path = isList ? [...rowPath, i] : i === 0 ? rowPath : overflowPath;
     if (typeof step === "string") return [{ entry: step, path, isShared: false as boolean }];
     return step.map(({ entry }) => ({ entry, path: [...path, entry], isShared: true }));
   });
 }
 
-/** Where a row is written, and whether as a list: `default` may have been a short form. */
-function pathOf(policy: Policy, row: GeoMatch, context: CheckContext): [Path, boolean] {
+/**
+ * Returns the path at which a row is written, and whether it is a list. The row `default` may be in
+ * a short form.
+ */
+function findRowPath(policy: Policy, row: GeoMatch, context: CheckContext): [Path, boolean] {
   const path = ["policies", policy.id];
   const candidates: Path[] = [[...path, "match", row.location]];
   if (row.location === "default") {
     candidates.push([...path, "pool"], [...path, "pools"], [...path, "shares"]);
   }
-  for (const at of candidates) {
-    const value = valueAt(context.raw, at);
-    if (value !== undefined) return [at, Array.isArray(value)];
+
+  for (const candidate of candidates) {
+    const value = valueAt(context.raw, candidate);
+    if (value !== undefined) return [candidate, Array.isArray(value)];
   }
   return [path, false];
 }
 
-function checkForm(row: GeoMatch, at: Path, context: CheckContext): void {
+function checkLocationSyntax(row: GeoMatch, path: Path, context: CheckContext): void {
   if (row.location === "default" || /^(net|asn)\//.test(row.location)) return;
   const isDefault = row.location.toLowerCase() === "default";
   const refusal = isDefault ? "did you mean default?" : locationRefusal(row.location);
   if (refusal === null) return;
-  addAtKey(context, "CONFIG_LOCATION", at, `${row.location}: ${refusal}`);
+  addAtKey(context, "CONFIG_LOCATION", path, `${row.location}: ${refusal}`);
 }
 
-function checkRow(row: GeoMatch, map: GeoMap, at: Path, context: CheckContext): void {
+function checkRowLocation(row: GeoMatch, map: GeoMap, path: Path, context: CheckContext): void {
   if (row.location === "default") return;
+
   const [kind, name = ""] = row.location.split("/", 2);
   if (kind === "net" || kind === "asn") {
     const rules = (kind === "net" ? map.networks : map.asns).map((rule) => rule.name);
     if (rules.includes(name) || context.decoded.broken.maps.has(map.id)) return;
     const key = kind === "net" ? "networks" : "asns";
     const detail = `${row.location}: map ${map.id} has no ${JSON.stringify(name)} in its ${key}`;
-    addAtKey(context, "CONFIG_REFERENCE", at, `${detail}${suggestionText(name, rules)}`);
+    addAtKey(context, "CONFIG_REFERENCE", path, `${detail}${suggestionText(name, rules)}`);
     return;
   }
+
   const location = parseLocation(row.location);
   if (location === null) {
-    checkForm(row, at, context);
+    checkLocationSyntax(row, path, context);
     return;
   }
-  const why = unreachable(location, map, context);
-  if (why === null) return;
-  addAtKey(context, "CONFIG_LOCATION_UNREACHABLE", at, `${row.location}: ${why}`);
+
+  const reason = explainUnreachable(location, map, context);
+  if (reason === null) return;
+  addAtKey(context, "CONFIG_LOCATION_UNREACHABLE", path, `${row.location}: ${reason}`);
 }
 
 const DEPTHS = { continent: 1, country: 2, subdivision: 3, city: 4 } as const;
 
-/** Why no client of `map` can be at `location`; null if one can. */
-function unreachable(location: Location, map: GeoMap, context: CheckContext): string | null {
+/** Returns why no client of `map` can be at `location`, or null if one can. */
+function explainUnreachable(location: Location, map: GeoMap, context: CheckContext): string | null {
   const countryDepth = map.countryFile === "" ? 0 : DEPTHS.country;
-  // What a list of resolvers names may be as fine as a city.
-  const isFine = map.cityFile !== "" || map.resolverFile !== undefined;
-  const databaseDepth = isFine ? DEPTHS.city : map.isBuiltin ? DEPTHS.subdivision : countryDepth;
+  // A list of resolvers may name locations as fine as a city.
+  const hasCities = map.cityFile !== "" || map.resolverFile !== undefined;
+  const databaseDepth = hasCities ? DEPTHS.city : map.isBuiltin ? DEPTHS.subdivision : countryDepth;
   if (location.length <= Math.min(databaseDepth, DEPTHS[map.granularity])) return null;
-  // Rules and the default place clients, too.
+
+  // Rules and the default location also give clients a location.
   const places = [...map.networks, ...map.asns].map((rule) => rule.location ?? "");
-  // The location of a POP follows from its coordinates; which it is, the map will tell.
+  // The location of a POP is known only when the map is built, so such a rule might match.
   if (places.some((place) => context.ids.pops.has(place))) return null;
   for (const place of [...places, map.defaultLocation]) {
     const inner = parseLocation(place);
     if (inner !== null && isAtOrBelow(inner, location)) return null;
   }
+
   if (databaseDepth === 0) return `map ${map.id} has no database of countries or cities`;
   if (location.length > databaseDepth && map.isBuiltin)
     return "the built-in database has no cities";
@@ -160,7 +191,7 @@ function unreachable(location: Location, map: GeoMap, context: CheckContext): st
   return `map ${map.id} has granularity ${map.granularity}`;
 }
 
-/** The maps and regions under `aliases` of all zones. Gives the ids of these maps. */
+/** Checks the maps and regions under `aliases` of all zones. Returns the ids of these maps. */
 export function checkAliases(context: CheckContext): readonly string[] {
   if (!context.decoded.state.zones.some(({ aliases }) => aliases !== undefined)) return [];
   return Object.keys(valueAt(context.raw, ["zones"]) ?? {}).flatMap((zone) => {
@@ -169,50 +200,60 @@ export function checkAliases(context: CheckContext): readonly string[] {
       const path = ["zones", zone, "aliases", owner];
       refer(context, "maps", row.map, [...path, "map"]);
       const map = context.maps.get(row.map);
-      for (const [i, one] of row.regions.entries()) {
-        const location = typeof one === "string" ? one : one.region;
-        if (map) checkRow({ location, pools: [] }, map, [...path, "regions", i], context);
+      for (const [i, region] of row.regions.entries()) {
+        const location = typeof region === "string" ? region : region.region;
+        if (map) checkRowLocation({ location, pools: [] }, map, [...path, "regions", i], context);
       }
       return row.map;
     });
   });
 }
 
-/** The policy exists, and its endpoints can give what the name is asked for. */
+/**
+ * Checks a steered name: its policy must exist, and the endpoints must have answers for its types.
+ */
 export function checkSteer(steer: WrittenSteer, context: CheckContext): void {
   const { steered, policyPath, typesPath } = steer;
   const { owner, types, policy } = steered;
-  const isAlias = types.includes("CNAME");
-  if (isAlias && types.length > 1) {
+  const isCname = types.includes("CNAME");
+  if (isCname && types.length > 1) {
     const detail = `${owner} is steered for ${types.join(", ")}, but a CNAME cannot be combined with other types`;
     add(context, "CONFIG_STEER_CNAME", typesPath ?? policyPath, detail);
   }
-  if (!refer(context, "policies", policy, policyPath)) return;
-  const endpoints = endpointsOf(policy, context);
-  if (endpoints === null || (isAlias && types.length > 1)) return;
 
-  // Of addresses one family is enough; of all else each endpoint must have what is asked for.
-  const addresses = types.filter(isAddress);
-  const requests = [...(addresses.length > 0 ? [addresses] : []), ...types.filter(isOther)];
+  if (!refer(context, "policies", policy, policyPath)) return;
+  const endpoints = getPolicyEndpoints(policy, context);
+  if (endpoints === null || (isCname && types.length > 1)) return;
+
+  // For A and AAAA, an endpoint needs only one of the two. It must have each other type.
+  const addressTypes = types.filter(isAddress);
+  const requests = [
+    ...(addressTypes.length > 0 ? [addressTypes] : []),
+    ...types.filter(isNonAddress),
+  ];
   for (const request of requests) {
-    const asked = typeof request === "string" ? [request] : ["A", "AAAA"];
+    const acceptedTypes = typeof request === "string" ? [request] : ["A", "AAAA"];
     const unfit = endpoints.find(
-      ([, e]) => !isEmpty(e) && !asked.some((type) => hasAnswer(e, type)),
+      ([, endpoint]) =>
+        !isEmpty(endpoint) && !acceptedTypes.some((type) => hasAnswer(endpoint, type)),
     );
     if (unfit === undefined) continue;
-    const words = typeof request === "string" ? request : request.join(", ");
-    const detail = `${owner} ${words}: endpoint ${unfit[0]} ${lackOf(unfit[1], asked[0]!)}`;
+    const typesText = typeof request === "string" ? request : request.join(", ");
+    const detail = `${owner} ${typesText}: endpoint ${unfit[0]} ${describeMissingAnswer(unfit[1], acceptedTypes[0]!)}`;
     add(context, "CONFIG_STEER_KIND", typesPath ?? policyPath, detail);
     return;
   }
-  if (addresses.length > 0) checkFamilies(steer, addresses, endpoints, context);
+  if (addressTypes.length > 0) checkFamilies(steer, addressTypes, endpoints, context);
 }
 
-/** Samples of the written endpoints, and one for each source: with any addresses, and the records of any POP. */
-function possibleEndpoints(pool: Pool | undefined): readonly Endpoint[] {
+/**
+ * Returns samples of the configured endpoints, and a stand-in for each discovery source, which has
+ * both address families and the records of all POPs.
+ */
+function listPossibleEndpoints(pool: Pool | undefined): readonly Endpoint[] {
   if (pool === undefined) return [];
   if (pool.discover === undefined) return sampleEndpoints(pool);
-  const records = (pool.popRecords ?? []).flatMap((one) => one.records);
+  const records = (pool.popRecords ?? []).flatMap((popRow) => popRow.records);
   const standIn = { v4: null, v6: null, target: null, host: "", records };
   return [
     ...sampleEndpoints(pool),
@@ -220,78 +261,92 @@ function possibleEndpoints(pool: Pool | undefined): readonly Endpoint[] {
   ];
 }
 
-/** Another finding reports it. */
+/** An endpoint without any answer. check.ts reports it. */
 function isEmpty({ v4, v6, host, target, records }: Endpoint): boolean {
   return (v4 ?? v6 ?? host ?? target ?? records) === undefined;
 }
 
 const isAddress = (type: string): boolean => type === "A" || type === "AAAA";
-const isOther = (type: string): boolean => !isAddress(type);
+const isNonAddress = (type: string): boolean => !isAddress(type);
 
 function hasAnswer({ v4, v6, host, target, records = [] }: Endpoint, type: string): boolean {
   if (host !== undefined && isAddress(type)) return true;
   if (type === "A") return v4 !== null;
   if (type === "AAAA") return v6 !== null;
-  return type === "CNAME" ? target !== null : records.some((one) => one.type === type);
+  return type === "CNAME" ? target !== null : records.some((record) => record.type === type);
 }
 
-/** What an endpoint lacks that is asked for `type`, and what it has instead. */
-function lackOf({ target, records = [] }: Endpoint, type: string): string {
+/** Describes what an endpoint lacks to answer for `type`, and what it has instead. */
+function describeMissingAnswer({ target, records = [] }: Endpoint, type: string): string {
   if (type === "CNAME") return "has no target";
   if (!isAddress(type)) return `has no ${type} record`;
   if (target !== null)
     return "has a CNAME target but no address: to answer with the addresses of that name, write `host` instead of `target`";
-  const types = records.map((one) => one.type).join(", ");
+  const types = records.map((record) => record.type).join(", ");
   return `has no address, only records: did you mean types: ${types}?`;
 }
 
-/** An asked type that nothing can give. The default types are two requests, of which one is enough. */
+/**
+ * Reports an address type for which a policy, or one of its rows, has no endpoint. If `types` is
+ * not written, the policy needs only one of A and AAAA.
+ */
 function checkFamilies(
   { steered, typesPath, policyPath }: WrittenSteer,
   types: readonly string[],
   endpoints: readonly (readonly [string, Endpoint])[],
   context: CheckContext,
 ): void {
-  const missing = types.filter((type) => !endpoints.some(([, e]) => hasAnswer(e, type)));
+  const missing = types.filter(
+    (type) => !endpoints.some(([, endpoint]) => hasAnswer(endpoint, type)),
+  );
   const { owner, policy } = steered;
-  // Clients without IPv6 are everywhere; those without IPv4 can be served by IPv6.
+  // Rows are checked for A if it is steered, because many clients have no IPv6.
   const wanted = types.includes("A") ? "A" : types[0]!;
-  const row = missing.includes(wanted) ? undefined : rowWithout(policy, wanted, context);
+  const row = missing.includes(wanted) ? undefined : findRowWithoutType(policy, wanted, context);
+
   if (row !== undefined) {
     const detail = `${owner}: clients of rule ${row} get no answer for ${wanted}, because no endpoint of its pools has one`;
     add(context, "CONFIG_STEER_NO_ADDRESS", typesPath ?? policyPath, detail);
   }
+
   if (missing.length === 0 || (typesPath === null && missing.length < types.length)) return;
   const detail = `${owner}: no endpoint of policy ${policy} has an answer for ${missing.join(", ")}`;
   add(context, "CONFIG_STEER_NO_ADDRESS", typesPath ?? policyPath, detail);
 }
 
-/** The first row of a policy whose own pools have no address of a type; the other rows do not help out. */
-function rowWithout(id: string, type: string, context: CheckContext): string | undefined {
+/**
+ * Finds the first row of a policy whose own pools have no address of this type. Pools of other rows
+ * do not count.
+ */
+function findRowWithoutType(id: string, type: string, context: CheckContext): string | undefined {
   const key = `${id} ${type}`;
-  const before = context.rowsWithout.get(key);
-  if (before !== undefined) return before ?? undefined;
+  const cached = context.rowsWithout.get(key);
+  if (cached !== undefined) return cached ?? undefined;
+
   const policy = context.policies.get(id)!;
-  const found = policy.match.find((row) => {
+  const lackingRow = policy.match.find((row) => {
     const { pools } = reachOf({ ...policy, match: [row] }, context.policies);
-    return ![...pools].some((one) =>
-      possibleEndpoints(context.pools.get(one)).some((endpoint) => hasAnswer(endpoint, type)),
+    return ![...pools].some((poolId) =>
+      listPossibleEndpoints(context.pools.get(poolId)).some((endpoint) =>
+        hasAnswer(endpoint, type),
+      ),
     );
   });
-  context.rowsWithout.set(key, found?.location ?? null);
-  return found?.location;
+
+  context.rowsWithout.set(key, lackingRow?.location ?? null);
+  return lackingRow?.location;
 }
 
 /**
- * Endpoints that a policy can answer with, by full id; null if some of it is broken or missing, or
- * there are none, of which other faults tell.
+ * Returns the endpoints that a policy can answer with, by full id. Null if there are none, or if a
+ * policy or pool is broken or missing; other checks report that.
  */
-function endpointsOf(
+function getPolicyEndpoints(
   policyId: string,
   context: CheckContext,
 ): readonly (readonly [string, Endpoint])[] | null {
-  const before = context.endpoints.get(policyId);
-  if (before !== undefined) return before;
+  const cached = context.endpoints.get(policyId);
+  if (cached !== undefined) return cached;
   const endpoints = collectEndpoints(policyId, context);
   context.endpoints.set(policyId, endpoints);
   return endpoints;
@@ -301,13 +356,15 @@ function collectEndpoints(policyId: string, context: CheckContext): [string, End
   const { broken } = context.decoded;
   const policy = context.policies.get(policyId);
   if (policy === undefined) return null;
+
   const reach = reachOf(policy, context.policies);
   if ([...reach.policies].some(({ id }) => broken.policies.has(id))) return null;
+
   const endpoints: [string, Endpoint][] = [];
   for (const id of reach.pools) {
     const pool = context.pools.get(id);
     if (pool === undefined || broken.pools.has(id)) return null;
-    for (const endpoint of possibleEndpoints(pool))
+    for (const endpoint of listPossibleEndpoints(pool))
       endpoints.push([`${id}/${endpoint.id}`, endpoint]);
   }
   return endpoints.length === 0 ? null : endpoints;

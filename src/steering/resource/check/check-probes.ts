@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks how pools and endpoints use probes. Also warns of probes and load requests that probably always
- * fail: they use TLS on a port that normally has none, or the other way round, or expect an unusual
- * certificate. Those are no errors: a port is only a number, and there are certificates for addresses.
+ * Validates how pools and endpoints use probes. It also warns of probes and load requests that will
+ * probably always fail: they use TLS on a port that normally has none, or the reverse, or they need
+ * a certificate for an IP address. These are only warnings, because any port may speak TLS, and
+ * such certificates exist.
  */
 import {
   findKindFacts,
@@ -15,14 +16,14 @@ import { PROBE_KEY_KINDS } from "../schema/schema-probes.ts";
 import type { Endpoint, Pool, Probe } from "../types.ts";
 import { add, addAtKey, type CheckContext, refer } from "./check-context.ts";
 
-/** Keys about endpoints that fail. */
+/** Keys of a pool that have an effect only if probes can find its endpoints down. */
 const NEED_PROBES = ["failoverDelaySecs", "failbackDelaySecs", "manualResume"] as const;
 
 type Probes = ReadonlyMap<string, Probe>;
 
 /** Ids of the probes of a pool and of its endpoints. */
 export function probesNamedBy({ probes, endpoints }: Pool): readonly string[] {
-  return [...probes, ...endpoints.flatMap((one) => one.probes ?? [])];
+  return [...probes, ...endpoints.flatMap((endpoint) => endpoint.probes ?? [])];
 }
 
 export function checkProbeUse(context: CheckContext): void {
@@ -30,24 +31,28 @@ export function checkProbeUse(context: CheckContext): void {
   const byId = new Map(probes.map((probe) => [probe.id, probe]));
   for (const pool of pools) {
     const path = ["pools", pool.id];
-    const isJudged = probesNamedBy(pool).some((id) => !byId.get(id)?.observe);
-    for (const key of isJudged ? [] : NEED_PROBES) {
+    const hasDecidingProbe = probesNamedBy(pool).some((id) => !byId.get(id)?.observe);
+    for (const key of hasDecidingProbe ? [] : NEED_PROBES) {
       if (!pool[key]) continue;
       const detail = `pool ${pool.id}: ${key} has no effect without probes`;
       addAtKey(context, "CONFIG_NO_EFFECT", [...path, key], detail);
     }
+
     checkChoice(pool, pool.probes, byId, path, context);
     for (const endpoint of pool.endpoints) {
       if ((endpoint.probes ?? endpoint.probesUpMin ?? endpoint.probe) === undefined) continue;
-      const at = [...path, "endpoints", endpoint.id];
+      const endpointPath = [...path, "endpoints", endpoint.id];
       const ids = probeChoiceOf(pool, endpoint).probes;
-      checkChoice(endpoint, ids, byId, at, context);
-      checkOwnSettings(endpoint, ids, byId, at, context);
+      checkChoice(endpoint, ids, byId, endpointPath, context);
+      checkOwnSettings(endpoint, ids, byId, endpointPath, context);
     }
   }
 }
 
-/** `ids`: the probes that apply, which an endpoint may have from its pool. */
+/**
+ * Checks the references to probes, and `probesUpMin`. `ids` are the probes that apply; an endpoint
+ * may inherit them from its pool.
+ */
 function checkChoice(
   { probes = [], probesUpMin = 0 }: ProbeChoice,
   ids: readonly string[],
@@ -56,6 +61,7 @@ function checkChoice(
   context: CheckContext,
 ): void {
   for (const [i, id] of probes.entries()) refer(context, "probes", id, [...path, "probes", i]);
+
   const count = new Set(ids.filter((id) => !byId.get(id)?.observe)).size;
   if (probesUpMin <= count) return;
   const detail = `${path.at(-1)}: probesUpMin is ${probesUpMin}, but the number of probes without observe is ${count}`;
@@ -69,7 +75,7 @@ function checkOwnSettings(
   path: Path,
   context: CheckContext,
 ): void {
-  const kinds = ids.map((one) => byId.get(one)?.kind);
+  const kinds = ids.map((probeId) => byId.get(probeId)?.kind);
   for (const key of Object.keys(probe)) {
     if (kinds.some((kind) => kind === undefined || PROBE_KEY_KINDS[key]!.includes(kind))) continue;
     const detail = `endpoint ${id}: ${key} has no effect, because none of its probes has this setting`;
@@ -81,34 +87,39 @@ export function checkProbeTls(context: CheckContext): void {
   const { probes, loads = [], pools } = context.decoded.state;
   for (const { id, tls, verify, host, ca } of loads) {
     if (!tls || !verify || host !== "" || ca !== "") continue;
-    addAtKey(context, "CONFIG_PROBE_HOST", ["loads", id], hostDetail(`load ${id}`));
+    addAtKey(context, "CONFIG_PROBE_HOST", ["loads", id], describeMissingHost(`load ${id}`));
   }
+
   for (const probe of probes) {
     const path = ["probes", probe.id];
     checkPort(probe, probe.port, [...path, "port"], context);
     if (!hasTls(probe.kind) || !probe.verify || probe.ca !== "") continue;
-    if (probe.host !== "" || probe.sni !== undefined || !asksByAddress(probe, pools)) continue;
-    addAtKey(context, "CONFIG_PROBE_HOST", path, hostDetail(`probe ${probe.id}`));
+    if (probe.host !== "" || probe.sni !== undefined || !mayVerifyByAddress(probe, pools)) continue;
+    addAtKey(context, "CONFIG_PROBE_HOST", path, describeMissingHost(`probe ${probe.id}`));
   }
+
   const byId = new Map(probes.map((probe) => [probe.id, probe]));
   for (const pool of pools) {
     for (const endpoint of pool.endpoints) {
       if (endpoint.probePort === 0) continue;
-      const at = ["pools", pool.id, "endpoints", endpoint.id];
+      const endpointPath = ["pools", pool.id, "endpoints", endpoint.id];
       for (const id of probeChoiceOf(pool, endpoint).probes) {
         const probe = byId.get(id);
         if (probe === undefined) continue;
-        checkPort(probe, endpoint.probePort, [...at, "probePort"], context);
-        checkPort(probe, endpoint.probePort, [...at, "probe", "port"], context);
+        checkPort(probe, endpoint.probePort, [...endpointPath, "probePort"], context);
+        checkPort(probe, endpoint.probePort, [...endpointPath, "probe", "port"], context);
       }
     }
   }
 }
 
-/** False if the probe has endpoints, and each of them brings a name for its certificate. */
-function asksByAddress({ id, forceHost }: Probe, pools: readonly Pool[]): boolean {
+/**
+ * Whether a certificate may have to match an address. False if the probe has endpoints, and each
+ * has a name.
+ */
+function mayVerifyByAddress({ id, forceHost }: Probe, pools: readonly Pool[]): boolean {
   const users = pools.flatMap((pool) =>
-    pool.endpoints.filter((one) => probeChoiceOf(pool, one).probes.includes(id)),
+    pool.endpoints.filter((endpoint) => probeChoiceOf(pool, endpoint).probes.includes(id)),
   );
   const hasName = ({ v4, v6, probeAddress, probe }: Endpoint) =>
     (probe?.host ?? probe?.sni) !== undefined ||
@@ -116,18 +127,18 @@ function asksByAddress({ id, forceHost }: Probe, pools: readonly Pool[]): boolea
   return users.length === 0 || !users.every(hasName);
 }
 
-function hostDetail(name: string): string {
+function describeMissingHost(name: string): string {
   const need =
     "the certificate must contain the IP address of the endpoint, which is rare: set host to a name in the certificate";
   return `${name} has no host, so ${need}`;
 }
 
-/** `at` is where the port is written, if it is. */
-function checkPort(probe: Probe, port: number, at: Path, context: CheckContext): void {
-  const twin = findKindFacts(probe.kind)?.twin;
+/** Warns of TLS on port 80, or none on 443, but only if the port is written at `path`. */
+function checkPort(probe: Probe, port: number, path: Path, context: CheckContext): void {
+  const otherKind = findKindFacts(probe.kind)?.twin;
   const isWrong = hasTls(probe.kind) ? port === 80 : port === 443;
-  if (twin === undefined || !isWrong || valueAt(context.raw, at) === undefined) return;
-  const speaks = hasTls(probe.kind) ? "uses TLS" : "does not use TLS";
-  const detail = `probe ${probe.id} has port ${port} and ${speaks}; did you mean kind: ${twin}?`;
-  add(context, "CONFIG_PROBE_PORT", at, detail);
+  if (otherKind === undefined || !isWrong || valueAt(context.raw, path) === undefined) return;
+  const tlsText = hasTls(probe.kind) ? "uses TLS" : "does not use TLS";
+  const detail = `probe ${probe.id} has port ${port} and ${tlsText}; did you mean kind: ${otherKind}?`;
+  add(context, "CONFIG_PROBE_PORT", path, detail);
 }

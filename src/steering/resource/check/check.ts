@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks that concern several resources: references to missing ones, unused ones, and more of them
- * than the table can hold.
+ * Validates a decoded configuration across its resources: references to missing ones, unused ones,
+ * and more of them than the table can hold. After a change, `checkChanged` skips the checks that
+ * passed before and are not affected (`PassedChecks`).
  *
  * The checks of maps, policies and steered names are in files of their own. `checkState` runs all
- * checks, whatever they find, so one run shows everything.
+ * checks, even after an error, so one run shows everything.
  */
 
 import { type Fault, fault, type Place } from "../../../base/common/faults.ts";
@@ -28,32 +29,38 @@ import { checkProbeTls, checkProbeUse, probesNamedBy } from "./check-probes.ts";
 
 /** Indices of POPs and maps are 16 bits wide in the table (src/base/layout/table.ts). */
 const INDEX_COUNT_MAX = 65_535;
-/** From this part of a limit on, a configuration gets a warning. */
+/** A configuration gets a warning above this share of a limit. */
 const NEAR_RATIO = 0.9;
 
-/** Everything that is wrong with a state whose shapes are right. Pure. */
+/** Returns all faults of a state that has passed the schema. Pure. */
 export function checkState(decoded: Decoded, raw: unknown, placeOf: PlaceOf): readonly Fault[] {
   const context = createContext(decoded, raw, placeOf);
   checkResources(context, keepPassed(null, decoded.state));
-  checkUse(context, checkAliases(context));
+  checkUnused(context, checkAliases(context));
   checkCapacities(context);
   return context.faults;
 }
 
-/** The checks that have found nothing in a state. */
+/** Remembers which checks found nothing in a state, so that they can be skipped after a change. */
 export interface PassedChecks {
   readonly state: PlainState;
-  /** By their resource or a text. */
+  /** Passed checks, identified by their resource or by a name. */
   readonly general: Set<object | string>;
   /** Ids of the policies whose own check has not passed. */
   readonly duePolicies: Set<string>;
-  /** By id of a policy: the checks of the ways in which names use it. */
+  /**
+   * By policy id: the ways of using it (`describeUse`) for which the check of a steered name has
+   * passed.
+   */
   readonly byPolicy: Map<string, Set<object | string>>;
   /** Groups of steered names that have all passed. It is replaced when the check of a name may no longer hold. */
   readonly names: WeakSet<object>;
 }
 
-/** Those that still hold for `state`. It uses up `last`. */
+/**
+ * Returns the passed checks that still hold for `state`. It modifies `last`, which must not be used
+ * again.
+ */
 export function keepPassed(last: PassedChecks | null, state: PlainState): PassedChecks {
   const common = ["written", "loads", "sources", "pops", "probes", "maps"] as const;
   if (last === null || common.some((part) => last.state[part] !== state[part])) {
@@ -63,9 +70,10 @@ export function keepPassed(last: PassedChecks | null, state: PlainState): Passed
   if (last.state.pools === state.pools && last.state.policies === state.policies) return last;
 
   const { duePolicies, byPolicy } = last;
-  const count = byPolicy.size;
+  const policyCountBefore = byPolicy.size;
   const { put, removed } = policyChanges(last.state, state);
-  // An equal policy may be written differently, and the checks also read that.
+  // A policy with an equal value may be written differently, and the checks read the written form
+  // too.
   for (const id of [...findChangedPolicies(last.state, state), ...put.map(({ id }) => id)]) {
     byPolicy.delete(id);
     duePolicies.add(id);
@@ -73,7 +81,7 @@ export function keepPassed(last: PassedChecks | null, state: PlainState): Passed
   for (const id of removed) duePolicies.delete(id);
 
   const general = new Set(state.pools.filter((pool) => last.general.has(pool)));
-  const names = byPolicy.size === count ? last.names : new WeakSet();
+  const names = byPolicy.size === policyCountBefore ? last.names : new WeakSet();
   return { state, general, duePolicies, byPolicy, names };
 }
 
@@ -85,12 +93,18 @@ export function hasSteerPassed({ byPolicy }: PassedChecks, steer: WrittenSteer):
   return byPolicy.get(steer.steered.policy)?.has(describeUse(steer)) ?? false;
 }
 
-/** The checks of chains and of hosts also read the names that have passed. */
+/**
+ * Whether the checks need all steered names, even those that have passed. The checks of chains and
+ * of hosts do.
+ */
 export function needsAllSteers({ pools, policies }: PlainState): boolean {
   return listOuterPolicies(policies).length > 0 || pools.some(hasHosts);
 }
 
-/** `checkState` without the search for unused resources, and without the checks that have `passed`. */
+/**
+ * Like `checkState`, but without the search for unused resources, and without the checks that have
+ * `passed`.
+ */
 export function checkChanged(
   decoded: Decoded,
   raw: unknown,
@@ -106,6 +120,7 @@ const listSkipping = createPolicyFilter(({ skip }) => Boolean(skip));
 
 function checkResources(context: CheckContext, passed: PassedChecks): void {
   const { state, steers } = context.decoded;
+  // Runs a check unless its key is in `keys`, and adds the key if the check finds nothing.
   const checkOnce = <T extends object>(
     subject: T,
     check: (subject: T, context: CheckContext) => void,
@@ -113,9 +128,9 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
     keys = passed.general,
   ): void => {
     if (keys.has(key)) return;
-    const before = context.faults.length;
+    const faultCountBefore = context.faults.length;
     check(subject, context);
-    if (context.faults.length === before) keys.add(key);
+    if (context.faults.length === faultCountBefore) keys.add(key);
   };
 
   for (const pop of state.pops) {
@@ -128,16 +143,19 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
   for (const source of state.sources ?? []) checkSource(source, context);
   for (const pool of state.pools) checkOnce(pool, checkPool);
   for (const map of state.maps) checkOnce(map, checkMap);
+
   checkDuePolicies(context, passed);
-  // The findings of chains also depend on which policies have names.
+  // The findings of chains also depend on which policies are used by names.
   if (listOuterPolicies(state.policies).length > 0) checkChains(context);
   else checkOnce(context, checkChains, "chains");
   checkHosts(context);
   for (const policy of listSkipping(state.policies)) checkSkip(policy, context);
+
   for (const steer of steers) {
-    const ofPolicy = passed.byPolicy.get(steer.steered.policy) ?? new Set();
-    checkOnce(steer, checkSteer, describeUse(steer), ofPolicy);
+    const passedUses = passed.byPolicy.get(steer.steered.policy) ?? new Set();
+    checkOnce(steer, checkSteer, describeUse(steer), passedUses);
   }
+
   for (const { id, key } of state.remotes) {
     if (key !== null) refer(context, "keys", key, ["remotes", id, "key"]);
   }
@@ -146,14 +164,17 @@ function checkResources(context: CheckContext, passed: PassedChecks): void {
 
 function checkDuePolicies(context: CheckContext, { duePolicies, byPolicy }: PassedChecks): void {
   for (const id of [...duePolicies].sort()) {
-    const before = context.faults.length;
+    const faultCountBefore = context.faults.length;
     checkPolicy(context.policies.get(id)!, context);
-    if (context.faults.length === before) duePolicies.delete(id);
+    if (context.faults.length === faultCountBefore) duePolicies.delete(id);
     getOrCompute(byPolicy, id, () => new Set());
   }
 }
 
-/** The part of `checkState` that is about `policies` and the steered names, each by itself (edit.ts). */
+/**
+ * Runs only the checks of single policies and single steered names, for an edit of a few rows
+ * (../edit.ts).
+ */
 export function checkRows(
   decoded: Decoded,
   policies: readonly Policy[],
@@ -169,22 +190,25 @@ export function checkRows(
 }
 
 /**
- * One that ends before it begins would keep its row out of service for ever. Who writes 18:00 means the
- * clock on a wall, and a server cannot know which.
+ * Checks an `active` period. One that ends before it begins would keep its resource out of service
+ * forever. A weekly one needs a time zone, because 18:00 means local time, and the server cannot
+ * know which.
  */
 function checkPeriod(active: Period | undefined, path: Path, context: CheckContext): void {
   if (active?.weekly !== undefined) {
-    const at = [...path, "active"];
-    if (valueAt(context.raw, [...at, "timeZone"]) === undefined) {
+    const activePath = [...path, "active"];
+    if (valueAt(context.raw, [...activePath, "timeZone"]) === undefined) {
       const detail = `${path.at(-1)}: weekly needs a timeZone, such as Europe/Berlin or UTC`;
-      addAtKey(context, "CONFIG_KEY_MISSING", [...at, "weekly"], detail);
+      addAtKey(context, "CONFIG_KEY_MISSING", [...activePath, "weekly"], detail);
     }
   }
+
   const except = [...path, "active", "except"];
   if (active?.weekly === undefined && valueAt(context.raw, except) !== undefined) {
     const detail = `${path.at(-1)}: \`except\` can be used only with \`weekly\`, such as \`weekly: weekdays 18:00-23:00\``;
     addAtKey(context, "CONFIG_KEY_MISSING", except, detail);
   }
+
   const { fromMs = null, untilMs = null } = active ?? {};
   if (fromMs === null || untilMs === null || fromMs < untilMs) return;
   const detail = `${path.at(-1)}: until must be later than from`;
@@ -192,18 +216,18 @@ function checkPeriod(active: Period | undefined, path: Path, context: CheckConte
 }
 
 function checkProbe(probe: Probe, context: CheckContext): void {
-  const lastMs = (probe.retries + 1) * probe.timeoutMs;
-  if (lastMs <= probe.intervalMs) return;
+  const totalMs = (probe.retries + 1) * probe.timeoutMs;
+  if (totalMs <= probe.intervalMs) return;
   const detail =
     `probe ${probe.id}: ${probe.retries + 1} attempts of ${probe.timeoutMs} ms take ` +
-    `${lastMs} ms, but the interval is ${probe.intervalMs} ms: lower timeoutMs or retries, or raise intervalMs`;
+    `${totalMs} ms, but the interval is ${probe.intervalMs} ms: lower timeoutMs or retries, or raise intervalMs`;
   addAtKey(context, "CONFIG_PROBE_SLOW", ["probes", probe.id], detail);
 }
 
 function checkSource({ id, pop, pops }: DiscoverySource, context: CheckContext): void {
   if (pop !== null) refer(context, "pops", pop, ["sources", id, "pop"]);
-  for (const [label, one] of Object.entries(pops)) {
-    refer(context, "pops", one, ["sources", id, "pops", label]);
+  for (const [label, popId] of Object.entries(pops)) {
+    refer(context, "pops", popId, ["sources", id, "pops", label]);
   }
 }
 
@@ -213,8 +237,10 @@ function checkPool(pool: Pool, context: CheckContext): void {
   for (const { id, active } of pool.endpoints) {
     checkPeriod(active, [...path, "endpoints", id], context);
   }
+
   if (typeof pool.load === "string") refer(context, "loads", pool.load, [...path, "load"]);
   for (const id of pool.discover ?? []) refer(context, "sources", id, [...path, "discover"]);
+
   const isEmpty = pool.endpoints.length === 0 && pool.discover === undefined;
   if (isEmpty && !context.decoded.broken.pools.has(pool.id)) {
     addAtKey(
@@ -224,23 +250,28 @@ function checkPool(pool: Pool, context: CheckContext): void {
       `pool ${pool.id} has neither endpoints nor discover`,
     );
   }
+
   checkAddresses(pool, context);
   for (const endpoint of pool.endpoints) {
-    const at = [...path, "endpoints", endpoint.id];
-    refer(context, "pops", endpoint.pop, [...at, "pop"]);
+    const endpointPath = [...path, "endpoints", endpoint.id];
+    refer(context, "pops", endpoint.pop, [...endpointPath, "pop"]);
     if (endpoint.host !== undefined) {
       if (endpoint.v4 === null && endpoint.v6 === null) continue;
       const detail = `endpoint ${pool.id}/${endpoint.id}: give either host or addresses, not both`;
-      addAtKey(context, "CONFIG_KEYS_EXCLUSIVE", [...at, "host"], detail);
+      addAtKey(context, "CONFIG_KEYS_EXCLUSIVE", [...endpointPath, "host"], detail);
     }
+
     if (endpoint.v4 !== null || endpoint.v6 !== null || endpoint.target !== null) continue;
     if (endpoint.records !== undefined) continue;
     const detail = `endpoint ${pool.id}/${endpoint.id} has neither v4, v6, host, target nor records`;
-    addAtKey(context, "CONFIG_ENDPOINT_EMPTY", at, detail);
+    addAtKey(context, "CONFIG_ENDPOINT_EMPTY", endpointPath, detail);
   }
 }
 
-/** One finding for a pool, since a list that was made by a program may have the same slip in every line. */
+/**
+ * Reports only the first duplicate address of a pool, since a generated list may repeat the mistake
+ * in every line.
+ */
 function checkAddresses({ id, endpoints }: Pool, context: CheckContext): void {
   const owners = new Map<string, string>();
   for (const endpoint of endpoints) {
@@ -265,15 +296,15 @@ function checkLimits(context: CheckContext): void {
     ["pops", state.pops.length, INDEX_COUNT_MAX, "POPs"],
     ["maps", state.maps.length, INDEX_COUNT_MAX, "maps"],
   ];
-  for (const [section, count, max, words] of rows) {
+  for (const [section, count, max, noun] of rows) {
     const place = () => context.placeOf([section], "key");
-    context.faults.push(...limitFaults(count, max, NEAR_RATIO, words, place));
+    context.faults.push(...findLimitFaults(count, max, NEAR_RATIO, noun, place));
   }
 }
 
 /**
- * The rows that all policies take in plan memory: one for each region of a policy's map. Their number
- * is known when the maps are compiled, so this is no part of `checkState`.
+ * Checks the number of rows in plan memory: each policy takes one for each region of its map. The
+ * regions are known only after the maps are compiled, so this is not part of `checkState`.
  */
 export function checkPlanRows(
   policies: readonly Policy[],
@@ -281,30 +312,34 @@ export function checkPlanRows(
   placeOf: PlaceOf,
 ): readonly Fault[] {
   const count = countPolicyRows(policies, ({ map }) => regionCounts.get(map) ?? 0);
-  const words = "plan rows (policies times regions of their maps)";
+  const noun = "plan rows (policies times regions of their maps)";
   const place = () => placeOf(["policies"], "key");
-  return limitFaults(count, POLICY_REGIONS_MAX, NEAR_RATIO, words, place);
+  return findLimitFaults(count, POLICY_REGIONS_MAX, NEAR_RATIO, noun, place);
 }
 
-function limitFaults(
+function findLimitFaults(
   count: number,
   max: number,
   nearRatio: number,
-  words: string,
+  noun: string,
   place: () => Place,
 ): readonly Fault[] {
   if (count > max)
-    return [fault("CONFIG_LIMIT", place(), `${count} ${words} exceed the maximum of ${max}`)];
+    return [fault("CONFIG_LIMIT", place(), `${count} ${noun} exceed the maximum of ${max}`)];
   if (count <= max * nearRatio) return [];
   return [
-    fault("CONFIG_LIMIT_NEAR", place(), `${count} ${words} are close to the maximum of ${max}`),
+    fault("CONFIG_LIMIT_NEAR", place(), `${count} ${noun} are close to the maximum of ${max}`),
   ];
 }
 
-/** A misspelt resource would limit nothing. Without sources, capacities are for `what-if` alone. */
+/**
+ * Warns of `capacities` for a resource that no entry of `loads` defines, since a misspelt name
+ * would limit nothing. Without any `loads`, capacities serve only `what-if`, and are not checked.
+ */
 function checkCapacities(context: CheckContext): void {
   const { state, broken } = context.decoded;
   if ((state.loads ?? []).length === 0 || broken.loads.size > 0) return;
+
   const known = new Set(state.loads!.flatMap(({ resources = {} }) => Object.keys(resources)));
   const check = ({ capacities }: Pick<Pop, "capacities">, ...path: string[]): void => {
     for (const name in capacities) {
@@ -313,21 +348,25 @@ function checkCapacities(context: CheckContext): void {
       addAtKey(context, "CONFIG_UNUSED", [...path, "capacities", name], detail);
     }
   };
+
   for (const pop of state.pops) check(pop, "pops", pop.id);
   for (const { id, endpoints } of state.pools) {
-    for (const one of endpoints) check(one, "pools", id, "endpoints", one.id);
+    for (const endpoint of endpoints) check(endpoint, "pools", id, "endpoints", endpoint.id);
   }
 }
 
-/** What nothing refers to. Not asked where a broken resource might be the one that does. */
-function checkUse(context: CheckContext, mapsOfAliases: readonly string[]): void {
+/**
+ * Warns of resources that nothing refers to. A section is skipped if a broken resource might refer
+ * to it.
+ */
+function checkUnused(context: CheckContext, mapsOfAliases: readonly string[]): void {
   const { state, broken, steers } = context.decoded;
   const steering = steers.map((steer) => steer.steered.policy);
-  for (const [section, users, list] of listUses(state, steering, mapsOfAliases)) {
+  for (const [section, users, usedIds] of listUses(state, steering, mapsOfAliases)) {
     if (broken[users].size > 0) continue;
-    const seen = new Set(list);
+    const used = new Set(usedIds);
     for (const row of state[section as "pools"] ?? []) {
-      if (seen.has(row.id)) continue;
+      if (used.has(row.id)) continue;
       addAtKey(context, "CONFIG_UNUSED", [section, row.id], describeUnused(section, row.id, users));
     }
   }
@@ -335,7 +374,10 @@ function checkUse(context: CheckContext, mapsOfAliases: readonly string[]): void
 
 type Users = Pick<PlainState, "pools" | "policies">;
 
-/** For each section: the section of its users, and the ids that these name. `steering`: the policies of names. */
+/**
+ * Lists for each section the section of its users, and the ids that these refer to. `steering` has
+ * the policies of the steered names.
+ */
 function listUses(
   { pools, policies }: Users,
   steering: Iterable<string>,
@@ -346,7 +388,7 @@ function listUses(
     ["loads", "pools", pools.flatMap((pool) => pool.load ?? [])],
     ["sources", "pools", pools.flatMap((pool) => pool.discover ?? [])],
     ["maps", "policies", [...policies.map((policy) => policy.map), ...mapsOfAliases]],
-    ["pools", "policies", policies.flatMap((p) => p.match.flatMap((row) => row.pools))],
+    ["pools", "policies", policies.flatMap((policy) => policy.match.flatMap((row) => row.pools))],
     ["policies", "zones", [...policies.flatMap(namedBy), ...steering]],
   ];
 }
@@ -354,7 +396,10 @@ function listUses(
 const describeUnused = (section: SectionName, id: string, users: SectionName): string =>
   `${WORDS[section]} ${id} is not used by any of the ${users}`;
 
-/** The details of CONFIG_UNUSED that are false for `state`. A check of the files does not see the users that the API has made. */
+/**
+ * Returns the texts of the CONFIG_UNUSED warnings that are false for `state`. A check of the files
+ * alone does not see the users that were created through the API.
+ */
 export function listRefutedUnused(state: Users, steering: Iterable<string>): ReadonlySet<string> {
   return new Set(
     listUses(state, steering).flatMap(([section, users, ids]) =>

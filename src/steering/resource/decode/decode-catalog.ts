@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How the members of a catalog are served: a template for all, and others by group (RFC 9432 §4.4.2).
+ * Decodes the configuration of catalog zones (RFC 9432). A catalog that this server consumes has
+ * *templates*, the settings of its member zones: one for all members, and others by group (§4.4.2).
  *
  * Missing options of a template come from the next more general one: a group inherits from
  * `members`, and `members` from the catalog's own row. So with `catalog: true` alone, members are
  * served like the catalog itself, and a group lists only its differences.
  *
- * At the end: the catalogs that this server produces.
+ * `decodeProduced` decodes the catalogs that this server produces.
  */
 import { fault } from "../../../base/common/faults.ts";
 import { nameFromText } from "../../../dns/protocol/names.ts";
@@ -28,24 +29,29 @@ interface Decoders {
   readonly decodeDnssec: DnssecDecoder;
 }
 
-/** Null for a zone that is no catalog. `own`: the settings of the catalog zone itself. */
+/**
+ * Returns null for a zone that is not a catalog. `zoneSettings` are those of the catalog zone
+ * itself.
+ */
 export function decodeCatalog(
   fields: boolean | CatalogFields,
-  own: MemberTemplate,
+  zoneSettings: MemberTemplate,
   path: Path,
   decoders: Decoders,
 ): CatalogTemplates | null {
   if (fields === false) return null;
   const { faults, placeOf } = decoders.transfer;
   const { members: common, groups: rows } = fields === true ? EMPTY : fields;
-  // Members are not changed by UPDATE, even where the catalog is.
-  const base = { ...own, transfer: { ...own.transfer, allowUpdate: [] } };
-  const members = templateOf(common, base, [...path, "members"], decoders);
+
+  // Members do not inherit the catalog's `allowUpdate`.
+  const base = { ...zoneSettings, transfer: { ...zoneSettings.transfer, allowUpdate: [] } };
+  const members = decodeTemplate(common, base, [...path, "members"], decoders);
   const groups = Object.entries(rows).map(([group, row]) => {
-    return { group, template: templateOf(row, members, [...path, "groups", group], decoders) };
+    return { group, template: decodeTemplate(row, members, [...path, "groups", group], decoders) };
   });
-  const all = [members, ...groups.map(({ template }) => template)];
-  if (all.every(({ transfer }) => transfer.primaries.length === 0)) {
+
+  const templates = [members, ...groups.map(({ template }) => template)];
+  if (templates.every(({ transfer }) => transfer.primaries.length === 0)) {
     const detail =
       "the member zones have no primaries: set primaries for the catalog zone, or in catalog.members";
     faults.push(fault("CONFIG_CATALOG_PRIMARIES", placeOf(path), detail));
@@ -55,20 +61,20 @@ export function decodeCatalog(
 
 const EMPTY: CatalogFields = { members: {}, groups: {} };
 
-function templateOf(
+function decodeTemplate(
   fields: CatalogFields["members"],
-  behind: MemberTemplate,
+  inherited: MemberTemplate,
   path: Path,
   { transfer: context, decodeDnssec }: Decoders,
 ): MemberTemplate {
-  const { notify, notifyNs, steered, zonemd, ...lists } = behind.transfer;
+  const { notify, notifyNs, steered, zonemd, ...lists } = inherited.transfer;
   const defaults = { notify: [...notify], notifyNs, transferSteered: steered, zonemd };
   const transfer = decodeTransfer(fields, defaults, lists, path, context);
-  const primaries = fields.primaries ?? behind.transfer.primaries;
-  const dnssec = decodeDnssec(fields, path, dnssecOf(behind));
+  const primaries = fields.primaries ?? inherited.transfer.primaries;
+  const dnssec = decodeDnssec(fields, path, dnssecOf(inherited));
   return {
     transfer: { ...transfer, primaries },
-    strict: fields.strict ?? behind.strict,
+    strict: fields.strict ?? inherited.strict,
     ...dnssec,
   };
 }
@@ -76,7 +82,10 @@ function templateOf(
 /** Octets of the longest name of a catalog that leaves room for `group.<id>.zones`. */
 const APEX_SIZE_MAX = 200;
 
-/** Sorted by apex. Of `zoneDefaults` a catalog takes only what its own row could say. */
+/**
+ * Decodes the produced catalogs, sorted by apex. From `zoneDefaults` they inherit only settings
+ * that their own row could have.
+ */
 export function decodeProduced(
   rows: ReadonlyMap<string, ProducedCatalogFields>,
   zones: readonly Zone[],
@@ -93,13 +102,26 @@ export function decodeProduced(
       context.faults.push(fault("CONFIG_NAME", place, detail));
       continue;
     }
+
     const apex = canonicalName(written);
     if (catalogs.has(apex) || zoneAt({ zones }, apex) !== undefined) {
       context.faults.push(fault("CONFIG_ZONE_TWICE", place, `there is already a zone ${apex}`));
       continue;
     }
-    const closed = { ...lists, allowNotify: [], allowUpdate: [], allowUpdateForwarding: [] };
-    const transfer = decodeTransfer(fields, { notify: defaults.notify }, closed, path, context);
+
+    const accessDefaults = {
+      ...lists,
+      allowNotify: [],
+      allowUpdate: [],
+      allowUpdateForwarding: [],
+    };
+    const transfer = decodeTransfer(
+      fields,
+      { notify: defaults.notify },
+      accessDefaults,
+      path,
+      context,
+    );
     catalogs.set(apex, {
       apex,
       zones: members,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decodes zones whose queries are answered by other resolvers. */
+/**
+ * Decodes the configuration of forwarded zones (`forward`), whose queries this server passes on to
+ * other resolvers.
+ */
 import { fault } from "../../../base/common/faults.ts";
 import { type Path, valueAt } from "../place.ts";
 import type { ZoneFields } from "../schema/schema.ts";
@@ -7,7 +10,10 @@ import { parseServer, type ServerAddress } from "../server-address.ts";
 import type { AccessRule, Zone, ZoneTransfer } from "../types.ts";
 import { accessOf, type TransferContext } from "./decode-transfer.ts";
 
-/** An open forwarder would let attackers send large answers to forged addresses. */
+/**
+ * The default for `allowForward`: local clients only. An open forwarder would let attackers send
+ * large answers to forged addresses.
+ */
 const ALLOWED_PREFIXES = [
   "127.0.0.0/8",
   "10.0.0.0/8",
@@ -18,14 +24,14 @@ const ALLOWED_PREFIXES = [
   "fe80::/10",
 ];
 
-const ALLOWED: readonly AccessRule[] = ALLOWED_PREFIXES.map((prefix) => {
+const DEFAULT_ALLOW: readonly AccessRule[] = ALLOWED_PREFIXES.map((prefix) => {
   return { prefix, key: null, tls: false };
 });
 
 const FORWARD_KEYS = ["forward", "allowForward"];
 
-/** Nothing of the zone is here, so nothing of it can be exchanged. */
-const NOTHING: ZoneTransfer = {
+/** A forwarded zone has no data here, so it has no transfers or updates. */
+const NO_TRANSFER: ZoneTransfer = {
   primaries: [],
   notify: [],
   catalog: null,
@@ -36,12 +42,15 @@ const NOTHING: ZoneTransfer = {
 };
 
 interface ForwardOptions {
-  /** The document: what the operator wrote. */
+  /** The configuration as the operator wrote it. */
   readonly raw: unknown;
   readonly transfer: TransferContext;
 }
 
-/** Null for a zone that has data here. `inFolder`: a file of the zone in a zone folder. */
+/**
+ * Returns null for a zone that is not forwarded. `inFolder` is the zone's file in a zone folder, if
+ * it has one.
+ */
 export function decodeForward(
   apex: string,
   fields: Pick<ZoneFields, "forward" | "allowForward">,
@@ -57,21 +66,25 @@ export function decodeForward(
     faults.push(fault("CONFIG_NO_EFFECT", placeOf([...path, "allowForward"], "key"), detail));
     return null;
   }
-  const others = Object.keys(valueAt(raw, path) ?? {}).filter((key) => !FORWARD_KEYS.includes(key));
-  const wrong = [
-    ...others.map((key) => [key, key] as const),
+
+  const otherKeys = Object.keys(valueAt(raw, path) ?? {}).filter(
+    (key) => !FORWARD_KEYS.includes(key),
+  );
+  const conflicts = [
+    ...otherKeys.map((key) => [key, key] as const),
     ...(inFolder === undefined ? [] : [["forward", `the file ${inFolder}`] as const]),
   ];
-  for (const [key, what] of wrong) {
-    const detail = `a forwarded zone has no records of its own, so it cannot have ${what}`;
+  for (const [key, conflict] of conflicts) {
+    const detail = `a forwarded zone has no records of its own, so it cannot have ${conflict}`;
     faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeOf([...path, key], "key"), detail));
   }
+
   const upstreams = forward
     .map((text) => parseServer(text, 53))
     .filter((server): server is ServerAddress => typeof server !== "string");
   const allow =
     allowForward === undefined
-      ? ALLOWED
+      ? DEFAULT_ALLOW
       : accessOf(allowForward, [...path, "allowForward"], context);
-  return { apex, file: "", steered: [], transfer: NOTHING, forward: { upstreams, allow } };
+  return { apex, file: "", steered: [], transfer: NO_TRANSFER, forward: { upstreams, allow } };
 }

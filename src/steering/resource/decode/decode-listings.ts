@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Converts the sources `file`, `url`, `srv`, `kubernetes` and `consul`, and checks keys that depend on each other. */
+/**
+ * Decodes the settings of each kind of discovery source (`file`, `url`, `srv`, `kubernetes`,
+ * `consul`) into its lookup, and checks keys that depend on each other.
+ */
 import { type FaultKey, fault } from "../../../base/common/faults.ts";
 import { absoluteHost } from "../host.ts";
 import type {
@@ -21,26 +24,31 @@ import type {
 import type { RowContext } from "./decode-rows.ts";
 
 export interface ListingContext extends RowContext {
-  /** Of the fields: `sources`, the id, the kind. */
+  /** The path of the fields: `sources`, the id, the kind. */
   readonly path: Path;
   readonly labels: readonly string[];
 }
 
-/** Files are watched. This is for file systems that report no changes. */
+/** Files are watched, and also polled at this interval for file systems that report no changes. */
 const FILE_INTERVAL_MS = 5000;
 
-function add({ faults, placeOf, path }: ListingContext, key: FaultKey, at: Path, detail: string) {
-  faults.push(fault(key, placeOf([...path, ...at]), `source ${path[1]}: ${detail}`));
+function addFault(
+  { faults, placeOf, path }: ListingContext,
+  key: FaultKey,
+  subPath: Path,
+  detail: string,
+) {
+  faults.push(fault(key, placeOf([...path, ...subPath]), `source ${path[1]}: ${detail}`));
 }
 
-function resolved(file: string | undefined, { resolvePath }: ListingContext): string {
+function resolveOptionalPath(file: string | undefined, { resolvePath }: ListingContext): string {
   return file === undefined ? "" : resolvePath(file);
 }
 
 export function decodeFile(fields: FileFields, context: ListingContext): FileLookup {
   const written = [fields].flat();
   if (written.some((path) => /[*?].*\//.test(path))) {
-    add(context, "CONFIG_VALUE", [], "only the last part of a path may be a glob");
+    addFault(context, "CONFIG_VALUE", [], "only the last part of a path may be a glob");
   }
   const paths = written.map((path) => context.resolvePath(path));
   return { kind: "file", paths, labels: context.labels, intervalMs: FILE_INTERVAL_MS };
@@ -48,26 +56,36 @@ export function decodeFile(fields: FileFields, context: ListingContext): FileLoo
 
 function decodeHttp(fields: UrlFields | ConsulFields, context: ListingContext): HttpSettings {
   const url = URL.parse(fields.address);
-  const ofTls = (["ca", "certificate", "key"] as const).find((key) => fields[key] !== undefined);
+  const firstTlsKey = (["ca", "certificate", "key"] as const).find(
+    (key) => fields[key] !== undefined,
+  );
+
   if (url === null || !/^https?:$/.test(url.protocol)) {
-    add(context, "CONFIG_VALUE", ["address"], "address must begin with http:// or https://");
+    addFault(context, "CONFIG_VALUE", ["address"], "address must begin with http:// or https://");
   } else if (url.username + url.password !== "") {
     const detail = "address may not contain a user or password; use tokenFile";
-    add(context, "CONFIG_VALUE", ["address"], detail);
-  } else if (url.protocol === "http:" && ofTls !== undefined) {
-    add(context, "CONFIG_KEYS_EXCLUSIVE", [ofTls], `${ofTls} has no effect without https://`);
+    addFault(context, "CONFIG_VALUE", ["address"], detail);
+  } else if (url.protocol === "http:" && firstTlsKey !== undefined) {
+    addFault(
+      context,
+      "CONFIG_KEYS_EXCLUSIVE",
+      [firstTlsKey],
+      `${firstTlsKey} has no effect without https://`,
+    );
   }
+
   if ((fields.certificate === undefined) !== (fields.key === undefined)) {
     const [given, other] =
       fields.key === undefined ? ["certificate", "key"] : ["key", "certificate"];
-    add(context, "CONFIG_KEY_MISSING", [given!], `${given} is given without ${other}`);
+    addFault(context, "CONFIG_KEY_MISSING", [given!], `${given} is given without ${other}`);
   }
+
   return {
     url: url?.href ?? "",
-    tokenFile: resolved(fields.tokenFile, context),
-    ca: resolved(fields.ca, context),
-    certificate: resolved(fields.certificate, context),
-    keyFile: resolved(fields.key, context),
+    tokenFile: resolveOptionalPath(fields.tokenFile, context),
+    ca: resolveOptionalPath(fields.ca, context),
+    certificate: resolveOptionalPath(fields.certificate, context),
+    keyFile: resolveOptionalPath(fields.key, context),
     timeoutMs: fields.timeoutSecs * 1000,
   };
 }
@@ -108,21 +126,34 @@ export function decodeKubernetes(
 ): KubernetesLookup {
   const { role, namespace = "", service = "", selector = "", port = "" } = fields;
   if (service + selector === "") {
-    add(context, "CONFIG_KEY_MISSING", [], "service or selector is missing");
+    addFault(context, "CONFIG_KEY_MISSING", [], "service or selector is missing");
   }
+
   const { name } = fields;
-  const isNamed = role === "ingress" || role === "gateway";
-  if (isNamed && name === undefined) {
-    add(context, "CONFIG_KEY_MISSING", ["role"], `name is missing: give the name of the ${role}`);
-  } else if (!isNamed && name !== undefined) {
-    add(context, "CONFIG_KEYS_EXCLUSIVE", ["name"], `name has no effect with the role ${role}`);
+  const needsName = role === "ingress" || role === "gateway";
+  if (needsName && name === undefined) {
+    addFault(
+      context,
+      "CONFIG_KEY_MISSING",
+      ["role"],
+      `name is missing: give the name of the ${role}`,
+    );
+  } else if (!needsName && name !== undefined) {
+    addFault(
+      context,
+      "CONFIG_KEYS_EXCLUSIVE",
+      ["name"],
+      `name has no effect with the role ${role}`,
+    );
   }
+
   if (fields.context !== undefined && fields.kubeconfig === undefined) {
-    add(context, "CONFIG_KEY_MISSING", ["context"], "context is given without kubeconfig");
+    addFault(context, "CONFIG_KEY_MISSING", ["context"], "context is given without kubeconfig");
   }
+
   return {
     kind: "kubernetes",
-    kubeconfig: resolved(fields.kubeconfig, context),
+    kubeconfig: resolveOptionalPath(fields.kubeconfig, context),
     context: fields.context ?? "",
     stateFolder: context.learnedFolder,
     role,
@@ -138,9 +169,9 @@ export function decodeKubernetes(
 }
 
 export function decodeSrv({ name, pattern }: SrvFields, { labels }: ListingContext): SrvLookup {
-  // Names of labels keep their case.
-  const lower = pattern?.replace(/\{\w+\}|[A-Z]/g, (one) =>
-    one.length > 1 ? one : one.toLowerCase(),
+  // Convert the pattern to lower case, except the names of labels in braces.
+  const lower = pattern?.replace(/\{\w+\}|[A-Z]/g, (match) =>
+    match.length > 1 ? match : match.toLowerCase(),
   );
   const parts = lower?.replace(/\.$/, "").split(".") ?? [];
   return { kind: "srv", name: absoluteHost(name)!, pattern: parts, labels };

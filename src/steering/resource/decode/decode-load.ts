@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Converts a row of `loads` to its value, and checks keys that depend on each other. */
+/**
+ * Decodes a row of `loads`, which defines how the load of endpoints is polled, and checks keys that
+ * depend on each other.
+ */
 import { type FaultKey, fault } from "../../../base/common/faults.ts";
 import { parseSelector } from "../../../base/common/prometheus.ts";
 import { asciiAuthority } from "../host.ts";
@@ -12,12 +15,17 @@ import {
 import type { LoadSource } from "../types.ts";
 import type { RowContext } from "./decode-rows.ts";
 
+type AddFault = (key: FaultKey, dottedPath: string, detail: string) => void;
+type ResourceEntry = readonly [string, { readonly load: string; readonly capacity: string }];
+
 export function decodeLoad(id: string, fields: LoadFields, context: RowContext): LoadSource {
-  const { format, load, capacity, tls, verify, ca, path, intervalMs } = fields;
+  const { format, capacity, ca, path, intervalMs } = fields;
   const { timeoutMs = Math.min(LOAD_TIMEOUT_MS, intervalMs) } = fields;
-  const add = (key: FaultKey, at: string, detail: string): void => {
-    context.faults.push(fault(key, context.placeOf(["loads", id, ...at.split(".")]), detail));
+  const addFault: AddFault = (key, dottedPath, detail) => {
+    const place = context.placeOf(["loads", id, ...dottedPath.split(".")]);
+    context.faults.push(fault(key, place, detail));
   };
+
   const { resources: written = {}, ...plain } = fields;
   const resources = Object.keys(written)
     .sort()
@@ -27,37 +35,16 @@ export function decodeLoad(id: string, fields: LoadFields, context: RowContext):
     });
   if (resources.length > RESOURCES_MAX) {
     const detail = `loads.${id} has ${resources.length} resources, but the maximum is ${RESOURCES_MAX}`;
-    add("CONFIG_VALUE", "resources", detail);
+    addFault("CONFIG_VALUE", "resources", detail);
   }
-  const names = [
-    ...Object.entries({ load, capacity }),
-    ...resources.flatMap(([name, one]) => [
-      [`resources.${name}.load`, one.load] as const,
-      [`resources.${name}.capacity`, one.capacity || undefined] as const,
-    ]),
-  ];
-  for (const [key, name] of names) {
-    if (format !== "prometheus" || name === undefined || parseSelector(name) !== null) continue;
-    const detail = `loads.${id}.${key} is ${JSON.stringify(name)}: not a metric with labels, such as up{job="www"}`;
-    add("CONFIG_VALUE", key, detail);
-  }
-  const ofTls = ["ca", "certificate", "key"] as const;
-  const unused = ofTls.find((key) => fields[key] !== undefined) ?? (verify ? null : "verify");
-  if (!tls && unused !== null) {
-    add("CONFIG_KEYS_EXCLUSIVE", unused, `${unused} has no effect without tls: true`);
-  } else if (!verify && ca !== undefined) {
-    const detail = "ca has no effect with verify: false, because the certificate is not verified";
-    add("CONFIG_KEYS_EXCLUSIVE", "ca", detail);
-  }
-  if ((fields.certificate === undefined) !== (fields.key === undefined)) {
-    const [given, other] =
-      fields.key === undefined ? ["certificate", "key"] : ["key", "certificate"];
-    add("CONFIG_KEY_MISSING", given!, `${given} is given without ${other}`);
-  }
+
+  checkMetricNames(id, fields, resources, addFault);
+  checkTlsKeys(fields, addFault);
   if (timeoutMs > intervalMs) {
     const detail = `loads.${id}.timeoutMs is ${timeoutMs}, but must not be more than intervalMs, which is ${intervalMs}`;
-    add("CONFIG_VALUE", "timeoutMs", detail);
+    addFault("CONFIG_VALUE", "timeoutMs", detail);
   }
+
   const resolve = (file: string | undefined): string =>
     file === undefined ? "" : context.resolvePath(file);
   return {
@@ -73,4 +60,44 @@ export function decodeLoad(id: string, fields: LoadFields, context: RowContext):
     certificate: resolve(fields.certificate),
     key: resolve(fields.key),
   };
+}
+
+/** With the format `prometheus`, each load and capacity must be a valid selector. */
+function checkMetricNames(
+  id: string,
+  { format, load, capacity }: LoadFields,
+  resources: readonly ResourceEntry[],
+  addFault: AddFault,
+): void {
+  const names = [
+    ...Object.entries({ load, capacity }),
+    ...resources.flatMap(([name, resource]) => [
+      [`resources.${name}.load`, resource.load] as const,
+      [`resources.${name}.capacity`, resource.capacity || undefined] as const,
+    ]),
+  ];
+
+  for (const [key, name] of names) {
+    if (format !== "prometheus" || name === undefined || parseSelector(name) !== null) continue;
+    const detail = `loads.${id}.${key} is ${JSON.stringify(name)}: not a metric with labels, such as up{job="www"}`;
+    addFault("CONFIG_VALUE", key, detail);
+  }
+}
+
+function checkTlsKeys(fields: LoadFields, addFault: AddFault): void {
+  const { tls, verify, ca } = fields;
+  const tlsKeys = ["ca", "certificate", "key"] as const;
+  const unused = tlsKeys.find((key) => fields[key] !== undefined) ?? (verify ? null : "verify");
+  if (!tls && unused !== null) {
+    addFault("CONFIG_KEYS_EXCLUSIVE", unused, `${unused} has no effect without tls: true`);
+  } else if (!verify && ca !== undefined) {
+    const detail = "ca has no effect with verify: false, because the certificate is not verified";
+    addFault("CONFIG_KEYS_EXCLUSIVE", "ca", detail);
+  }
+
+  if ((fields.certificate === undefined) !== (fields.key === undefined)) {
+    const [given, other] =
+      fields.key === undefined ? ["certificate", "key"] : ["key", "certificate"];
+    addFault("CONFIG_KEY_MISSING", given!, `${given} is given without ${other}`);
+  }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts the fields of a probe, and the probe settings of an endpoint, to their values. The value of
- * a header is never quoted in a fault.
+ * Decodes and validates a row of `probes`, and the probe settings that an endpoint overrides. A
+ * fault never quotes the value of a header, which may be a secret.
  */
 
 import { type Fault, fault } from "../../../base/common/faults.ts";
@@ -35,11 +35,13 @@ interface ProbeContext extends Findings {
   readonly resolvePath: (path: string) => string;
 }
 
-function reportAt(path: Path, { placeOf, faults }: Findings): Report {
-  return (key, at, detail) => void faults.push(fault(key, placeOf([...path, ...at]), detail));
+function createReporter(path: Path, { placeOf, faults }: Findings): Report {
+  return (key, subPath, detail) =>
+    void faults.push(fault(key, placeOf([...path, ...subPath]), detail));
 }
 
 export function decodeProbe(id: string, fields: ProbeFields, context: ProbeContext): Probe {
+  // `plain` gets the fields that need no decoding.
   const { sni, headers, trustedHosts, file, maxAgeSecs, otherwise, command, ...rest } = fields;
   const {
     headerFiles: _files,
@@ -49,16 +51,21 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
     expectHex: _wanted,
     ...plain
   } = rest;
-  // Their decoded values come later in the probe, and digests depend on the order.
+  // Keys of plug-ins are removed and added last, decoded, because digests of the probe depend on
+  // the order of keys.
   for (const key of Object.keys(ownKeys)) delete plain[key as keyof typeof ownKeys];
+
   const { kind, verify, json } = fields;
   const facts = findKindFacts(kind);
-  const report = reportAt(["probes", id], context);
+  const report = createReporter(["probes", id], context);
   const isWritten = (key: string) => valueAt(context.raw, ["probes", id, key]) !== undefined;
+
   for (const [key, kinds] of Object.entries(PROBE_KEY_KINDS)) {
     if (kinds.includes(kind) || !isWritten(key)) continue;
     report("CONFIG_KEYS_EXCLUSIVE", [key], `a ${kind} probe has no ${key}`);
   }
+
+  // A check of the body needs GET.
   const bodyKey = fields.expect !== "" && hasHeaders(kind) ? "expect" : json && "json";
   if (bodyKey !== undefined && fields.method === "HEAD" && isWritten("method")) {
     const detail = `\`${bodyKey}\` needs method GET, because an answer to HEAD has no body`;
@@ -68,17 +75,21 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
     const detail = "ca has no effect with verify: false, because the certificate is not verified";
     report("CONFIG_KEYS_EXCLUSIVE", ["ca"], detail);
   }
+
   const statuses = decodeStatuses(fields.statuses, report);
   const host = fields.host === "" ? "" : asciiAuthority(fields.host);
   if (host === null) {
-    // Release 0.1.0 sent any text as it was. It had no other kind with a host.
+    // Only a warning for `http`, because release 0.1.0 sent any text as its host. It had no other
+    // kind with a host.
     const key = kind === "http" ? "CONFIG_PROBE_HOST_FORM" : "CONFIG_VALUE";
     report(key, ["host"], `${JSON.stringify(fields.host)} is not a host, or host and port`);
   }
+
   for (const keys of facts?.needs ?? []) {
     if (keys.some(isWritten)) continue;
     report("CONFIG_KEY_MISSING", ["kind"], `a ${kind} probe needs ${keys.join(" or ")}`);
   }
+
   const secrets = decodeSecrets(fields, context.resolvePath, report);
   return {
     id,
@@ -96,12 +107,14 @@ export function decodeProbe(id: string, fields: ProbeFields, context: ProbeConte
     ...(headers && { headers: decodeHeaders(headers, report) }),
     ...(secrets.length > 0 && { secrets }),
     ...(trustedHosts && { trustedHosts: decodePatterns(trustedHosts, report) }),
-    ...decodeOwnKeys(fields, report),
+    ...decodePluginKeys(fields, report),
     ...decodeDialogue(fields, report),
   };
 }
 
-/** The part of the endpoint at `path` that these keys give. */
+/**
+ * Decodes the probe settings of the endpoint at `path`, and returns those fields of the endpoint.
+ */
 export function decodeEndpointProbe(
   { probe, probes, probesUpMin, probePort }: EndpointProbeFields & { readonly probePort: number },
   path: Path,
@@ -109,23 +122,32 @@ export function decodeEndpointProbe(
 ): Partial<Endpoint> {
   const choice = { ...(probes && { probes }), ...(probesUpMin && { probesUpMin }) };
   if (probe === undefined) return choice;
-  const report = reportAt([...path, "probe"], context);
+
+  const report = createReporter([...path, "probe"], context);
   const { host, sni, port = probePort, headers, statuses } = probe;
   if (probe.port !== undefined && probePort !== 0) {
     report("CONFIG_KEYS_EXCLUSIVE", ["port"], "give either probePort or probe.port, not both");
   }
-  const own: EndpointProbe = {
+
+  const overrides: EndpointProbe = {
     ...(host !== undefined && { host: asciiAuthority(host) ?? "" }),
     ...(sni !== undefined && { sni: decodeName(sni, ["sni"], report) }),
     ...(probe.path !== undefined && { path: probe.path }),
     ...(headers && { headers: decodeHeaders(headers, report) }),
     ...(statuses && { statuses: decodeStatuses(statuses, report) }),
   };
-  return { ...choice, probePort: port, ...(Object.keys(own).length > 0 && { probe: own }) };
+  return {
+    ...choice,
+    probePort: port,
+    ...(Object.keys(overrides).length > 0 && { probe: overrides }),
+  };
 }
 
-function decodeStatuses(all: ProbeFields["statuses"], report: Report): ProbeSettings["statuses"] {
-  return all.map((written, i) => {
+function decodeStatuses(
+  statuses: ProbeFields["statuses"],
+  report: Report,
+): ProbeSettings["statuses"] {
+  return statuses.map((written, i) => {
     if (typeof written === "number") return [written, written];
     const [from, to] = written.split("-").map(Number) as [number, number];
     if (from > to) report("CONFIG_VALUE", ["statuses", i], `${written} ends before it begins`);
@@ -133,9 +155,9 @@ function decodeStatuses(all: ProbeFields["statuses"], report: Report): ProbeSett
   });
 }
 
-function decodeName(text: string, at: Path, report: Report): string {
+function decodeName(text: string, path: Path, report: Report): string {
   const name = text.includes("*") ? null : asciiHost(text);
-  if (name === null) report("CONFIG_VALUE", at, `${JSON.stringify(text)} is not a host name`);
+  if (name === null) report("CONFIG_VALUE", path, `${JSON.stringify(text)} is not a host name`);
   return name ?? text;
 }
 
@@ -150,20 +172,31 @@ const HEADERS_MAX = 32;
 /** RFC 9110 §5.1. */
 const HEADER_NAME = /^[!#$%&'*+.^`|~\w-]{1,128}$/;
 const HEADER_VALUE = /^[\t -~]{0,4096}$/;
-/** They belong to the connection or frame the message (RFC 9110 §7.6.1, RFC 9113 §8.2.2). */
-const OWN_HEADERS =
+/**
+ * Headers that cannot be set, because they control the connection or frame the message (RFC 9110
+ * §7.6.1, RFC 9113 §8.2.2).
+ */
+const RESERVED_HEADERS =
   /^(connection|content-length|http2-settings|keep-alive|proxy-connection|te|transfer-encoding|upgrade)$/;
 
-/** The names in lower case, sorted, each with the name as it is written. */
-function headerNames(written: object, key: string, report: Report): readonly [string, string][] {
+/**
+ * Validates the names of headers. Returns sorted pairs of the lower-case name and the name as
+ * written.
+ */
+function decodeHeaderNames(
+  written: object,
+  key: string,
+  report: Report,
+): readonly [string, string][] {
   const names = new Map<string, string>();
   for (const text of Object.keys(written)) {
     const name = text.toLowerCase();
     const refuse = (detail: string) => report("CONFIG_VALUE", [key, text], detail);
-    // Not quoted: without its colon a name takes in the value.
+
+    // The name is not quoted: if the colon was forgotten, it includes the value.
     if (!HEADER_NAME.test(name)) refuse("this is not the name of a header: write name: value");
     else if (name === "host") refuse("write the Host header as `host` of the probe");
-    else if (OWN_HEADERS.test(name)) refuse(`the header ${name} cannot be set`);
+    else if (RESERVED_HEADERS.test(name)) refuse(`the header ${name} cannot be set`);
     else if (names.has(name)) refuse(`the header ${name} is given twice`);
     else names.set(name, text);
   }
@@ -175,7 +208,7 @@ function decodeHeaders(
   written: NonNullable<ProbeFields["headers"]>,
   report: Report,
 ): Readonly<Record<string, string>> {
-  const entries = headerNames(written, "headers", report).map(([name, text]) => {
+  const entries = decodeHeaderNames(written, "headers", report).map(([name, text]) => {
     const value = String(written[text]);
     const refuse = (detail: string) => report("CONFIG_VALUE", ["headers", text], detail);
     if (name === "authorization" || name === "proxy-authorization") {
@@ -195,22 +228,24 @@ function decodeSecrets(
   resolvePath: (path: string) => string,
   report: Report,
 ): readonly SecretHeader[] {
-  const secretOf = (header: string, written: string) => ({
+  const buildSecret = (header: string, written: string) => ({
     header,
     file: resolvePath(written),
     written,
   });
+
   const taken = new Set(Object.keys(headers).map((name) => name.toLowerCase()));
   if (tokenFile !== undefined) taken.add("authorization");
-  const secrets: SecretHeader[] = headerNames(headerFiles, "headerFiles", report).map(
+  const secrets: SecretHeader[] = decodeHeaderNames(headerFiles, "headerFiles", report).map(
     ([name, text]) => {
       const detail = `the header ${name} is given twice`;
       if (taken.has(name)) report("CONFIG_KEYS_EXCLUSIVE", ["headerFiles", text], detail);
-      return secretOf(name, headerFiles[text]!);
+      return buildSecret(name, headerFiles[text]!);
     },
   );
+
   if (tokenFile !== undefined)
-    secrets.push({ ...secretOf("authorization", tokenFile), isToken: true });
+    secrets.push({ ...buildSecret("authorization", tokenFile), isToken: true });
   if (trustedHosts !== undefined && secrets.length === 0) {
     const detail = "trustedHosts has no effect without tokenFile or headerFiles";
     report("CONFIG_NO_EFFECT", ["trustedHosts"], detail);
@@ -222,21 +257,25 @@ function decodeDialogue(
   { send, sendHex, expect, expectHex }: ProbeFields,
   report: Report,
 ): Pick<ProbeSettings, "sendHex" | "expectHex"> {
-  const exclude = (key: string) =>
+  const reportBothForms = (key: string) =>
     report("CONFIG_KEYS_EXCLUSIVE", [`${key}Hex`], `give either ${key} or ${key}Hex, not both`);
-  if (send !== undefined && sendHex !== undefined) exclude("send");
-  if (expect !== "" && expectHex !== undefined) exclude("expect");
-  const tight = (hex: string) => hex.replaceAll(" ", "").toLowerCase();
+  if (send !== undefined && sendHex !== undefined) reportBothForms("send");
+  if (expect !== "" && expectHex !== undefined) reportBothForms("expect");
+
+  const normalizeHex = (hex: string) => hex.replaceAll(" ", "").toLowerCase();
   const octets = [...new TextEncoder().encode(send)];
   const request = sendHex ?? octets.map((octet) => octet.toString(16).padStart(2, "0")).join("");
   return {
-    ...(request !== "" && { sendHex: tight(request) }),
-    ...(expectHex !== undefined && { expectHex: tight(expectHex) }),
+    ...(request !== "" && { sendHex: normalizeHex(request) }),
+    ...(expectHex !== undefined && { expectHex: normalizeHex(expectHex) }),
   };
 }
 
-/** The keys of other kinds are decoded too, so that all errors are reported at once. */
-function decodeOwnKeys(fields: Readonly<Record<string, unknown>>, report: Report): object {
+/**
+ * Decodes the keys that plug-ins define. Those of other kinds are decoded too, so that all errors
+ * are reported at once.
+ */
+function decodePluginKeys(fields: Readonly<Record<string, unknown>>, report: Report): object {
   const values: Record<string, unknown> = {};
   for (const { keys = {} } of probeRows) {
     for (const [key, { decode }] of Object.entries(keys)) {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts the fields of one resource to its value, after their shape was checked: short forms are
- * expanded, and addresses and names get their canonical form.
+ * Decodes one pool, map or policy of the configuration, after the schema has checked its shape.
+ * Short forms are expanded, and addresses and names get their canonical form.
  *
- * Errors that concern two keys of one resource are found here, because only here it is still known
+ * Errors that concern two keys of one resource are found here, because later it is no longer known
  * which keys were written.
  */
 
@@ -49,7 +49,7 @@ export interface RowContext {
   readonly placeOf: PlaceOf;
   readonly resolvePath: (path: string) => string;
   readonly defaultCountryFile: string;
-  /** Where the server keeps what it learns: absolute. */
+  /** The absolute path of the folder for learned data. */
   readonly learnedFolder: string;
   /** Id of the only map; "" if there are none or several. */
   readonly soleMap: string;
@@ -57,7 +57,7 @@ export interface RowContext {
   readonly faults: Fault[];
 }
 
-/** `popRecords`: records that endpoints have from their POPs. */
+/** `popRecords` has the records that endpoints inherit from their POP, by POP id. */
 export function decodePool(
   id: string,
   fields: PoolFields,
@@ -70,31 +70,41 @@ export function decodePool(
     .map((name) => {
       const row = fields.endpoints[name]!;
       const path = ["pools", id, "endpoints", name];
-      const own = decodeRecords(row.records ?? {}, [...path, "records"], placeOf, faults);
-      const endpoint = decodeEndpoint(name, row, withPop(own, popRecords.get(row.pop) ?? []));
+      const ownRecords = decodeRecords(row.records ?? {}, [...path, "records"], placeOf, faults);
+      const endpoint = decodeEndpoint(
+        name,
+        row,
+        mergePopRecords(ownRecords, popRecords.get(row.pop) ?? []),
+      );
       return Object.assign(endpoint, decodeEndpointProbe(row, path, context));
     });
+
   const { endpoints: _endpoints, load = null, active, discover, ...plain } = fields;
   const pool = { id, ...plain, endpoints, load, ...periodOf(active) };
   if (discover === undefined) return pool;
-  const ofPops = [...popRecords].flatMap(([pop, records]) =>
+
+  const recordsByPop = [...popRecords].flatMap(([pop, records]) =>
     records.length > 0 ? { pop, records } : [],
   );
   return {
     ...pool,
     discover: [...new Set([discover].flat())],
-    ...(ofPops.length > 0 && { popRecords: ofPops }),
+    ...(recordsByPop.length > 0 && { popRecords: recordsByPop }),
   };
 }
 
-/** `active`, if it is given. */
+/**
+ * Decodes `active`, the period in which a resource is in service. Returns an empty object without
+ * it.
+ */
 export function periodOf(active: PoolFields["active"]): { readonly active?: Period } {
   if (active === undefined) return {};
   const { weekly, except = [], timeZone = "UTC" } = active;
-  const msOf = (text: string | undefined) =>
+  const parseMs = (text: string | undefined) =>
     text === undefined ? null : parseMoment(text, timeZone);
-  const period = { fromMs: msOf(active.from), untilMs: msOf(active.until) };
+  const period = { fromMs: parseMs(active.from), untilMs: parseMs(active.until) };
   if (weekly === undefined) return { active: period };
+
   const spans = [weekly].flat().flatMap((text) => parseWeekly(text) as Weekly["spans"]);
   const days = [except].flat().map((text) => parseMoment(text)! / DAY_MS);
   const exceptions = days.length === 0 ? {} : { except: days };
@@ -102,13 +112,15 @@ export function periodOf(active: PoolFields["active"]): { readonly active?: Peri
 }
 
 /** An endpoint's own records, and those of its POP for the types of which it has none. */
-function withPop(
-  own: readonly EndpointRecords[],
-  ofPop: readonly EndpointRecords[],
+function mergePopRecords(
+  ownRecords: readonly EndpointRecords[],
+  popRecords: readonly EndpointRecords[],
 ): readonly EndpointRecords[] {
-  if (ofPop.length === 0) return own;
-  const others = ofPop.filter(({ type }) => own.every((one) => one.type !== type));
-  return [...own, ...others].sort((a, b) => byCode(a.type, b.type));
+  if (popRecords.length === 0) return ownRecords;
+  const inherited = popRecords.filter(({ type }) =>
+    ownRecords.every((records) => records.type !== type),
+  );
+  return [...ownRecords, ...inherited].sort((a, b) => byCode(a.type, b.type));
 }
 
 function decodeEndpoint(
@@ -136,37 +148,15 @@ function decodeEndpoint(
 }
 
 export function decodeMap(id: string, fields: MapFields, context: RowContext): GeoMap {
+  checkMapKeys(id, fields, context);
+
   const path = ["maps", id];
-  if (fields.city !== undefined && fields.country !== undefined) {
-    const detail = "give either a city database or a country database, not both";
-    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "country"], detail);
-  }
   const { database } = fields;
-  if (database !== undefined && (fields.city ?? fields.country) !== undefined) {
-    const detail = "give either database, or city or country";
-    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "database"], detail);
-  }
-  const isMistyped = hasMistyped(
-    valueAt(context.raw, path),
-    ["default", "database"],
-    keysOf(mapFields),
-  );
-  if (
-    database === undefined &&
-    valueAt(context.raw, [...path, "default"]) === undefined &&
-    !isMistyped
-  ) {
-    const place = context.placeOf(path, "key");
-    context.faults.push(fault("CONFIG_MAP_NO_DEFAULT", place, `maps.${id}.default is missing`));
-  }
-  if (fields.asn === undefined && Object.keys(fields.asns).length > 0) {
-    const detail = "asns need an ASN database: add the key asn";
-    add(context, "CONFIG_KEY_MISSING", [...path, "asns"], detail);
-  }
   const resolve = (file: string | undefined) =>
     file === undefined ? "" : context.resolvePath(file);
   const isBuiltin = database === "builtin";
   const isDefault = fields.country === "default";
+
   return {
     id,
     cityFile: isBuiltin ? "" : resolve(database ?? fields.city),
@@ -178,7 +168,7 @@ export function decodeMap(id: string, fields: MapFields, context: RowContext): G
     ...(fields.latency === undefined ? {} : { latencyFile: resolve(fields.latency) }),
     ...(fields.latencySmoothing === undefined ? {} : { latencySmoothing: fields.latencySmoothing }),
     ...(fields.reachability && { reachability: fields.reachability }),
-    ...resolversOf(id, fields, context),
+    ...decodeResolverSource(id, fields, context),
     ...((fields.latency ?? fields.resolvers ?? fields.geofeeds) === undefined && !isBuiltin
       ? {}
       : { listFolder: context.learnedFolder }),
@@ -189,7 +179,39 @@ export function decodeMap(id: string, fields: MapFields, context: RowContext): G
   };
 }
 
-function resolversOf(
+/** Reports keys of a map that exclude or require each other. */
+function checkMapKeys(id: string, fields: MapFields, context: RowContext): void {
+  const path = ["maps", id];
+  const { database } = fields;
+  if (fields.city !== undefined && fields.country !== undefined) {
+    const detail = "give either a city database or a country database, not both";
+    addFault(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "country"], detail);
+  }
+  if (database !== undefined && (fields.city ?? fields.country) !== undefined) {
+    const detail = "give either database, or city or country";
+    addFault(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "database"], detail);
+  }
+
+  // A mistyped key has a fault of its own.
+  const isMistyped = hasMistyped(
+    valueAt(context.raw, path),
+    ["default", "database"],
+    keysOf(mapFields),
+  );
+  const lacksDefault =
+    database === undefined && valueAt(context.raw, [...path, "default"]) === undefined;
+  if (lacksDefault && !isMistyped) {
+    const place = context.placeOf(path, "key");
+    context.faults.push(fault("CONFIG_MAP_NO_DEFAULT", place, `maps.${id}.default is missing`));
+  }
+
+  if (fields.asn === undefined && Object.keys(fields.asns).length > 0) {
+    const detail = "asns need an ASN database: add the key asn";
+    addFault(context, "CONFIG_KEY_MISSING", [...path, "asns"], detail);
+  }
+}
+
+function decodeResolverSource(
   id: string,
   { resolvers }: MapFields,
   { resolvePath, learnedFolder }: RowContext,
@@ -211,7 +233,7 @@ function decodeNetworks(
       return {
         name,
         prefixes: fields.prefixes.map(canonicalPrefix),
-        ...whereOf(fields, [...path, name], context),
+        ...decodeRulePlace(fields, [...path, name], context),
       };
     });
 }
@@ -224,11 +246,11 @@ function decodeAsns(rules: MapFields["asns"], path: Path, context: RowContext): 
       const asns = fields.asns.map((asn) =>
         typeof asn === "number" ? asn : Number(asn.slice("AS".length)),
       );
-      return { name, asns, ...whereOf(fields, [...path, name], context) };
+      return { name, asns, ...decodeRulePlace(fields, [...path, name], context) };
     });
 }
 
-function whereOf(
+function decodeRulePlace(
   fields: Pick<NetworkFields, "location" | "latitude" | "longitude">,
   path: Path,
   context: RowContext,
@@ -236,7 +258,12 @@ function whereOf(
   if ((fields.latitude === undefined) !== (fields.longitude === undefined)) {
     const [given, other] =
       fields.latitude === undefined ? ["longitude", "latitude"] : ["latitude", "longitude"];
-    add(context, "CONFIG_KEY_MISSING", [...path, given!], `${given} is given without ${other}`);
+    addFault(
+      context,
+      "CONFIG_KEY_MISSING",
+      [...path, given!],
+      `${given} is given without ${other}`,
+    );
   }
   return {
     location: fields.location ?? null,
@@ -245,7 +272,7 @@ function whereOf(
   };
 }
 
-/** What each preset means in parts. */
+/** The scorer and the allocator of each preset. */
 const PRESETS = {
   nearest: { scorer: "distance", allocator: "water-fill" },
   fastest: { scorer: "rtt", allocator: "water-fill" },
@@ -264,6 +291,7 @@ export function decodePolicy(id: string, fields: PolicyFields, context: RowConte
     const detail = `policies.${id}.map is missing; it may be left out only if there is exactly one map`;
     context.faults.push(fault("CONFIG_KEY_MISSING", context.placeOf(path, "key"), detail));
   }
+
   const { map: _map, match: _match, pool: _pool, pools: _pools, sticky, ...rest } = fields;
   const { preset, learn = "off", shares: _shares, overflow: _overflow, ...plain } = rest;
   return {
@@ -283,26 +311,34 @@ const SHORT_KEYS = ["pool", "pools", "shares"] as const;
 const MATCH_KEYS = ["match", ...SHORT_KEYS];
 const POLICY_KEYS = keysOf(policyFields);
 
-/** Rows in order of location. `pool`, `pools` and `shares` are a row `default`. */
+/**
+ * Returns the rows sorted by location. `pool`, `pools` and `shares` are short forms of the row
+ * `default`.
+ */
 function decodeMatch(id: string, fields: PolicyFields, context: RowContext): GeoMatch[] {
   const path = ["policies", id];
-  const rows = Object.entries(fields.match ?? {}).map(([at, steps]) => decodeSteps(at, steps));
-  // Another letter case is a fault of its own, and so is a key such as `Pool`.
+  const rows = Object.entries(fields.match ?? {}).map(([location, steps]) =>
+    decodeSteps(location, steps),
+  );
+  // `Default`, or a mistyped key such as `Pool`, has a fault of its own, and is not also reported
+  // as missing.
   const hasDefault = rows.some((row) => row.location.toLowerCase() === "default");
   const isMistyped = hasMistyped(valueAt(context.raw, path), MATCH_KEYS, POLICY_KEYS);
-  const [key, second] = SHORT_KEYS.filter((one) => fields[one] !== undefined);
+  const [key, secondKey] = SHORT_KEYS.filter((shortKey) => fields[shortKey] !== undefined);
   const { overflow = [] } = fields;
+
   if (fields.overflow !== undefined && fields.shares === undefined) {
     const detail =
       "`overflow` can be used only with `shares`; without shares, put the overflow pools at the end of the list of pools";
-    add(context, "CONFIG_KEY_MISSING", [...path, "overflow"], detail);
+    addFault(context, "CONFIG_KEY_MISSING", [...path, "overflow"], detail);
   }
-  if (second !== undefined) {
-    const detail = `give either ${key} or ${second}, not both`;
-    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, second], detail);
+
+  if (secondKey !== undefined) {
+    const detail = `give either ${key} or ${secondKey}, not both`;
+    addFault(context, "CONFIG_KEYS_EXCLUSIVE", [...path, secondKey], detail);
   } else if (key !== undefined && hasDefault) {
     const detail = `give either ${key} or match.default, not both`;
-    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, key], detail);
+    addFault(context, "CONFIG_KEYS_EXCLUSIVE", [...path, key], detail);
   } else if (key !== undefined) {
     rows.push(decodeSteps("default", [fields[key]!, overflow].flat()));
   } else if (!hasDefault && !isMistyped) {
@@ -310,6 +346,7 @@ function decodeMatch(id: string, fields: PolicyFields, context: RowContext): Geo
     const detail = `policy ${id} has no default in match`;
     context.faults.push(fault("CONFIG_POLICY_NO_DEFAULT", place, detail));
   }
+
   return rows.sort((a, b) => byCode(a.location, b.location));
 }
 
@@ -320,23 +357,23 @@ function canonicalAddress(text: string | undefined): string | null {
 }
 
 function canonicalPrefix(text: string): string {
-  // IPv4 has only one form that is accepted.
+  // An accepted IPv4 prefix is already canonical.
   if (!text.includes(":")) return text;
   const prefix = parsePrefix(text);
   return typeof prefix === "string" ? text : printPrefix(prefix);
 }
 
-/** Lower case, absolute, with its final dot; escapes as the zone's text would have them. */
+/** Returns the name in lower case and absolute, with its final dot, escaped as in a zone file. */
 export function canonicalName(text: string): string {
   const name = nameFromText(text);
   return name === null ? text : nameToText(lowerName(name));
 }
 
-/** Order of code units, which is the same on every machine, unlike that of a locale. */
+/** Compares by code units. Unlike the order of a locale, that is the same on every machine. */
 export function byCode(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-function add(context: RowContext, key: FaultKey, path: Path, detail: string): void {
+function addFault(context: RowContext, key: FaultKey, path: Path, detail: string): void {
   context.faults.push(fault(key, context.placeOf(path), detail));
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Converts the rows of `sources`, and `allowAddresses`, to their values. */
+/**
+ * Decodes the rows of `sources`, the discovery sources that list endpoints, and the setting
+ * `allowAddresses`.
+ */
 import { append } from "../../../base/common/append.ts";
 import { fault } from "../../../base/common/faults.ts";
 import { hashText, mixHash, NAME_HASH_ROOT } from "../../../base/common/hash.ts";
@@ -21,18 +24,18 @@ import {
 import type { RowContext } from "./decode-rows.ts";
 
 /** `fields` has exactly one kind. */
-function listingOf(
+function decodeListing(
   id: string,
   fields: SourceFields,
   labels: readonly string[],
   context: RowContext,
 ): Listing {
-  const at = (kind: string) => ({ ...context, path: ["sources", id, kind], labels });
-  if (fields.kubernetes) return decodeKubernetes(fields.kubernetes, at("kubernetes"));
-  if (fields.consul) return decodeConsul(fields.consul, at("consul"));
-  if (fields.srv) return decodeSrv(fields.srv, at("srv"));
-  if (fields.url) return decodeUrl(fields.url, at("url"));
-  return decodeFile(fields.file!, at("file"));
+  const contextFor = (kind: string) => ({ ...context, path: ["sources", id, kind], labels });
+  if (fields.kubernetes) return decodeKubernetes(fields.kubernetes, contextFor("kubernetes"));
+  if (fields.consul) return decodeConsul(fields.consul, contextFor("consul"));
+  if (fields.srv) return decodeSrv(fields.srv, contextFor("srv"));
+  if (fields.url) return decodeUrl(fields.url, contextFor("url"));
+  return decodeFile(fields.file!, contextFor("file"));
 }
 
 /** Null if it does not have exactly one kind. */
@@ -50,15 +53,20 @@ export function decodeSource(
     faults.push(fault(key, placeOf(other === undefined ? path : [...path, other], "key"), detail));
     return null;
   }
-  // Its shape is wrong, which is reported already.
+
+  // The schema has already reported its wrong shape.
   if (fields[kind] === undefined) return null;
+
   const { pop = null, weight, capacity, labels, pops, probeTargetPort = kind === "srv" } = fields;
   const { holdBelowRatio, holdSecs, identity } = fields;
-  const ofIdentity = identity === undefined || identity === "address" ? [] : [identity];
-  const names = [...new Set([...Object.values(labels), ...ofIdentity])].sort();
-  const written = canonicalText([kind, valueAt(raw, [...path, kind]), names]);
+  const identityLabels = identity === undefined || identity === "address" ? [] : [identity];
+  const labelNames = [...new Set([...Object.values(labels), ...identityLabels])].sort();
+
+  // The lookup's key changes whenever the listing's settings or its labels change.
+  const written = canonicalText([kind, valueAt(raw, [...path, kind]), labelNames]);
   const key = `${id} ${(mixHash(hashText(NAME_HASH_ROOT, written)) >>> 0).toString(16)}`;
-  const lookup = { ...listingOf(id, fields, names, context), key };
+  const lookup = { ...decodeListing(id, fields, labelNames, context), key };
+
   const rules = { pop, weight, capacity, labels, pops, probeTargetPort, holdBelowRatio, holdSecs };
   return { id, lookup, ...rules, ...(identity && { identity }) };
 }
@@ -70,6 +78,7 @@ export function readAllowed({
 }: RowContext): Pick<DesiredState, "allowAddresses"> {
   const { allowAddresses: written = null } = raw;
   if (written === null) return {};
+
   const result = check(allowAddressesField, written, ["allowAddresses"], placeOf);
   append(faults, result.faults);
   const networks = (result.value ?? []).map((text) => printPrefix(parseNetwork(text) as Prefix));

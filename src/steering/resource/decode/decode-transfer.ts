@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decodes keys, other servers and access lists. Short forms are expanded, and remotes in access
- * lists are replaced by their addresses and keys, so that checking a request needs no lookups.
+ * Decodes TSIG keys, remotes (other name servers), and the transfer settings and access lists of
+ * zones. Short forms are expanded. Remotes in access lists are replaced by their addresses and
+ * keys, so that checking a request needs no lookups.
  *
  * No error message or other text made here contains a secret.
  */
@@ -29,14 +30,14 @@ export interface TransferContext {
   readonly resolvePath: (path: string) => string;
   /** Findings are added here. */
   readonly faults: Fault[];
-  /** Those that are sound. */
+  /** The remotes that were decoded. */
   readonly remotes: ReadonlyMap<string, Remote>;
-  /** All ids that are written, broken ones too. */
+  /** All ids in the configuration, including those of broken rows. */
   readonly remoteIds: ReadonlySet<string>;
   readonly keyIds: ReadonlySet<string>;
 }
 
-type Finding = Pick<TransferContext, "placeOf" | "faults">;
+type FaultSink = Pick<TransferContext, "placeOf" | "faults">;
 
 /** RFC 8945 §8: a secret should be as long as the output of the hash. */
 const SECRET_OCTETS_MIN = 16;
@@ -44,12 +45,13 @@ const SECRET_OCTETS_MIN = 16;
 export function decodeKey(
   id: string,
   fields: KeyFields,
-  context: Finding & { readonly resolvePath: (path: string) => string },
+  context: FaultSink & { readonly resolvePath: (path: string) => string },
 ): TsigKey {
   const { algorithm, secret, secretFile, rights, fromApi = false } = fields;
   const path = ["keys", id];
+
   if ([secret !== "", secretFile !== undefined, fromApi].filter(Boolean).length !== 1) {
-    add(
+    addFault(
       context,
       "CONFIG_KEYS_EXCLUSIVE",
       path,
@@ -59,21 +61,24 @@ export function decodeKey(
       true,
     );
   }
+
   if (secret !== "" && !isBase64(secret)) {
-    add(
+    addFault(
       context,
       "CONFIG_SECRET",
       [...path, "secret"],
       `the secret of key ${id} is not valid base64`,
     );
-  } else if (secret !== "" && octetsOfBase64(secret) < SECRET_OCTETS_MIN) {
+  } else if (secret !== "" && countBase64Octets(secret) < SECRET_OCTETS_MIN) {
     const detail = `the secret of key ${id} has fewer than ${SECRET_OCTETS_MIN} bytes`;
-    add(context, "CONFIG_SECRET_SHORT", [...path, "secret"], detail);
+    addFault(context, "CONFIG_SECRET_SHORT", [...path, "secret"], detail);
   }
+
   if (algorithm === "hmac-md5") {
     const detail = `key ${id} uses hmac-md5; change to hmac-sha256 when its peers can`;
-    add(context, "CONFIG_KEY_MD5", [...path, "algorithm"], detail);
+    addFault(context, "CONFIG_KEY_MD5", [...path, "algorithm"], detail);
   }
+
   return {
     id,
     name: canonicalName(fields.name ?? id),
@@ -85,14 +90,14 @@ export function decodeKey(
   };
 }
 
-function octetsOfBase64(text: string): number {
+function countBase64Octets(text: string): number {
   return (text.length / 4) * 3 - (/=*$/.exec(text)?.[0].length ?? 0);
 }
 
 export function decodeRemote(
   id: string,
   fields: RemoteFields,
-  context: Finding & { readonly resolvePath: (path: string) => string },
+  context: FaultSink & { readonly resolvePath: (path: string) => string },
 ): Remote {
   const { resolvePath } = context;
   const { key, source, tls } = fields;
@@ -102,13 +107,13 @@ export function decodeRemote(
     .filter((server): server is ServerAddress => typeof server !== "string");
   const ca = tls?.ca === undefined ? null : resolvePath(tls.ca);
 
-  const own =
+  const clientIdentity =
     tls?.certificate === undefined || tls.key === undefined
       ? null
       : { own: { certificate: resolvePath(tls.certificate), key: resolvePath(tls.key) } };
-  if (own === null && (tls?.certificate ?? tls?.key) !== undefined) {
+  if (clientIdentity === null && (tls?.certificate ?? tls?.key) !== undefined) {
     const missing = tls!.key === undefined ? "key" : "certificate";
-    add(context, "CONFIG_KEY_MISSING", ["remotes", id, "tls"], `${missing} is missing`);
+    addFault(context, "CONFIG_KEY_MISSING", ["remotes", id, "tls"], `${missing} is missing`);
   }
 
   return {
@@ -117,7 +122,9 @@ export function decodeRemote(
     key: key ?? null,
     source: source ?? null,
     tls:
-      tls === undefined ? null : { hostname: asciiHost(tls.hostname) ?? tls.hostname, ca, ...own },
+      tls === undefined
+        ? null
+        : { hostname: asciiHost(tls.hostname) ?? tls.hostname, ca, ...clientIdentity },
   };
 }
 
@@ -133,8 +140,9 @@ export type AccessDefaults = Pick<
 type ClosedList = "allowTransfer" | "allowNotify" | "allowUpdate";
 
 /**
- * What a zone's row says, with the defaults of all zones where it says nothing; `lists` are those of
- * `defaults`, decoded. What a catalog says of others is the business of decode-catalog.ts.
+ * Decodes a zone's transfer settings, with `defaults` for the keys that it lacks. `lists` are the
+ * decoded access lists of `defaults`. The settings for a catalog's members are decoded in
+ * decode-catalog.ts.
  */
 export function decodeTransfer(
   fields: ZoneDefaultsFields & { primaries?: readonly string[] | undefined },
@@ -146,30 +154,39 @@ export function decodeTransfer(
   const { primaries = [] } = fields;
   const notify = withDefaults(fields, defaults).notify ?? defaults.notify ?? [];
   primaries.forEach((id, i) => {
-    referRemote(id, [...path, "primaries", i], context);
+    checkRemoteReference(id, [...path, "primaries", i], context);
   });
-  const list = (key: ClosedList): readonly AccessRule[] => {
-    const own = fields[key];
-    if (own === undefined) return lists[key];
-    const rows = key === "allowTransfer" ? own.filter((row) => row !== DEFAULTS) : own;
+
+  const decodeList = (key: ClosedList): readonly AccessRule[] => {
+    const written = fields[key];
+    if (written === undefined) return lists[key];
+    const rows = key === "allowTransfer" ? written.filter((row) => row !== DEFAULTS) : written;
     const rules = accessOf(rows, [...path, key], context);
-    return rows.length < own.length ? [...rules, ...lists[key]] : rules;
+    return rows.length < written.length ? [...rules, ...lists[key]] : rules;
   };
+
   fields.notify?.forEach((id, i) => {
-    if (id !== DEFAULTS) referRemote(id, [...path, "notify", i], context);
+    if (id !== DEFAULTS) checkRemoteReference(id, [...path, "notify", i], context);
   });
-  const allowUpdate = list("allowUpdate");
-  const free = allowUpdate.findIndex((rule) => rule.key === null);
-  if (free >= 0) {
-    const at = fields.allowUpdate === undefined ? ["zoneDefaults"] : path;
-    const detail = `allowUpdate[${free}] has no key, so anybody who can forge an address could change the zone`;
-    add(context, "CONFIG_UPDATE_OPEN", [...at, "allowUpdate", free], detail);
+
+  const allowUpdate = decodeList("allowUpdate");
+  const keylessIndex = allowUpdate.findIndex((rule) => rule.key === null);
+  if (keylessIndex >= 0) {
+    const listOwnerPath = fields.allowUpdate === undefined ? ["zoneDefaults"] : path;
+    const detail = `allowUpdate[${keylessIndex}] has no key, so anybody who can forge an address could change the zone`;
+    addFault(
+      context,
+      "CONFIG_UPDATE_OPEN",
+      [...listOwnerPath, "allowUpdate", keylessIndex],
+      detail,
+    );
   }
   if (primaries.length > 0 && allowUpdate.length > 0) {
     const detail =
       "a zone with primaries cannot have allowUpdate, because it accepts changes only from its primaries";
-    add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "primaries"], detail);
+    addFault(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "primaries"], detail);
   }
+
   const notifyNs = fields.notifyNs ?? defaults.notifyNs ?? false;
   const groups = [...new Set(fields.catalogGroups ?? defaults.catalogGroups)].sort();
   const zonemd = fields.zonemd ?? defaults.zonemd ?? "off";
@@ -177,6 +194,7 @@ export function decodeTransfer(
     fields.allowQuery === undefined
       ? lists.allowQuery
       : decodeQueryList(fields.allowQuery, path, context);
+
   return {
     primaries,
     notify,
@@ -187,8 +205,8 @@ export function decodeTransfer(
     catalog: null,
     allowUpdate,
     ...decodeForwarding(fields, lists, path, context),
-    allowTransfer: list("allowTransfer"),
-    allowNotify: list("allowNotify"),
+    allowTransfer: decodeList("allowTransfer"),
+    allowNotify: decodeList("allowNotify"),
     steered: fields.transferSteered ?? defaults.transferSteered ?? "refuse",
   };
 }
@@ -199,15 +217,17 @@ export function decodeDefaults(
   context: TransferContext,
 ): AccessDefaults {
   defaults.notify?.forEach((id, i) => {
-    referRemote(id, ["zoneDefaults", "notify", i], context);
+    checkRemoteReference(id, ["zoneDefaults", "notify", i], context);
   });
-  const list = (key: ClosedList): readonly AccessRule[] =>
+
+  const decodeList = (key: ClosedList): readonly AccessRule[] =>
     accessOf(defaults[key] ?? [], ["zoneDefaults", key], context);
-  const allowTransfer = list("allowTransfer");
-  const allowNotify = list("allowNotify");
+  const allowTransfer = decodeList("allowTransfer");
+  const allowNotify = decodeList("allowNotify");
   const allowQuery = decodeQueryList(defaults.allowQuery, ["zoneDefaults"], context);
-  const allowUpdate = list("allowUpdate");
+  const allowUpdate = decodeList("allowUpdate");
   const forwarding = decodeForwarding(defaults, {}, ["zoneDefaults"], context);
+
   return {
     allowTransfer,
     allowNotify,
@@ -229,7 +249,10 @@ function decodeForwarding(
   return rules.length === 0 ? {} : { allowUpdateForwarding: rules };
 }
 
-/** Undefined if everybody may query: such a zone is public, and costs the kernels nothing. */
+/**
+ * Returns undefined if everybody may query. Such a zone is public, and needs no check for each
+ * query.
+ */
 function decodeQueryList(
   rows: ZoneDefaultsFields["allowQuery"],
   path: Path,
@@ -243,6 +266,10 @@ function decodeQueryList(
   return admitsAll("0.0.0.0/0") && admitsAll("::/0") ? undefined : rules;
 }
 
+/**
+ * Keeps, as written, the access lists that name a remote. Their decoded form has only its
+ * addresses.
+ */
 export function listsWithRemotes(
   {
     allowQuery,
@@ -253,8 +280,10 @@ export function listsWithRemotes(
   }: ZoneDefaultsFields,
   remoteIds: ReadonlySet<unknown>,
 ): Pick<Zone, "writtenLists"> {
-  const all = { allowQuery, allowTransfer, allowNotify, allowUpdate, allowUpdateForwarding };
-  const lists = Object.entries(all).filter(([, rows]) => rows?.some((row) => remoteIds.has(row)));
+  const allLists = { allowQuery, allowTransfer, allowNotify, allowUpdate, allowUpdateForwarding };
+  const lists = Object.entries(allLists).filter(([, rows]) =>
+    rows?.some((row) => remoteIds.has(row)),
+  );
   return lists.length === 0 ? {} : { writtenLists: Object.fromEntries(lists) };
 }
 
@@ -265,22 +294,23 @@ export function accessOf(
 ): readonly AccessRule[] {
   return list.flatMap((row, i) =>
     typeof row === "string"
-      ? shortRules(row, [...path, i], context)
-      : [ruleOf(row, [...path, i], context)],
+      ? decodeShortRule(row, [...path, i], context)
+      : [decodeAccessRule(row, [...path, i], context)],
   );
 }
 
-function ruleOf(fields: AccessFields, path: Path, context: TransferContext): AccessRule {
+function decodeAccessRule(fields: AccessFields, path: Path, context: TransferContext): AccessRule {
   const { prefix, key, tls, certificate } = fields;
   if (key !== undefined && !context.keyIds.has(key)) {
-    const meant = suggestionText(key, context.keyIds);
-    add(
+    const suggestion = suggestionText(key, context.keyIds);
+    addFault(
       context,
       "CONFIG_REFERENCE",
       [...path, "key"],
-      `there is no key ${JSON.stringify(key)}${meant}`,
+      `there is no key ${JSON.stringify(key)}${suggestion}`,
     );
   }
+
   const parsed = prefix === undefined ? null : parsePrefix(prefix);
   const canonical = parsed === null || typeof parsed === "string" ? null : printPrefix(parsed);
   const rule = { prefix: canonical, key: key ?? null, tls };
@@ -290,25 +320,35 @@ function ruleOf(fields: AccessFields, path: Path, context: TransferContext): Acc
   return { ...rule, tls: true, certificate: name };
 }
 
-/** `any`, an address, a network, or a remote: each of its addresses with its key. */
-function shortRules(text: string, path: Path, context: TransferContext): readonly AccessRule[] {
+/**
+ * Decodes a short form: `any`, an address, a network, or a remote, which gives one rule per
+ * address, with its key.
+ */
+function decodeShortRule(
+  text: string,
+  path: Path,
+  context: TransferContext,
+): readonly AccessRule[] {
   if (text === "any") return [{ prefix: null, key: null, tls: false }];
+
   const address = parseAddress(text);
   if (address !== null) return [{ prefix: hostPrefix(address.octets), key: null, tls: false }];
   if (text.includes("/")) {
     const prefix = parsePrefix(text);
     if (typeof prefix !== "string") return [{ prefix: printPrefix(prefix), key: null, tls: false }];
-    add(context, "CONFIG_PREFIX", path, `${JSON.stringify(text)}: ${prefix}`);
+    addFault(context, "CONFIG_PREFIX", path, `${JSON.stringify(text)}: ${prefix}`);
     return [];
   }
+
   const remote = context.remotes.get(text);
   if (remote === undefined) {
-    referRemote(text, path, context);
+    checkRemoteReference(text, path, context);
     return [];
   }
+
   if (remote.tls !== null && path.at(-2) === "allowTransfer") {
     const detail = `remote ${text} has tls, but may also transfer in clear text; to require TLS, write a rule with prefix, key and \`tls: true\``;
-    add(context, "CONFIG_TRANSFER_CLEAR", path, detail);
+    addFault(context, "CONFIG_TRANSFER_CLEAR", path, detail);
   }
 
   return remote.addresses.map(({ host }) => ({
@@ -322,14 +362,19 @@ function hostPrefix(octets: Uint8Array): string {
   return `${addressText(octets)}/${octets.length * 8}`;
 }
 
-function referRemote(id: string, path: Path, context: TransferContext): void {
+function checkRemoteReference(id: string, path: Path, context: TransferContext): void {
   if (context.remoteIds.has(id)) return;
-  const meant = suggestionText(id, context.remoteIds);
-  add(context, "CONFIG_REFERENCE", path, `there is no remote ${JSON.stringify(id)}${meant}`);
+  const suggestion = suggestionText(id, context.remoteIds);
+  addFault(
+    context,
+    "CONFIG_REFERENCE",
+    path,
+    `there is no remote ${JSON.stringify(id)}${suggestion}`,
+  );
 }
 
-function add(
-  { placeOf, faults }: Finding,
+function addFault(
+  { placeOf, faults }: FaultSink,
   key: FaultKey,
   path: Path,
   detail: string,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Combines zones from two sources: rows of the configuration, and files in zone folders.
+ * Decodes the zones of the configuration and their steered names. Zones come from two sources: rows
+ * of `zones`, and files in zone folders.
  *
  * A row may add steering to a zone whose file is in a folder, so a row without a file is not always
  * an error. Two files for one zone are an error: operators should not have to guess which one is
@@ -40,17 +41,17 @@ export interface FoundZone {
   readonly apex: string;
   /** Absolute. */
   readonly file: string;
-  /** The row of `zoneFolders` that led to it. */
+  /** The position of the entry of `zoneFolders` that found it. */
   readonly place: Place;
 }
 
-/** A steered name together with where its parts are written. */
+/** A steered name, with the paths of its parts in the configuration. */
 export interface WrittenSteer {
   readonly zone: string;
   readonly steered: SteeredName;
   /** Path of the policy's id. */
   readonly policyPath: Path;
-  /** Path of the list of types; null if the default stands in for it. */
+  /** Path of the list of types; null if the default types are used. */
   readonly typesPath: Path | null;
 }
 
@@ -73,32 +74,32 @@ export interface ZonesDecoded {
   readonly faults: readonly Fault[];
 }
 
-/** The transfer settings of a row, beside its catalog. */
+/** The keys of a zone's transfer settings, except `catalog`. */
 const TRANSFER_KEYS = [
   ...(["primaries", "notify", "notifyNs", "catalogGroups", "transferSteered"] as const),
   ...(["allowQuery", "allowTransfer", "allowNotify", "allowUpdate"] as const),
   ...(["allowUpdateForwarding", "zonemd"] as const),
 ];
 
-/** Where a zone comes from. */
+/** The keys that give a zone its data. */
 const SOURCE_KEYS = ["file", "primaries", "forward"];
 const ZONE_KEYS = keysOf(zoneFields);
 
-function noFile(apex: string, row: unknown, place: Place): readonly Fault[] {
+function missingFileFaults(apex: string, row: unknown, place: Place): readonly Fault[] {
   if (hasMistyped(row, SOURCE_KEYS, ZONE_KEYS)) return [];
   const detail = `${apex} has no file, neither here nor in a zone folder`;
   return [fault("CONFIG_ZONE_NO_FILE", place, detail)];
 }
 
-function noName(written: string, place: Place): Fault {
+function invalidNameFault(written: string, place: Place): Fault {
   return fault("CONFIG_NAME", place, `${JSON.stringify(written)} is not a domain name`);
 }
 
-function twoFiles(apex: string, first: string, second: string, place: Place): Fault {
+function twoFilesFault(apex: string, first: string, second: string, place: Place): Fault {
   return fault("CONFIG_ZONE_TWICE", place, `${apex} has two zone files: ${first} and ${second}`);
 }
 
-/** Empty if the zone has none. */
+/** Returns the path of the zone's file, or "" if it has none. */
 function decodeFile(
   apex: string,
   { primaries, file: inRow }: ZoneFields,
@@ -110,16 +111,17 @@ function decodeFile(
   if (primaries !== undefined) {
     if (inRow !== undefined || inFolder !== undefined) {
       const detail = `${apex} has primaries, so it cannot have a file: ${inRow ?? inFolder?.file}`;
-      const at = inRow === undefined ? "primaries" : "file";
-      faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeOf([...path, at]), detail));
+      const key = inRow === undefined ? "primaries" : "file";
+      faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeOf([...path, key]), detail));
     }
     return savedFile(zonesFolder, apex);
   }
+
   const file = inRow === undefined ? inFolder?.file : resolvePath(inRow);
   if (file === undefined) {
-    faults.push(...noFile(apex, valueAt(raw, path), placeOf(path, "key")));
+    faults.push(...missingFileFaults(apex, valueAt(raw, path), placeOf(path, "key")));
   } else if (inFolder !== undefined && inFolder.file !== file) {
-    faults.push(twoFiles(apex, file, inFolder.file, placeOf([...path, "file"])));
+    faults.push(twoFilesFault(apex, file, inFolder.file, placeOf([...path, "file"])));
   }
   return file ?? "";
 }
@@ -130,58 +132,66 @@ export function decodeZones(
   options: ZoneOptions,
 ): ZonesDecoded {
   const { defaults, lists, decodeDnssec } = options;
-  const usual = decodeDnssec(defaults, ["zoneDefaults"], {});
+  const defaultDnssec = decodeDnssec(defaults, ["zoneDefaults"], {});
   const faults: Fault[] = [];
   const steers: WrittenSteer[] = [];
-  const found = foundByApex(options.foundZones, faults);
+  const folderZones = indexFolderZones(options.foundZones, faults);
   const zones = new Map<string, Zone>();
-  /** By apex: the key of its row. */
-  const keys = new Map<string, string>();
-  // One value for all that say nothing of their own: it crosses threads with each configuration.
-  let common: ZoneTransfer | null = null;
+  /** The key of each zone's row as written, by apex. */
+  const rowKeys = new Map<string, string>();
+  // Zones without transfer settings of their own share one object, because the state is copied
+  // between threads.
+  let sharedTransfer: ZoneTransfer | null = null;
 
   for (const [written, fields] of rows) {
     const path = ["zones", written];
     const place = (): Place => options.placeOf(path, "key");
     const name = nameFromText(written);
     if (name === null) {
-      faults.push(noName(written, place()));
+      faults.push(invalidNameFault(written, place()));
       continue;
     }
+
     const apex = nameToText(lowerName(name));
-    const before = keys.get(apex);
-    if (before !== undefined) {
-      const { line } = options.placeOf(["zones", before], "key");
+    const earlierKey = rowKeys.get(apex);
+    if (earlierKey !== undefined) {
+      const { line } = options.placeOf(["zones", earlierKey], "key");
       const detail = `${apex} is already configured at line ${line}`;
       faults.push(fault("CONFIG_ZONE_TWICE", place(), detail));
       continue;
     }
-    keys.set(apex, written);
-    const inFolder = found.get(apex);
+    rowKeys.set(apex, written);
+
+    const inFolder = folderZones.get(apex);
     const forwarded = decodeForward(apex, fields, path, inFolder?.file, options);
     if (forwarded !== null) {
       zones.set(apex, forwarded);
       continue;
     }
+
     const file = decodeFile(apex, fields, path, inFolder, options, faults);
     const steered = decodeSteers(apex, name, fields.steer, [...path, "steer"], options, faults);
     append(steers, steered);
     const strict = fields.strict ?? defaults.strict ?? false;
-    const dnssec = decodeDnssec(fields, path, usual);
-    const isCommon = TRANSFER_KEYS.every((key) => fields[key] === undefined) && !fields.catalog;
-    let transfer: ZoneTransfer | null = isCommon ? common : null;
+    const dnssec = decodeDnssec(fields, path, defaultDnssec);
+
+    const usesDefaultTransfer =
+      TRANSFER_KEYS.every((key) => fields[key] === undefined) && !fields.catalog;
+    let transfer: ZoneTransfer | null = usesDefaultTransfer ? sharedTransfer : null;
     if (transfer === null) {
-      const own = decodeTransfer(fields, defaults, lists, path, options.transfer);
-      const base = { transfer: own, strict, ...dnssec };
+      const zoneTransfer = decodeTransfer(fields, defaults, lists, path, options.transfer);
+      const base = { transfer: zoneTransfer, strict, ...dnssec };
       const catalog = decodeCatalog(fields.catalog, base, [...path, "catalog"], options);
-      transfer = { ...own, catalog };
-      if (isCommon) common = transfer;
+      transfer = { ...zoneTransfer, catalog };
+      if (usesDefaultTransfer) sharedTransfer = transfer;
     }
-    const names = compactNames(steered.map((one) => one.steered));
-    // Nobody validates a catalog: its setting is for its members.
+
+    const names = compactNames(steered.map((steer) => steer.steered));
+    // A catalog zone itself is not signed: its `dnssec` is for its members.
     const signed = transfer.catalog === null ? dnssec : null;
     const aliases = decodeAliases(name, fields, [...path, "aliases"], options.placeOf, faults);
-    const named = !isCommon && listsWithRemotes(fields, options.transfer.remoteIds);
+    const writtenLists =
+      !usesDefaultTransfer && listsWithRemotes(fields, options.transfer.remoteIds);
     zones.set(apex, {
       apex,
       file,
@@ -190,26 +200,31 @@ export function decodeZones(
       strict,
       ...signed,
       ...aliases,
-      ...named,
+      ...writtenLists,
     });
   }
-  const all = [...zones.values(), ...zonesWithoutRow(found, keys, usual, options)];
+
+  const all = [
+    ...zones.values(),
+    ...buildFolderOnlyZones(folderZones, rowKeys, defaultDnssec, options),
+  ];
   return { zones: all.sort((a, b) => byCode(a.apex, b.apex)), steers, faults };
 }
 
 const NO_NAMES: Zone["steered"] = [];
 
-function zonesWithoutRow(
-  found: ReadonlyMap<string, FoundZone>,
+function buildFolderOnlyZones(
+  folderZones: ReadonlyMap<string, FoundZone>,
   rows: ReadonlyMap<string, string>,
   { dnssec }: Dnssec,
   { defaults, lists, transfer: context }: ZoneOptions,
 ): Zone[] {
-  if (found.keys().every((apex) => rows.has(apex))) return [];
+  if (folderZones.keys().every((apex) => rows.has(apex))) return [];
+
   const transfer = decodeTransfer({}, defaults, lists, ["zoneDefaults"], context);
   const strict = defaults.strict ?? false;
   const zones: Zone[] = [];
-  found.forEach(({ file }, apex) => {
+  folderZones.forEach(({ file }, apex) => {
     if (rows.has(apex)) return;
     const zone: Zone = { apex, file, steered: NO_NAMES, transfer, strict, isFromFolder: true };
     zones.push(dnssec === undefined ? zone : { ...zone, dnssec });
@@ -217,25 +232,32 @@ function zonesWithoutRow(
   return zones;
 }
 
-/** Where a zone that comes from elsewhere is kept; octets that file systems mind are written as %xx. */
+/**
+ * Returns the file in which a secondary zone is saved. Characters that are unsafe in file names
+ * become %xx.
+ */
 export function savedFile(folder: string, apex: string): string {
   const stem = apex === "." ? "%2e" : apex.slice(0, -1);
   const name = stem.replaceAll(/[^a-z0-9._-]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
   return `${folder}/${name.startsWith(".") ? `%2e${name.slice(1)}` : name}.zone`;
 }
 
-/** Nearly all names. Up to 253 characters, they have at most 255 octets. */
+/**
+ * Matches nearly all zone names, for a fast path. Up to 253 characters, a name has at most 255
+ * octets.
+ */
 const PLAIN_APEX = /^(?=.{1,253}$)[a-z0-9_-]{1,63}(?:\.[a-z0-9_-]{1,63})*$/;
 
-/** Null if it is no name. */
+/** Returns the canonical apex, or null if the text is not a domain name. */
 function apexOfText(text: string): string | null {
-  // Joined, because a concatenation would keep the path of the file that `text` was cut from.
+  // `join` makes a new string. A concatenation would keep alive the file path that `text` was cut
+  // from.
   if (PLAIN_APEX.test(text)) return [text, "."].join("");
   const name = nameFromText(text);
   return name && nameToText(lowerName(name));
 }
 
-function foundByApex(list: readonly FoundZone[], faults: Fault[]): Map<string, FoundZone> {
+function indexFolderZones(list: readonly FoundZone[], faults: Fault[]): Map<string, FoundZone> {
   const byApex = new Map<string, FoundZone>();
   for (const zone of list) {
     const apex = apexOfText(zone.apex);
@@ -244,11 +266,12 @@ function foundByApex(list: readonly FoundZone[], faults: Fault[]): Map<string, F
       faults.push(fault("CONFIG_NAME", zone.place, detail));
       continue;
     }
-    const before = byApex.get(apex);
+
+    const earlier = byApex.get(apex);
     // A folder and a glob may both lead to one file.
-    if (before?.file === zone.file) continue;
-    if (before !== undefined) {
-      faults.push(twoFiles(apex, before.file, zone.file, zone.place));
+    if (earlier?.file === zone.file) continue;
+    if (earlier !== undefined) {
+      faults.push(twoFilesFault(apex, earlier.file, zone.file, zone.place));
       continue;
     }
     byApex.set(apex, zone);
@@ -257,27 +280,28 @@ function foundByApex(list: readonly FoundZone[], faults: Fault[]): Map<string, F
 }
 
 /**
- * A steered owner. `www.example.org` in the zone example.org is that name though its final dot is missing:
- * nobody means www.example.org.example.org, and who does can write it out.
+ * Parses the owner of a steered name. In the zone example.org, `www.example.org` is taken as
+ * absolute although its final dot is missing. The unlikely www.example.org.example.org can be
+ * written out in full.
  */
-function ownerOf(written: string, origin: Uint8Array): Uint8Array | null {
+function parseOwner(written: string, origin: Uint8Array): Uint8Array | null {
   const absolute = written.endsWith(".") ? null : nameFromText(`${written}.`);
-  const named = absolute !== null && isSubdomain(absolute, origin);
-  // The zone `lan` may well have a name `lan`.
-  if (named && (absolute.length > origin.length || labelCount(origin) > 1)) return absolute;
+  const isInZone = absolute !== null && isSubdomain(absolute, origin);
+  // The exception is a single label: in the zone `lan`, the name `lan` is relative.
+  if (isInZone && (absolute.length > origin.length || labelCount(origin) > 1)) return absolute;
   return nameFromText(written, origin);
 }
 
-/** The owner that a valid key of `steer` stands for. */
+/** Returns the canonical owner for a valid key of `steer`. */
 export function steeredOwnerText(written: string, origin: Uint8Array): string {
-  return nameToText(lowerName(ownerOf(written, origin)!));
+  return nameToText(lowerName(parseOwner(written, origin)!));
 }
 
 /**
- * Whether a name that was completed by the zone was probably meant as it is written: it ends like the
- * zone's name, or differs in the end alone. `www.exmaple.org` and `www.example.com` in example.org.
+ * Whether a relative name was probably meant as absolute: its last or second-last label equals that
+ * of the zone. Examples in example.org are `www.exmaple.org` and `www.example.com`.
  */
-function looksWhole(written: string, apex: string): boolean {
+function looksAbsolute(written: string, apex: string): boolean {
   const [top, next] = written.toLowerCase().split(".").toReversed();
   const [apexTop, apexNext] = apex.split(".").slice(0, -1).toReversed();
   if (next === undefined || apexNext === undefined) return false;
@@ -285,21 +309,24 @@ function looksWhole(written: string, apex: string): boolean {
 }
 
 function lacksDot(written: string, owner: string, apex: string): boolean {
-  return owner === `${written.toLowerCase()}.${apex}` && looksWhole(written, apex);
+  return owner === `${written.toLowerCase()}.${apex}` && looksAbsolute(written, apex);
 }
 
 /** Labels in lower case, and without a character that is escaped. */
 const PLAIN_NAME = /^[a-z0-9_*-]{1,63}(?:\.[a-z0-9_*-]{1,63})*\.?$/;
-/** Of a name and its zone together, so that they are sure to fit into 255 octets. */
+/**
+ * The limit for the characters of a name plus its zone, which ensures that they fit into 255
+ * octets.
+ */
 const PLAIN_SIZE_MAX = 250;
 
 export interface KeyReader {
-  /** The owner that a key of `steer` stands for; null if it is no name in the zone. */
+  /** Returns the owner for a key of `steer`; null if it is not a name in the zone. */
   ownerOf(written: string): string | null;
   hasWarning(written: string, owner: string): boolean;
 }
 
-/** For long lists of one zone, whose plain keys need no wire form. */
+/** Reads many keys of `steer` for one zone quickly: plain keys are not converted to wire form. */
 export function createKeyReader(origin: Uint8Array): KeyReader {
   const apex = nameToText(lowerName(origin));
   const [end, endWithoutDot] = [`.${apex}`, `.${apex.slice(0, -1)}`];
@@ -311,14 +338,14 @@ export function createKeyReader(origin: Uint8Array): KeyReader {
         if (written.endsWith(endWithoutDot)) return `${written}.`;
         if (!written.endsWith(".") && written.length !== apex.length - 1) return written + end;
       }
-      const owner = ownerOf(written, origin);
+      const owner = parseOwner(written, origin);
       return owner !== null && isSubdomain(owner, origin) ? nameToText(lowerName(owner)) : null;
     },
     hasWarning: (written, owner) => written.includes(".") && lacksDot(written, owner, apex),
   };
 }
 
-/** Its map and regions are checked with the policies (check-policies.ts). */
+/** The map and the regions of an alias are checked later, in check-policies.ts. */
 function decodeAliases(
   origin: Uint8Array,
   { aliases: rows = {}, primaries }: ZoneFields,
@@ -327,7 +354,7 @@ function decodeAliases(
   faults: Fault[],
 ): Pick<Zone, "aliases"> {
   const entries = Object.entries(rows).flatMap(([written, { map, regions: list }]) => {
-    const owner = ownerOf(written, origin);
+    const owner = parseOwner(written, origin);
     const place = placeOf([...path, written], "key");
     if (owner === null || !isSubdomain(owner, origin)) {
       faults.push(
@@ -335,12 +362,16 @@ function decodeAliases(
       );
       return [];
     }
+
     if (primaries !== undefined) {
       const detail = "a secondary zone does not resolve ALIAS records, so it cannot have aliases";
       faults.push(fault("CONFIG_KEYS_EXCLUSIVE", place, detail));
     }
-    const regions = list.map((one) =>
-      typeof one === "string" ? { location: one } : { location: one.region, subnet: one.subnet },
+
+    const regions = list.map((region) =>
+      typeof region === "string"
+        ? { location: region }
+        : { location: region.region, subnet: region.subnet },
     );
     return [[nameToText(lowerName(owner)), { map, regions }] as const];
   });
@@ -359,49 +390,56 @@ function decodeSteers(
   faults: Fault[],
 ): WrittenSteer[] {
   const steers: WrittenSteer[] = [];
-  const taken = new Map<string, Path>();
+  const pathsByOwnerAndType = new Map<string, Path>();
   const entries = Object.entries(rows).flatMap(([written, row]) =>
     Array.isArray(row)
-      ? row.map((one, i) => ({ written, row: one, at: [...path, written, i] }))
+      ? row.map((item, i) => ({ written, row: item, at: [...path, written, i] }))
       : [{ written, row, at: [...path, written] }],
   );
-  for (const { written, row, at } of entries) {
-    const place = (): Place => options.placeOf(at, "key");
-    const owner = ownerOf(written, origin);
+
+  for (const { written, row, at: entryPath } of entries) {
+    const place = (): Place => options.placeOf(entryPath, "key");
+    const owner = parseOwner(written, origin);
     if (owner === null) {
-      faults.push(noName(written, place()));
+      faults.push(invalidNameFault(written, place()));
       continue;
     }
-    const text = nameToText(lowerName(owner));
+
+    const ownerText = nameToText(lowerName(owner));
     if (!isSubdomain(owner, origin)) {
-      faults.push(fault("CONFIG_STEER_OUTSIDE", place(), `${text} is not in the zone ${apex}`));
+      faults.push(
+        fault("CONFIG_STEER_OUTSIDE", place(), `${ownerText} is not in the zone ${apex}`),
+      );
       continue;
     }
-    if (lacksDot(written, text, apex)) {
-      const detail = `${written} has no final dot, so in the zone ${apex} it means ${text}`;
+    if (lacksDot(written, ownerText, apex)) {
+      const detail = `${written} has no final dot, so in the zone ${apex} it means ${ownerText}`;
       faults.push(fault("CONFIG_STEER_DOT", place(), detail));
     }
-    const short = typeof row === "string";
-    const fields = short ? { policy: row, types: DEFAULT_TYPES } : row;
-    const isDefault = short || valueAt(options.raw, [...at, "types"]) === undefined;
+
+    const isShortForm = typeof row === "string";
+    const fields = isShortForm ? { policy: row, types: DEFAULT_TYPES } : row;
+    const isDefault = isShortForm || valueAt(options.raw, [...entryPath, "types"]) === undefined;
     const types = isDefault
       ? DEFAULT_TYPES
       : [...new Set(fields.types.map((type) => typeText(typeNumber(type))))].sort(byCode);
+
     for (const type of types) {
-      const key = `${text} ${type}`;
-      const before = taken.get(key);
-      if (before === undefined) taken.set(key, at);
+      const key = `${ownerText} ${type}`;
+      const earlierPath = pathsByOwnerAndType.get(key);
+      if (earlierPath === undefined) pathsByOwnerAndType.set(key, entryPath);
       else {
-        const { line } = options.placeOf(before, "key");
-        const detail = `${text} ${type} is already steered${line > 0 ? ` at line ${line}` : ""}`;
+        const { line } = options.placeOf(earlierPath, "key");
+        const detail = `${ownerText} ${type} is already steered${line > 0 ? ` at line ${line}` : ""}`;
         faults.push(fault("CONFIG_STEER_TWICE", place(), detail));
       }
     }
+
     steers.push({
       zone: apex,
-      steered: { owner: text, types, policy: fields.policy },
-      policyPath: short ? at : [...at, "policy"],
-      typesPath: isDefault ? null : [...at, "types"],
+      steered: { owner: ownerText, types, policy: fields.policy },
+      policyPath: isShortForm ? entryPath : [...entryPath, "policy"],
+      typesPath: isDefault ? null : [...entryPath, "types"],
     });
   }
   return steers.sort((a, b) => byCode(a.steered.owner, b.steered.owner));

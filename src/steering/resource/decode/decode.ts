@@ -3,10 +3,10 @@
  * Converts the operator's configuration to the desired state: shapes checked, defaults filled in,
  * short forms expanded, names absolute, addresses in their canonical form, lists sorted by id.
  *
- * Each resource is checked by itself and not the document as a whole, because one bad endpoint must
+ * Each resource is checked by itself, not the document as a whole, because one bad endpoint must
  * not hide the errors of all others. A resource with a wrong shape is listed in `broken`, so that
  * references to it are not reported as missing. Its valid parts are in the state, so that they are
- * checked too. A state with anything broken is never returned to callers.
+ * checked too. A state with anything broken is never served.
  *
  * Invariants
  *   R1  Nothing is thrown for any `raw`. Every error becomes a fault.
@@ -66,30 +66,36 @@ import { decodeZones, type FoundZone, type WrittenSteer } from "./decode-zones.t
 
 export interface DecodeOptions {
   readonly placeOf: PlaceOf;
-  /** Makes a path of the text absolute. */
+  /** Makes a path from the configuration absolute. */
   readonly resolvePath: (path: string) => string;
-  /** What `country: default` stands for. */
+  /** The database file that `country: default` selects. */
   readonly defaultCountryFile: string;
-  /** Zones that zone folders and globs led to. */
+  /** The zone files that were found in zone folders and by globs. */
   readonly foundZones: readonly FoundZone[];
-  /** Where zones are kept that come from elsewhere: absolute. */
+  /** The absolute path of the folder for secondary zones. */
   readonly zonesFolder: string;
-  /** Where the server keeps what it learns: absolute. */
+  /** The absolute path of the folder for learned data. */
   readonly learnedFolder: string;
-  /** For a part of a configuration: the id of its only map, or "". Not given: by the maps of `raw`. */
+  /**
+   * If `raw` is only part of a configuration: the id of its only map, or "". By default it is
+   * derived from `raw`.
+   */
   readonly soleMap?: string;
 }
 
 /** The state, and what the checks of `check.ts` need besides. */
 export interface Decoded {
   readonly state: PlainState;
-  /** Ids of resources with a broken shape, by section. Of them the state has a part or nothing. */
+  /**
+   * Ids of the resources with a wrong shape, by section. The state has only their valid parts, if
+   * any.
+   */
   readonly broken: Readonly<Record<SectionName, ReadonlySet<string>>>;
   /** Steered names as written, with the paths of their keys. */
   readonly steers: readonly WrittenSteer[];
 }
 
-/** Reads the sections of the resources; other keys of `raw` are none of its business. */
+/** Decodes the sections with resources, and ignores the other keys of `raw`. */
 export function decodeState(
   raw: Readonly<Record<string, unknown>>,
   options: DecodeOptions,
@@ -105,10 +111,14 @@ export function decodeState(
   const zones = readSection<ZoneFields>("zones", raw, placeOf, faults);
   const keys = readSection<KeyFields>("keys", raw, placeOf, faults);
   const remotes = readSection<RemoteFields>("remotes", raw, placeOf, faults);
-  const keyRows = rowsOf(keys.rows, (id, fields) => decodeKey(id, fields, { ...options, faults }));
-  const remoteRows = rowsOf(remotes.rows, (id, row) =>
+
+  const keyRows = mapRowsSorted(keys.rows, (id, fields) =>
+    decodeKey(id, fields, { ...options, faults }),
+  );
+  const remoteRows = mapRowsSorted(remotes.rows, (id, row) =>
     decodeRemote(id, row, { ...options, faults }),
   );
+
   const defaults = readDefaults(raw, placeOf, faults);
   const transfer: TransferContext = {
     placeOf,
@@ -119,32 +129,36 @@ export function decodeState(
     keyIds: new Set([...keys.rows.keys(), ...keys.broken]),
   };
   const lists = decodeDefaults(defaults, transfer);
+
   const signing = readSection<SigningFields>("signing", raw, placeOf, faults);
-  const signingRows = rowsOf(signing.rows, (id, row) => decodeSigning(id, row, transfer));
+  const signingRows = mapRowsSorted(signing.rows, (id, row) => decodeSigning(id, row, transfer));
   const decodeDnssec = createDnssecDecoder(signingRows, signing.broken, transfer);
-  const ofZones = { ...options, raw, defaults, lists, transfer, decodeDnssec };
-  const zonesDecoded = decodeZones(zones.rows, ofZones);
+
+  const zoneOptions = { ...options, raw, defaults, lists, transfer, decodeDnssec };
+  const zonesDecoded = decodeZones(zones.rows, zoneOptions);
   append(faults, zonesDecoded.faults);
+
   const produced = readSection<ProducedCatalogFields>("catalogs", raw, placeOf, faults);
   const catalogs = decodeProduced(produced.rows, zonesDecoded.zones, { defaults, lists }, transfer);
 
-  const context = { soleMap: soleIdOf(raw["maps"]), ...options, faults, raw };
+  const context = { soleMap: findSoleId(raw["maps"]), ...options, faults, raw };
   const popRecords = new Map(
-    rowsOf(pops.rows, (id, { records = {} }) => {
+    mapRowsSorted(pops.rows, (id, { records = {} }) => {
       return [id, decodeRecords(records, ["pops", id, "records"], placeOf, faults)] as const;
     }),
   );
   const sources = readSources(context);
+
   const state: PlainState = {
-    pops: rowsOf(pops.rows, (id, fields) => {
+    pops: mapRowsSorted(pops.rows, (id, fields) => {
       const { active, records: _records, ...plain } = fields;
       const country = replacementOf(fields.country, fields) ?? fields.country;
       return { id, ...plain, ...periodOf(active), country };
     }),
-    probes: rowsOf(probes.rows, (id, fields) => decodeProbe(id, fields, context)),
-    loads: rowsOf(loads.rows, (id, fields) => decodeLoad(id, fields, context)),
+    probes: mapRowsSorted(probes.rows, (id, fields) => decodeProbe(id, fields, context)),
+    loads: mapRowsSorted(loads.rows, (id, fields) => decodeLoad(id, fields, context)),
     ...sources.parts,
-    pools: rowsOf(pools.rows, (id, fields) => decodePool(id, fields, popRecords, context)),
+    pools: mapRowsSorted(pools.rows, (id, fields) => decodePool(id, fields, popRecords, context)),
     ...decodeMapsAndPolicies(maps, policies, context),
     keys: keyRows,
     remotes: remoteRows,
@@ -154,8 +168,9 @@ export function decodeState(
     ...(Object.keys(defaults).length > 0 && { zoneDefaults: defaults }),
     ...readTemplate(raw, placeOf, faults),
   };
-  const read = { pops, probes, loads, pools, maps, policies, keys, remotes, signing, zones };
-  const broken = brokenIn({ ...read, sources, catalogs: produced });
+
+  const allSections = { pops, probes, loads, pools, maps, policies, keys, remotes, signing, zones };
+  const broken = collectBrokenIds({ ...allSections, sources, catalogs: produced });
   return { decoded: { state, broken, steers: zonesDecoded.steers }, faults };
 }
 
@@ -164,8 +179,10 @@ function decodeMapsAndPolicies(
   policySection: Section<PolicyFields>,
   context: RowContext,
 ): Pick<PlainState, "maps" | "policies"> {
-  const maps = rowsOf(mapSection.rows, (id, fields) => decodeMap(id, fields, context));
-  const policies = rowsOf(policySection.rows, (id, fields) => decodePolicy(id, fields, context));
+  const maps = mapRowsSorted(mapSection.rows, (id, fields) => decodeMap(id, fields, context));
+  const policies = mapRowsSorted(policySection.rows, (id, fields) =>
+    decodePolicy(id, fields, context),
+  );
   return { maps: markLearningMaps(maps, policies), policies };
 }
 
@@ -176,19 +193,21 @@ function readSources(context: RowContext) {
     context.placeOf,
     context.faults,
   );
-  const rows = rowsOf(section.rows, (id, fields) => decodeSource(id, fields, context) ?? id);
+  const rows = mapRowsSorted(section.rows, (id, fields) => decodeSource(id, fields, context) ?? id);
   const sources = rows.filter((row) => typeof row !== "string");
   const broken = new Set([...section.broken, ...rows.filter((row) => typeof row === "string")]);
   const parts = { ...(sources.length > 0 && { sources }), ...readAllowed(context) };
   return { ...section, broken, parts };
 }
 
-function brokenIn(read: Readonly<Record<SectionName, Section<unknown>>>): Decoded["broken"] {
-  const entries = Object.entries(read).map(([name, { broken }]) => [name, broken]);
+function collectBrokenIds(
+  allSections: Readonly<Record<SectionName, Section<unknown>>>,
+): Decoded["broken"] {
+  const entries = Object.entries(allSections).map(([name, { broken }]) => [name, broken]);
   return Object.fromEntries(entries);
 }
 
-/** The section `zoneDefaults`; empty where it is broken. */
+/** Reads the section `zoneDefaults`. It is empty if it has an error. */
 function readDefaults(
   raw: Readonly<Record<string, unknown>>,
   placeOf: PlaceOf,
@@ -215,7 +234,7 @@ interface Section<T> {
   readonly broken: ReadonlySet<string>;
 }
 
-/** One section, each row by itself. A section without a value is an empty section. */
+/** Checks the shape of each row of a section by itself. A section without a value is empty. */
 function readSection<T>(
   name: SectionName,
   raw: Readonly<Record<string, unknown>>,
@@ -231,23 +250,27 @@ function readSection<T>(
     faults.push(fault("CONFIG_TYPE", placeOf([name]), detail));
     return { rows, broken };
   }
-  let plain: object | null = null;
+
+  // The parsed form of a zone's row that has only `file`. It is reused for all such rows.
+  let fileOnlyRow: object | null = null;
   for (const [id, row] of Object.entries(written)) {
-    const file = name === "zones" ? fileAlone(row) : null;
-    if (file !== null && plain !== null) {
-      rows.set(id, { ...plain, file } as T);
+    const file = name === "zones" ? readSoleFileKey(row) : null;
+    if (file !== null && fileOnlyRow !== null) {
+      rows.set(id, { ...fileOnlyRow, file } as T);
       continue;
     }
+
     const path = [name, id];
-    const keyFaults = name === "zones" || name === "catalogs" ? [] : idFaults(id, path, placeOf);
+    const keyFaults = name === "zones" || name === "catalogs" ? [] : checkId(id, path, placeOf);
     const result = check(sections[name], row, path, placeOf, (issue) =>
       name === "pops" && issue.path[0] === "country" ? explainCountry(id, row, placeOf) : null,
     );
     append(faults, [...keyFaults, ...result.faults]);
+
     if (result.value === null || keyFaults.length > 0) broken.add(id);
     const value = result.value ?? salvage(sections[name], row, result.issues);
     if (value !== null && keyFaults.length === 0) rows.set(id, value as T);
-    if (file !== null) plain = result.value;
+    if (file !== null) fileOnlyRow = result.value;
   }
   return { rows, broken };
 }
@@ -255,10 +278,10 @@ function readSection<T>(
 const PLAIN_PATH = /^[\w./-]{1,255}$/;
 
 /**
- * The file of a zone's row that says nothing else; null if it does. A server with many zones has
- * thousands of such rows, and what the schema makes of one of them it makes of all.
+ * Returns the file if a zone's row has no other key, else null. A large server has thousands of
+ * such rows, and the schema needs to parse only one of them.
  */
-function fileAlone(row: unknown): string | null {
+function readSoleFileKey(row: unknown): string | null {
   if (typeof row !== "object" || row === null) return null;
   for (const key in row) if (key !== "file") return null;
   const { file } = row as { readonly file?: unknown };
@@ -267,15 +290,15 @@ function fileAlone(row: unknown): string | null {
 
 export const ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
-function idFaults(id: string, path: readonly string[], placeOf: PlaceOf): Fault[] {
+function checkId(id: string, path: readonly string[], placeOf: PlaceOf): Fault[] {
   if (ID_PATTERN.test(id)) return [];
   const detail = `${JSON.stringify(shownKey(path, id))} is not an id: use letters, digits, dot, hyphen and underscore`;
   return [fault("CONFIG_VALUE", placeOf(path, "key"), detail)];
 }
 
-/** A POP whose country is no code at all deserves a finding of its own. */
+/** Replaces the schema's message for an invalid country by one with a suggestion. */
 function explainCountry(id: string, row: unknown, placeOf: PlaceOf): Fault | null {
-  // Coordinates that are no numbers only lead to no suggestion.
+  // `hint` is not validated. Coordinates that are not numbers just give no suggestion.
   const { country, ...hint } = Object(row) as CountryHint & { readonly country?: unknown };
   if (typeof country !== "string") return null;
   const place = placeOf(["pops", id, "country"]);
@@ -283,12 +306,15 @@ function explainCountry(id: string, row: unknown, placeOf: PlaceOf): Fault | nul
 }
 
 /** The id of the only map, which policies then need not name; "" if there are none or several. */
-function soleIdOf(written: unknown): string {
+function findSoleId(written: unknown): string {
   if (typeof written !== "object" || written === null) return "";
   const ids = Object.keys(written);
   return ids.length === 1 ? ids[0]! : "";
 }
 
-function rowsOf<F, T>(rows: ReadonlyMap<string, F>, make: (id: string, fields: F) => T): T[] {
-  return [...rows.keys()].sort(byCode).map((id) => make(id, rows.get(id)!));
+function mapRowsSorted<F, T>(
+  rows: ReadonlyMap<string, F>,
+  decode: (id: string, fields: F) => T,
+): T[] {
+  return [...rows.keys()].sort(byCode).map((id) => decode(id, rows.get(id)!));
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decodes a view and checks it as a whole, by the code that does so for azimuth.yaml.
+ * Combines the steering resources of the configuration files with the changes made through the API.
+ * It decodes the resulting *view* (view.ts) and validates it as a whole, with the same code as for
+ * azimuth.yaml.
  *
  * Invariant
- *   same-as-fresh  The cache saves the work for all that equals the last view, and never changes the result.
+ *   same-as-fresh  The cache skips the work for everything that equals the last view, and never changes the result.
  */
 
 import { type Fault, hasError, severityOf } from "../../../base/common/faults.ts";
@@ -21,12 +23,12 @@ import type { View } from "./view.ts";
 import { CHECKED_MAX, type Checked, NameCombiner, withSteered } from "./zone-names.ts";
 
 export interface CombineContext extends ListOptions {
-  /** Gives policies the place of this server (src/state/config/site.ts). */
+  /** Gives policies the location of this server (src/state/config/site.ts). */
   readonly place: (decoded: Decoded, placeOf: PlaceOf, faults: Fault[]) => PlainState;
   readonly cache: CombineCache;
 }
 
-/** What one call of `combine` leaves for the next. Only this file looks into it. */
+/** State that one call of `combine` keeps for the next. Only this file reads it. */
 export class CombineCache {
   readonly lists = new ListDecoder();
   readonly names = new NameCombiner();
@@ -37,14 +39,14 @@ export class CombineCache {
 export interface Finding {
   readonly path: Path;
   readonly detail: string;
-  /** It was found in one resource by itself. */
+  /** It was found in a single resource, not by a check across resources. */
   readonly isShape: boolean;
 }
 
 export interface Combined {
   readonly view: View;
   readonly parts: Lists;
-  /** By apex, of zones with changed names: all their steered names. */
+  /** All steered names of each zone that has changed names, by apex. */
   readonly names: SortedMap<SteeredNames>;
   /** The zones that have steered names, or changed ones. */
   readonly steeredZones: SortedList<Zone>;
@@ -56,44 +58,53 @@ const NOTHING_BROKEN = Object.fromEntries(
   Object.keys(allSections).map((name) => [name, new Set()]),
 ) as unknown as Decoded["broken"];
 
-/** `edited`: keys that are checked in any case, because their warnings are wanted. */
+/**
+ * `edited` has the keys of resources that are always checked, because the caller wants their
+ * warnings.
+ */
 export function combine(
   files: View,
   view: View,
   context: CombineContext,
   edited: readonly string[] = [],
 ): Combined {
-  const combined = combineSome(files, view, context, { edited, apiMax: CHECKED_MAX });
-  // Each faulty name has to be known, so that it can be suspended.
-  const isOfName = ({ path }: Finding): boolean => keyAt(path)?.kind === "names";
-  if (!combined.errors.some(isOfName)) return combined;
-  return combineSome(files, view, context, { edited, apiMax: Number.POSITIVE_INFINITY });
+  const combined = combineAndCheck(files, view, context, { edited, apiMax: CHECKED_MAX });
+  // Only a sample of the names was checked. After an error, check all: each faulty name has to be
+  // suspended.
+  const concernsName = ({ path }: Finding): boolean => keyAt(path)?.kind === "names";
+  if (!combined.errors.some(concernsName)) return combined;
+  return combineAndCheck(files, view, context, { edited, apiMax: Number.POSITIVE_INFINITY });
 }
 
-function combineSome(files: View, view: View, context: CombineContext, checked: Checked): Combined {
+function combineAndCheck(
+  files: View,
+  view: View,
+  context: CombineContext,
+  checked: Checked,
+): Combined {
   const { cache } = context;
-  const { lists, faults: ofLists } = cache.lists.decode(files, view, context);
+  const { lists, faults: listFaults } = cache.lists.decode(files, view, context);
   let state: PlainState = { ...files.state, ...lists, zones: [] };
-  if (!hasError(ofLists)) cache.passed = keepPassed(cache.passed, state);
+  if (!hasError(listFaults)) cache.passed = keepPassed(cache.passed, state);
 
   cache.names.update(view);
   const due = cache.names.listDue(checked, needsAllSteers(state) ? null : cache.passed);
-  const shapes = [...ofLists, ...due.shapes];
-  const found = [...due.faults];
-  if (!hasError(shapes)) {
+  const shapeFaults = [...listFaults, ...due.shapes];
+  const checkFaults = [...due.faults];
+  if (!hasError(shapeFaults)) {
     const decoded = { state, broken: NOTHING_BROKEN, steers: due.steers };
     const faults = checkChanged(decoded, view.sections, placeAtPath, cache.passed!);
-    // Resources are made one by one, and are unused in between.
-    for (const one of faults) if (one.key !== "CONFIG_UNUSED") found.push(one);
-    state = context.place(decoded, placeAtPath, found);
+    // Resources are created one by one, so it is normal that one is unused for a while.
+    for (const fault of faults) if (fault.key !== "CONFIG_UNUSED") checkFaults.push(fault);
+    state = context.place(decoded, placeAtPath, checkFaults);
   }
 
-  const of = (severity: string): Finding[] =>
-    [shapes, found].flatMap((faults) =>
+  const listFindings = (severity: string): Finding[] =>
+    [shapeFaults, checkFaults].flatMap((faults) =>
       faults
-        .filter((one) => severityOf(one) === severity)
+        .filter((fault) => severityOf(fault) === severity)
         .map(({ place, detail }) => {
-          return { path: (place as PathPlace).path, detail, isShape: faults === shapes };
+          return { path: (place as PathPlace).path, detail, isShape: faults === shapeFaults };
         }),
     );
   return {
@@ -101,8 +112,8 @@ function combineSome(files: View, view: View, context: CombineContext, checked: 
     parts: { ...lists, policies: state.policies },
     names: cache.names.names,
     steeredZones: cache.names.zones,
-    errors: of("error"),
-    warnings: of("warning"),
+    errors: listFindings("error"),
+    warnings: listFindings("warning"),
   };
 }
 
@@ -114,17 +125,18 @@ export interface Earlier {
 }
 
 /**
- * The state with what was combined. `state` may have other zones than the files had then. With `earlier`
- * the list of zones is derived from that result, so its readers find the changes without a comparison.
+ * Applies the combined resources to `state`, whose zones may have changed since they were combined.
+ * With `earlier`, the list of zones is derived from that result, so that its readers find the
+ * changes without a comparison.
  */
 export function withCombined(
   state: DesiredState,
   { parts, names }: Combined,
   earlier: Earlier = { state, names: new SortedMap(), result: state },
 ): DesiredState {
-  const { removed, put: others } = zoneChanges(earlier.state, state);
-  const renamed = names.changesSince(earlier.names).map(([apex]) => apex);
-  const apexes = new Set([...others.map(apexOf), ...renamed]);
+  const { removed, put: changedZones } = zoneChanges(earlier.state, state);
+  const apexesWithChangedNames = names.changesSince(earlier.names).map(([apex]) => apex);
+  const apexes = new Set([...changedZones.map(apexOf), ...apexesWithChangedNames]);
   const put = [...apexes].flatMap((apex) => {
     const [zone, steered] = [zoneAt(state, apex), names.get(apex)];
     return zone === undefined ? [] : [steered === undefined ? zone : withSteered(zone, steered)];

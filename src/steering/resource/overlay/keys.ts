@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The keys of steering resources, and the row that the store has for a resource that was changed by API. The fields of
- * these rows are released state. src/state/merge/steering sets their flags.
+ * Defines how steering resources are identified (`ResourceKey`), and how a change made through the
+ * API is stored (`Override`). An override, or *row*, is served in place of the value in the
+ * configuration files. Its *base* is the value that the files had at the time, which shows whether
+ * they were edited since. An export of the configuration *takes up* the change into the files.
  */
 
 import type { Place } from "../../../base/common/faults.ts";
@@ -15,15 +17,21 @@ export interface ResourceKey {
   readonly kind: ResourceKind;
   /** The pool of an endpoint, the apex of a steered name, or else "". */
   readonly parent: string;
-  /** Of a steered name: its owner. Names are absolute and in lower case. */
+  /** For a steered name, its owner: absolute and in lower case. */
   readonly id: string;
 }
 
-/** One changed resource. A pool has its settings here, and each endpoint is a resource of its own. */
+/**
+ * One resource that was changed by API. A pool has only its settings here; each endpoint is a
+ * resource of its own. These fields are stored, and src/state/merge/steering sets the flags.
+ */
 export interface Override {
   /** As in azimuth.yaml; null if it was deleted. */
   readonly value: unknown;
-  /** The value in the files when it was changed (`baseOf`); "" if they lacked it. Null: the row has ended. */
+  /**
+   * The canonical text of the value in the files when it was changed (`baseOf`); "" if they lacked
+   * it. Null if the row has ended.
+   */
   readonly base: string | null;
   /**
    * A second base, for the revisions of a cluster from `from` up to, but not including, `until`. If `from` is 0, it is
@@ -38,11 +46,11 @@ export interface Override {
     /** Both values before the first change during the rollout. */
     readonly began?: readonly [inForce: unknown, staged: unknown];
   };
-  /** Its earlier changes that exported files have taken up, the oldest first. */
+  /** Earlier changes of this resource that exported files have taken up, the oldest first. */
   readonly taken?: readonly TakenChange[];
   /** The revision of the cluster for which the row was written. */
   readonly revision?: number;
-  /** Kept for the client that has made the change. */
+  /** A text that is stored for the client that made the change. */
   readonly note?: string;
 }
 
@@ -52,20 +60,29 @@ export interface Change {
   readonly value: unknown;
 }
 
-/** When the files of a cluster have taken a change up. src/state/merge/uptake.ts has an example. */
+/**
+ * Records in which revisions the files of a cluster contain a change. src/state/merge/uptake.ts has
+ * an example.
+ */
 export interface Uptake {
   /** The first revision that had the change. */
   readonly revision?: number;
-  /** The revisions that went back past it, and forward again, by turns. Files that were made in between lack it. */
+  /**
+   * The revisions that alternately rolled back past it and forward again. Files that were made in
+   * between lack the change.
+   */
   readonly crossings?: readonly number[];
 }
 
 /**
- * A remembered change. A merge puts those that are ahead last, and an open one at the very end. An open change is
- * always ahead.
+ * An earlier change that is remembered for rollbacks. A merge sorts those with `isAhead` last, and
+ * one with `isOpen` at the very end. An open change is always ahead.
  */
 export interface TakenChange extends Change, Uptake {
-  /** The number of the first files that had the change. While it is open: that of the files in force. */
+  /**
+   * The export number of the first files that had the change. While it is open, that of the files
+   * in force.
+   */
   readonly exportNumber: number;
   /**
    * Later files have taken the change back, so files that lose their number by accident do not restore it. Only a
@@ -95,12 +112,18 @@ export interface TakenChange extends Change, Uptake {
 /** False for a row that equals the files, and is kept for its note or for a rollback. */
 export const isChange = ({ base, value }: Override): boolean => base !== canonicalText(value);
 
-/** Both by `keyText`. */
+/** Both maps are keyed by `keyText`. */
 export interface Overrides {
   readonly rows: ReadonlyMap<string, Override>;
-  /** Resources of the files that rows depend on, as they were served last. Pools are whole. */
+  /**
+   * Copies of the resources of the files that rows depend on, as they were last served. Pools
+   * include their endpoints.
+   */
   readonly copies: ReadonlyMap<string, unknown>;
-  /** Not stored. Rows that the export in the files was written with, so that its edits override nothing. */
+  /**
+   * Not stored. The rows that were included when the current files were exported, so that edits of
+   * that export do not conflict with them.
+   */
   readonly inExport?: ReadonlySet<string>;
 }
 
@@ -117,12 +140,12 @@ export function keyOf(text: string): ResourceKey {
   return { kind: kind as ResourceKind, parent, id };
 }
 
-/** The pool of an endpoint, or else the resource itself. */
+/** Returns the key of an endpoint's pool. Any other key is returned unchanged. */
 export function wholeOf(key: ResourceKey): ResourceKey {
   return key.kind === "endpoints" ? { kind: "pools", parent: "", id: key.parent } : key;
 }
 
-/** As operators write it: `edge`, `edge/fra1`, `www.example.org.`. */
+/** The id as operators write it: `edge`, `edge/fra1`, `www.example.org.`. */
 export function fullId({ kind, parent, id }: ResourceKey): string {
   return kind === "endpoints" ? `${parent}/${id}` : id;
 }
@@ -142,7 +165,7 @@ export function resourceText(key: ResourceKey): string {
   return `${KIND_WORDS[key.kind]} ${fullId(key)}`;
 }
 
-/** Where a resource stands in azimuth.yaml. */
+/** The path of a resource in azimuth.yaml. */
 export function pathOfKey({ kind, parent, id }: ResourceKey): Path {
   if (kind === "endpoints") return ["pools", parent, "endpoints", id];
   return kind === "names" ? ["zones", parent, "steer", id] : [kind, id];
@@ -150,10 +173,10 @@ export function pathOfKey({ kind, parent, id }: ResourceKey): Path {
 
 export type PathPlace = Place & { readonly path: Path };
 
-/** A change by API has no file, so its findings keep their paths. */
+/** A change by API is in no file, so the place of its findings is just their path. */
 export const placeAtPath = (path: Path): PathPlace => ({ file: "", line: 0, column: 0, path });
 
-/** The resource that a path leads into; null if there is none. */
+/** Returns the key of the resource that contains a path, or null. */
 export function keyAt(path: Path): ResourceKey | null {
   const [section, id, part, innerId] = path.map(String);
   if (id === undefined) return null;

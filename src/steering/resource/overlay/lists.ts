@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decodes the sections of a view to the lists of a state. Only resources that differ from the last view are decoded,
- * and all others stay the same objects.
+ * Decodes the sections of a view (view.ts: the files plus the changes by API) to the sorted lists
+ * of a state. Only resources that differ from the last view are decoded; all others stay the same
+ * objects.
  */
 
 import type { Fault } from "../../../base/common/faults.ts";
@@ -29,12 +30,12 @@ interface Row {
 }
 
 /** One section, decoded. */
-interface Listed {
-  /** All that its rows depend on, beside their own values. */
+interface DecodedSection {
+  /** Everything else that its rows depend on. If one of these changes, the section is rebuilt. */
   readonly inputs: readonly unknown[];
   readonly section: SortedMap<unknown>;
   readonly list: readonly Row[];
-  /** By id, of the rows that have any. */
+  /** The faults of each row that has any, by id. */
   readonly faults: SortedMap<readonly Fault[]>;
 }
 
@@ -44,53 +45,66 @@ interface DecodedRow {
   readonly faults: readonly Fault[];
 }
 
-/** Decoded rows that are kept beyond those in use; with more all are forgotten. */
+/** The cache of decoded rows is cleared when it has this many more rows than are in use. */
 const SPARE_MAX = 1000;
 
 export class ListDecoder {
-  readonly #listed = new Map<WrittenSection, Listed>();
-  /** The last results. */
+  readonly #sections = new Map<WrittenSection, DecodedSection>();
+  /** The lists that were returned last. */
   readonly #lists = new Map<WrittenSection, readonly Row[]>();
-  /** By resource. They keep a row the same object when it is read from the store again, or the files change. */
+  /**
+   * Caches decoded rows by resource, so that a row stays the same object when it is read from the
+   * store again, or the files change.
+   */
   readonly #rows = new Map<string, DecodedRow>();
 
-  /** `faults`: those that single resources have by themselves. */
+  /** `faults` has only those that are found in single resources. */
   decode(files: View, view: View, options: ListOptions): { lists: Lists; faults: Fault[] } {
     for (const name of writtenSections)
-      this.#listed.set(name, this.#decodeSection(name, files, view, options));
+      this.#sections.set(name, this.#decodeSection(name, files, view, options));
 
     const count = writtenSections.reduce((sum, name) => sum + view.sections[name].size, 0);
     if (this.#rows.size > count + SPARE_MAX) this.#rows.clear();
 
-    const listed = [...this.#listed];
-    const plain = Object.fromEntries(listed.map(([name, { list }]) => [name, list])) as Lists;
+    const sections = [...this.#sections];
+    const plain = Object.fromEntries(sections.map(([name, { list }]) => [name, list])) as Lists;
     const marked = { ...plain, maps: markLearningMaps(plain.maps, plain.policies) };
-    const kept = writtenSections.map((name) => [name, this.#keepList(name, marked[name], files)]);
+    const kept = writtenSections.map((name) => [name, this.#reuseList(name, marked[name], files)]);
     return {
       lists: Object.fromEntries(kept),
-      faults: listed.flatMap(([, { faults }]) => [...faults.values()].flat()),
+      faults: sections.flatMap(([, { faults }]) => [...faults.values()].flat()),
     };
   }
 
-  /** A known list with the same resources: its readers then see at once that nothing has changed. */
-  #keepList(name: WrittenSection, list: readonly Row[], files: View): readonly Row[] {
-    const known = [this.#lists.get(name) ?? [], files.state[name]];
-    const kept = known.find((other) => hasSameItems(other, list)) ?? list;
+  /**
+   * Returns an earlier list with the same items, if there is one, so that readers see by identity
+   * that nothing has changed.
+   */
+  #reuseList(name: WrittenSection, list: readonly Row[], files: View): readonly Row[] {
+    const candidates = [this.#lists.get(name) ?? [], files.state[name]];
+    const kept = candidates.find((other) => hasSameItems(other, list)) ?? list;
     this.#lists.set(name, kept);
     return kept;
   }
 
-  #decodeSection(name: WrittenSection, files: View, view: View, options: ListOptions): Listed {
-    const ofFiles: readonly Row[] = files.state[name];
-    const ofPools = [view.sections.pops, files.sections.pops, view.state.loads];
-    const inputs = [ofFiles, files.sections[name], findSoleMap(files.state)];
-    const all = name === "pools" ? [...inputs, ...ofPools] : inputs;
+  #decodeSection(
+    name: WrittenSection,
+    files: View,
+    view: View,
+    options: ListOptions,
+  ): DecodedSection {
+    const fileRows: readonly Row[] = files.state[name];
+    const poolInputs = [view.sections.pops, files.sections.pops, view.state.loads];
+    const inputs = [fileRows, files.sections[name], findSoleMap(files.state)];
+    const allInputs = name === "pools" ? [...inputs, ...poolInputs] : inputs;
     const canUseFiles = name !== "pools" || areRecordsSame(files, view);
 
-    let last = this.#listed.get(name);
-    if (last === undefined || !hasSameItems(last.inputs, all)) {
-      const [section, list] = canUseFiles ? [files.sections[name], ofFiles] : [new SortedMap(), []];
-      last = { inputs: all, section, list, faults: new SortedMap() };
+    let last = this.#sections.get(name);
+    if (last === undefined || !hasSameItems(last.inputs, allInputs)) {
+      const [section, list] = canUseFiles
+        ? [files.sections[name], fileRows]
+        : [new SortedMap(), []];
+      last = { inputs: allInputs, section, list, faults: new SortedMap() };
     }
 
     const section = view.sections[name];
@@ -101,11 +115,11 @@ export class ListDecoder {
       faults.set(id, undefined);
       if (value === undefined) continue;
       if (canUseFiles && value === files.sections[name].get(id)) {
-        put.push(resourceOf(ofFiles, id)!);
+        put.push(resourceOf(fileRows, id)!);
         continue;
       }
 
-      const raw = name === "pools" ? rawPool(view, id, value) : { [name]: { [id]: value } };
+      const raw = name === "pools" ? buildPoolInput(view, id, value) : { [name]: { [id]: value } };
       const row = this.#decodeRow(files.state, `${name} ${id}`, raw, options);
       put.push(...row.decoded.state[name]);
       if (row.faults.length > 0) faults.set(id, row.faults);
@@ -113,14 +127,14 @@ export class ListDecoder {
 
     const removed = changes.map(([id]) => id);
     const list = arrayWithChanges(last.list, { removed, put }, ({ id }) => id);
-    return { inputs: all, section, list, faults: last.faults.with(faults) };
+    return { inputs: allInputs, section, list, faults: last.faults.with(faults) };
   }
 
   #decodeRow(files: DesiredState, key: string, raw: Written, options: ListOptions): DecodedRow {
     const soleMap = findSoleMap(files);
     const text = JSON.stringify([soleMap, raw]);
-    const known = this.#rows.get(key);
-    if (known?.text === text) return known;
+    const cached = this.#rows.get(key);
+    if (cached?.text === text) return cached;
 
     const { resolvePath, learnedFolder } = options;
     const defaultCountryFile = "maps" in raw ? options.defaultCountryFile : "";
@@ -132,7 +146,7 @@ export class ListDecoder {
       foundZones: [],
     });
 
-    const earlier = known?.decoded.state.pools ?? files.pools;
+    const earlier = cached?.decoded.state.pools ?? files.pools;
     const pools = decoded.state.pools.map((pool) => reusePool(pool, resourceOf(earlier, pool.id)));
     const row = { text, faults, decoded: { ...decoded, state: { ...decoded.state, pools } } };
     this.#rows.set(key, row);
@@ -146,20 +160,27 @@ function hasSameItems(a: readonly unknown[], b: readonly unknown[]): boolean {
   return a === b || (a.length === b.length && a.every((item, i) => item === b[i]));
 }
 
-/** Endpoints have the records of their POPs. */
+/**
+ * Whether the POPs have the same records as in the files. If not, pools must be decoded again,
+ * because endpoints inherit them.
+ */
 function areRecordsSame(files: View, view: View): boolean {
   return [...view.sections.pops].every(
     ([id, pop]) => valueAt(pop, ["records"]) === valueAt(files.sections.pops.get(id), ["records"]),
   );
 }
 
-/** A source of load that the files have removed is left out: the pool serves on without it. */
-function rawPool(view: View, id: string, value: unknown): Written {
-  const named = referencesOf(view, { kind: "pools", parent: "", id }, value)
+/**
+ * Builds the input for decoding one pool: the pool, and its POPs that have records. A `load` that
+ * the files have removed is dropped, so that the pool keeps serving.
+ */
+function buildPoolInput(view: View, id: string, value: unknown): Written {
+  const referencedPops = referencesOf(view, { kind: "pools", parent: "", id }, value)
     .filter(({ kind }) => kind === "pops")
     .map((pop) => [pop.id, view.sections.pops.get(pop.id)] as const);
   // A discovered endpoint may be at any POP.
-  const possible = valueAt(value, ["discover"]) === undefined ? named : [...view.sections.pops];
+  const possible =
+    valueAt(value, ["discover"]) === undefined ? referencedPops : [...view.sections.pops];
   const pops = possible.filter(([, pop]) => valueAt(pop, ["records"]) !== undefined);
   const pool = isMapping(value) && lacksLoad(view, value) ? { ...value, load: undefined } : value;
   return { pools: { [id]: pool }, pops: Object.fromEntries(pops) };

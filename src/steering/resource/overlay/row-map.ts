@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Values by `keyText`, for any number of steered names: those are a packed map for each zone. A change makes
- * a new version, which shares all pages that it has not touched.
+ * An immutable map from the keys of steering resources (`keyText`) to values. It can hold millions
+ * of steered names, because those are in a packed map for each zone. A change makes a new version,
+ * which shares all untouched pages.
  */
 import {
   entriesOf,
@@ -13,12 +14,12 @@ import {
 import { SortedMap } from "../../../base/common/sorted-map.ts";
 import { keyOf, keyText } from "./keys.ts";
 
-const NAMES = "names ";
+const NAME_KEY_PREFIX = "names ";
 
 export class RowMap<T> implements ReadonlyMap<string, T> {
-  /** Of all other kinds. */
+  /** The values of all resources that are not steered names. */
   readonly others: SortedMap<T>;
-  /** By apex and owner. None is empty. */
+  /** The values of steered names, by apex and owner. No zone's map is empty. */
   readonly names: SortedMap<PackedMap<T>>;
   #size: number | undefined;
 
@@ -37,7 +38,7 @@ export class RowMap<T> implements ReadonlyMap<string, T> {
   }
 
   get(text: string): T | undefined {
-    if (!text.startsWith(NAMES)) return this.others.get(text);
+    if (!text.startsWith(NAME_KEY_PREFIX)) return this.others.get(text);
     const { parent, id } = keyOf(text);
     return lookUp(this.names.get(parent) ?? [], id);
   }
@@ -51,16 +52,16 @@ export class RowMap<T> implements ReadonlyMap<string, T> {
     const others = new Map<string, T | undefined>();
     const byZone = new Map<string, Map<string, T | undefined>>();
     for (const [text, value] of changes) {
-      if (text.startsWith(NAMES)) {
+      if (text.startsWith(NAME_KEY_PREFIX)) {
         const { parent, id } = keyOf(text);
         byZone.set(parent, (byZone.get(parent) ?? new Map()).set(id, value));
       } else others.set(text, value);
     }
 
     let size = this.size - this.others.size;
-    const zones = [...byZone].map(([apex, own]) => {
+    const zones = [...byZone].map(([apex, zoneChanges]) => {
       const before = this.names.get(apex) ?? [];
-      const zone = withEntries(before, own);
+      const zone = withEntries(before, zoneChanges);
       size += sizeOf(zone) - sizeOf(before);
       return [apex, zone.length === 0 ? undefined : zone] as const;
     });

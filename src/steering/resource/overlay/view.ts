@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The steering resources in their written form: those of the files, or with overrides on top. */
+/**
+ * A *view* holds the steering resources in their written form, as in azimuth.yaml and not yet
+ * decoded. It shows either the files alone, or the files with the changes by API (overrides, see
+ * keys.ts) on top. This file builds views, and reads values and references from them.
+ */
 
 import { createValueMapper, type PackedMap } from "../../../base/common/packed-map.ts";
 import { getOrCompute, remembered } from "../../../base/common/remembered.ts";
@@ -20,34 +24,40 @@ import {
 import { keyOf, keyText, type Override, type ResourceKey, wholeOf } from "./keys.ts";
 import { RowMap } from "./row-map.ts";
 
-/** By id. Pools are whole. A value that is as in the files is the same object. */
+/**
+ * The values of each section, by id. Pools include their endpoints. A value that is not overridden
+ * is the same object as in the files.
+ */
 export type Sections = Readonly<Record<WrittenSection, SortedMap<unknown>>>;
 
 export interface View {
-  /** Without overrides. Its steered names count unless `names` has them. */
+  /** The state of the files, without overrides. Its steered names apply unless `names` has them. */
   readonly state: DesiredState;
   /** Those of its zones that have steered names, in their order. */
   readonly steeredZones: readonly Zone[];
   readonly sections: Sections;
-  /** By `keyText`; null for a deleted one. */
+  /** The overridden steered names, by `keyText`; null for a deleted one. */
   readonly names: RowMap<unknown>;
 }
 
 const parsedRows = new WeakMap<WrittenRow, unknown>();
 const parsedLists = new WeakMap<readonly WrittenRow[], Sections>();
 
-/** What the files say. A caller that knows `steeredZones` saves a pass over all zones. */
+/**
+ * Builds the view of the files alone. A caller that knows `steeredZones` saves a pass over all
+ * zones.
+ */
 export function viewOfFiles(
   state: DesiredState,
   steeredZones: readonly Zone[] = [...state.zones].filter(({ steered }) => steered.length > 0),
 ): View {
   const { written = [] } = state;
-  const sections = parsedLists.get(written) ?? parse(written);
+  const sections = parsedLists.get(written) ?? parseSections(written);
   parsedLists.set(written, sections);
   return { state, steeredZones, sections, names: new RowMap() };
 }
 
-function parse(written: readonly WrittenRow[]): Sections {
+function parseSections(written: readonly WrittenRow[]): Sections {
   const values = written.map((row) => {
     const [kind, id] = row.id.split("/") as [WrittenSection, string];
     return { kind, id, value: getOrCompute(parsedRows, row, () => JSON.parse(row.text)) };
@@ -66,11 +76,13 @@ interface SectionValue {
   readonly value: unknown;
 }
 
-/** A section stays the same object while its resources do, so that what is derived from it is kept. */
+/** An unchanged section stays the same object, so that caches derived from it stay valid. */
 export function withValues(sections: Sections, values: readonly SectionValue[]): Sections {
   const next = { ...sections };
-  for (const [kind, own] of Map.groupBy(values, ({ kind }) => kind))
-    next[kind] = sections[kind].with(own.map(({ id, value }) => [id, value ?? undefined]));
+  for (const [kind, sectionValues] of Map.groupBy(values, ({ kind }) => kind))
+    next[kind] = sections[kind].with(
+      sectionValues.map(({ id, value }) => [id, value ?? undefined]),
+    );
   return next;
 }
 
@@ -79,18 +91,20 @@ interface Overridden extends Pick<View, "sections" | "names"> {
   readonly heldKeys: readonly string[];
 }
 
-/** By the sections of the files: the last view of them, from which the next one is derived. */
+/** For the sections of the files, the last view with overrides. The next one is derived from it. */
 const lastViews = new WeakMap<Sections, Overridden>();
 
 const listValues = createValueMapper(({ value }: Override) => value);
 
-/** `held`: whole resources that stand for those of the files and for the rows. */
+/**
+ * Puts overrides on top of the files. `held` has whole resources that are used in place of both.
+ */
 export function withOverrides(
   files: View,
-  given: ReadonlyMap<string, Override>,
+  overrides: ReadonlyMap<string, Override>,
   held: ReadonlyMap<string, unknown>,
 ): View {
-  const rows = RowMap.from(given);
+  const rows = RowMap.from(overrides);
   const last: Overridden = lastViews.get(files.sections) ?? {
     rows: new RowMap(),
     heldKeys: [],
@@ -117,21 +131,27 @@ export function withOverrides(
   return { ...files, sections, names };
 }
 
-/** Of a whole resource; null if there is none. */
+/**
+ * Returns the value of a resource with its overrides; for a pool, including those of its endpoints.
+ * Null if it does not exist.
+ */
 function findOverriddenValue(files: View, { others }: RowMap<Override>, key: ResourceKey): unknown {
   const row = others.get(keyText(key));
   const inFiles = valueIn(files, key);
   const value = row === undefined ? inFiles : row.value;
   if (key.kind !== "pools" || !isMapping(value)) return value;
 
-  const own = others.entriesBelow(keyText({ kind: "endpoints", parent: key.id, id: "" }));
-  const changes = Array.from(own, ([text, { value }]) => [keyOf(text).id, value] as const);
+  const endpointRows = others.entriesBelow(keyText({ kind: "endpoints", parent: key.id, id: "" }));
+  const changes = Array.from(endpointRows, ([text, { value }]) => [keyOf(text).id, value] as const);
   return row === undefined && changes.length === 0 ? value : withEndpoints(value, inFiles, changes);
 }
 
 const lastPools = new WeakMap<Written, { readonly inputs: unknown; readonly pool: Written }>();
 
-/** The same object for the same input: the text and the references of a large pool are kept by it. */
+/**
+ * Returns the same object for the same input, because the text and the references of a large pool
+ * are cached by its identity.
+ */
 function withEndpoints(
   settings: Written,
   inFiles: unknown,
@@ -164,7 +184,7 @@ export function settingsOf(pool: unknown): unknown {
   return settings;
 }
 
-/** As much of a view as single values need. */
+/** The part of a view that is needed to read single values. */
 export interface Values extends Pick<View, "state" | "sections"> {
   readonly names: Pick<View["names"], "get">;
 }
@@ -174,6 +194,7 @@ export function valueIn({ state, sections, names }: Values, key: ResourceKey): u
   const { kind, parent, id } = key;
   if (kind === "endpoints") return valueAt(sections.pools.get(parent), ["endpoints", id]) ?? null;
   if (kind !== "names") return sections[kind].get(id) ?? null;
+
   const changed = names.get(keyText(key));
   if (changed !== undefined) return changed;
   return writtenName(namesAt(zoneAt(state, parent)?.steered ?? [], id));
@@ -188,8 +209,8 @@ export function writtenName(steered: Steering): Written | readonly Written[] | n
 }
 
 /**
- * What the files say of a resource that is changed to `value`. An edit of an endpoint is no change of
- * its pool, unless the pool was deleted.
+ * Returns the base of an override: the canonical text that the files have for a resource that is
+ * changed to `value`. A pool's base excludes its endpoints, unless the pool is deleted.
  */
 export function baseOf(files: View, key: ResourceKey, value: unknown): string {
   const written = valueIn(files, key);
@@ -204,50 +225,57 @@ const listPops = remembered((pool: Written): readonly unknown[] => [
   ),
 ]);
 
-/** The resources that a value names, and the endpoints of a pool. */
+/**
+ * Lists the resources that a value refers to. For a pool, that includes the POPs of its endpoints.
+ */
 export function referencesOf(
   view: { readonly state: Pick<DesiredState, "policies"> },
   key: ResourceKey,
   value: unknown,
 ): ResourceKey[] {
-  const named = (kind: ResourceKey["kind"], ids: unknown): ResourceKey[] =>
+  const toKeys = (kind: ResourceKey["kind"], ids: unknown): ResourceKey[] =>
     [ids].flat(2).flatMap((id) => (typeof id === "string" ? { kind, parent: "", id } : []));
-  const at = (name: string): unknown => valueAt(value, [name]);
-  const inRows = (rows: unknown, name: string): unknown[] =>
+  const readField = (name: string): unknown => valueAt(value, [name]);
+  const readColumn = (rows: unknown, name: string): unknown[] =>
     Object.values(rows ?? {}).map((row) => valueAt(row, [name]));
+
   switch (key.kind) {
     case "names":
-      return named("policies", inRows([value].flat(), "policy"));
+      return toKeys("policies", readColumn([value].flat(), "policy"));
     case "endpoints":
-      return named("pops", at("pop"));
+      return toKeys("pops", readField("pop"));
     case "pools":
       return [
-        ...named("probes", at("probes")),
-        ...named("pops", isMapping(value) ? listPops(value) : []),
+        ...toKeys("probes", readField("probes")),
+        ...toKeys("pops", isMapping(value) ? listPops(value) : []),
       ];
     case "maps":
-      // A location that is a path names no POP, and is found nowhere.
+      // A location may be a path instead of a POP. Its key then matches no resource, which is
+      // harmless.
       return [
-        ...named("pops", [inRows(at("networks"), "location"), inRows(at("asns"), "location")]),
-        ...named("pools", valueAt(value, ["reachability", "pools"])),
+        ...toKeys("pops", [
+          readColumn(readField("networks"), "location"),
+          readColumn(readField("asns"), "location"),
+        ]),
+        ...toKeys("pools", valueAt(value, ["reachability", "pools"])),
       ];
     case "policies": {
-      const short = ["pool", "pools", "shares", "overflow"].map(at);
-      const steps = [...Object.values(at("match") ?? {}), ...short].flat();
+      const shortForms = ["pool", "pools", "shares", "overflow"].map(readField);
+      const steps = [...Object.values(readField("match") ?? {}), ...shortForms].flat();
       const lists = steps.map((step) => (isMapping(step) ? Object.keys(step) : step));
-      const entries = named("pools", lists).map((one): ResourceKey => {
-        const policy = namedPolicy(one.id);
-        return policy === null ? one : { kind: "policies", parent: "", id: policy };
+      const entries = toKeys("pools", lists).map((entry): ResourceKey => {
+        const policy = namedPolicy(entry.id);
+        return policy === null ? entry : { kind: "policies", parent: "", id: policy };
       });
-      const map = at("map") ?? resourceOf(view.state.policies, key.id)?.map;
-      return [...named("maps", map), ...entries];
+      const map = readField("map") ?? resourceOf(view.state.policies, key.id)?.map;
+      return [...toKeys("maps", map), ...entries];
     }
     default:
       return [];
   }
 }
 
-/** All that these resources depend on, by distance from them. */
+/** Lists everything that these resources depend on, in levels: direct references first. */
 export function dependenciesOf(view: View, first: readonly ResourceKey[]): ResourceKey[][] {
   const seen = new Set<string>();
   const isNew = (key: ResourceKey): boolean => seen.size < seen.add(keyText(key)).size;

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The steered names of all zones of a view, and those of them that have to be checked.
+ * For each zone of a view (view.ts), combines the steered names of the files with those changed by
+ * API. It also lists the names that are *due*: those that still have to be validated.
  *
- * Only the zones that differ from the last view are combined again. A name is checked only until its way of using its
- * policy has passed, so a new name visits no other zone, and in its own zone only its page. With chains of policies or
- * endpoints that are host names, each check still gets all zones (`needsAllSteers`).
+ * Only the zones that differ from the last view are combined again. Names that use the same policy
+ * for the same types pass or fail together, so a name is checked only until that use has passed. A
+ * new name therefore touches no other zone, and in its own zone only its page of the packed map.
+ * With chains of policies or endpoints that are host names, each check still gets all zones
+ * (`needsAllSteers`).
  */
 
 import { append } from "../../../base/common/append.ts";
@@ -35,44 +38,47 @@ import { keyOf, pathOfKey, placeAtPath, type ResourceKey } from "./keys.ts";
 import { combineNames, type ZoneNames } from "./names.ts";
 import type { View } from "./view.ts";
 
-/** Names of one zone and value that are checked. The others would have the same findings. */
+/**
+ * Of the names of a zone that have the same value, only this many are checked. The others would
+ * have the same findings.
+ */
 export const CHECKED_MAX = 20;
 
 export interface Checked {
-  /** Keys that are checked in any case, because their warnings are wanted. */
+  /** Keys of resources that are always checked, because the caller wants their warnings. */
   readonly edited: readonly string[];
-  /** For names of the API, as CHECKED_MAX. */
+  /** The limit that replaces CHECKED_MAX for names from the API. */
   readonly apiMax: number;
 }
 
 export interface DueNames {
   readonly steers: readonly WrittenSteer[];
-  /** Of single names by themselves. */
+  /** Faults that decoding has found in single names. */
   readonly shapes: readonly Fault[];
-  /** Of names without a zone. */
+  /** Faults of names whose zone does not exist. */
   readonly faults: readonly Fault[];
 }
 
 interface FileSteers {
   readonly names: SteeredNames;
-  /** Those of them that come from the files and are checked. */
+  /** The sample of these names that is checked. It has only names from the files. */
   readonly steers: readonly WrittenSteer[];
 }
 
 export class NameCombiner {
-  /** By apex, of zones with names of the API: all their steered names. */
+  /** All steered names of each zone that has names from the API, by apex. */
   names = new SortedMap<SteeredNames>();
-  /** These zones and those with names of the files, each with all its names. */
+  /** All zones with steered names, from the API or the files, each with all its names. */
   zones: SortedList<Zone> = [];
 
   #view: View | null = null;
-  /** By apex, of zones with names of the API. */
+  /** The combined names of each zone that has names from the API, by apex. */
   readonly #combined = new Map<string, ZoneNames>();
-  /** By apex, of zones with names of the files. */
+  /** The names to check of each zone that has names in the files, by apex. */
   readonly #fileSteers = new Map<string, FileSteers>();
   /** The apexes of the zones that may have names which have not passed. */
   #due = new Set<string>();
-  /** `PassedChecks.names` for which `#due` holds. */
+  /** The `PassedChecks.names` for which `#due` is valid. */
   #passed: object | null = null;
 
   update(view: View): void {
@@ -84,7 +90,7 @@ export class NameCombiner {
     this.names = this.names.with(apexes.map((apex) => [apex, this.#combined.get(apex)?.steered]));
   }
 
-  /** Gives the zone with all its names; undefined if it has none. */
+  /** Returns the zone with all its steered names; undefined if it has none. */
   #updateZone(view: View, apex: string): Zone | undefined {
     const zone = zoneAt(view.state, apex);
     const written = view.names.names.get(apex);
@@ -94,31 +100,36 @@ export class NameCombiner {
     } else this.#combined.delete(apex);
 
     const steered = this.#combined.get(apex)?.steered;
-    const ofFiles = findRow(view.steeredZones, apex, apexOf);
-    if (ofFiles !== undefined) {
+    const fileZone = findRow(view.steeredZones, apex, apexOf);
+    if (fileZone !== undefined) {
       const last = this.#fileSteers.get(apex);
-      this.#fileSteers.set(apex, updateFileSteers(apex, steered ?? ofFiles.steered, last));
+      this.#fileSteers.set(apex, updateFileSteers(apex, steered ?? fileZone.steered, last));
     } else this.#fileSteers.delete(apex);
 
-    if (written !== undefined || ofFiles !== undefined) this.#due.add(apex);
+    if (written !== undefined || fileZone !== undefined) this.#due.add(apex);
     if (zone !== undefined && steered !== undefined) return withSteered(zone, steered);
-    return ofFiles && zone;
+    return fileZone && zone;
   }
 
-  /** The names of the last view that may have findings. Without `passed` it lists all. */
+  /**
+   * Lists the names of the last view that may have findings. Without `passed` it covers all zones.
+   */
   listDue({ edited, apiMax }: Checked, passed: PassedChecks | null): DueNames {
     const view = this.#view!;
     const editedNames = edited.map(keyOf).filter(({ kind }) => kind === "names");
-    const editedIn = Map.groupBy(editedNames, ({ parent }) => parent);
-    const isKnown = passed !== null && passed.names === this.#passed;
-    const due = isKnown ? this.#due : [...view.names.names.keys(), ...this.#fileSteers.keys()];
-    const apexes = [...new Set([...due, ...editedIn.keys()])].sort();
+    const editedByZone = Map.groupBy(editedNames, ({ parent }) => parent);
+    const isDueSetValid = passed !== null && passed.names === this.#passed;
+    const due = isDueSetValid
+      ? this.#due
+      : [...view.names.names.keys(), ...this.#fileSteers.keys()];
+    const apexes = [...new Set([...due, ...editedByZone.keys()])].sort();
     this.#passed = passed?.names ?? null;
     this.#due = new Set();
 
     const steers: WrittenSteer[] = [];
     const shapes: Fault[] = [];
     const faults: Fault[] = [];
+    // The names from the API.
     for (const parent of apexes) {
       const written = view.names.names.get(parent) ?? [];
       const hasZone = canSteer(zoneAt(view.state, parent));
@@ -128,21 +139,25 @@ export class NameCombiner {
       if (pages.length > 0) this.#due.add(parent);
 
       const listed = groupKeys(pages, apiMax).flatMap(({ keys }) => keys);
-      const own = (editedIn.get(parent) ?? []).map(({ id }) => id);
-      for (const id of new Set([...listed, ...own].sort())) {
+      const editedOwners = (editedByZone.get(parent) ?? []).map(({ id }) => id);
+      for (const id of new Set([...listed, ...editedOwners].sort())) {
         const [key, value] = [{ kind: "names", parent, id } as const, lookUp(written, id)];
         if (value === undefined) continue;
-        if (hasZone) append(steers, steersOf(key, value, shapes));
+        if (hasZone) append(steers, buildSteers(key, value, shapes));
         else faults.push(refuseMissingZone(key));
       }
     }
 
+    // The names from the files.
     for (const apex of apexes) {
-      const own = this.#fileSteers.get(apex)?.steers;
-      if (own === undefined || havePassed(passed, own, () => [{ steers: own, hasFaults: false }]))
+      const fileSteers = this.#fileSteers.get(apex)?.steers;
+      if (
+        fileSteers === undefined ||
+        havePassed(passed, fileSteers, () => [{ steers: fileSteers, hasFaults: false }])
+      )
         continue;
       this.#due.add(apex);
-      append(steers, own);
+      append(steers, fileSteers);
     }
     return { steers, shapes, faults };
   }
@@ -173,7 +188,7 @@ function refuseMissingZone(key: ResourceKey): Fault {
   return fault("CONFIG_REFERENCE", placeAtPath(pathOfKey(key)), detail);
 }
 
-/** Whether all names of `group` have passed. If so, that is noted for the next call. */
+/** Whether all names of `group` have passed. If so, the group is remembered in `passed`. */
 function havePassed(
   passed: PassedChecks | null,
   group: object,
@@ -195,30 +210,36 @@ const decodeValues: (written: PackedMap<unknown>) => PackedMap<Steering> = creat
 
 const steeredZones = new WeakMap<Zone, Zone>();
 
-/** The same object while the names are the same, so that the zone counts as unchanged. */
+/**
+ * Returns the zone with these names. It is the same object for the same names, so that the zone
+ * counts as unchanged.
+ */
 export function withSteered(zone: Zone, steered: SteeredNames): Zone {
-  const known = steeredZones.get(zone);
-  const next = known?.steered === steered ? known : { ...zone, steered };
+  const cached = steeredZones.get(zone);
+  const next = cached?.steered === steered ? cached : { ...zone, steered };
   steeredZones.set(zone, next);
   return next;
 }
 
-function rawName({ parent, id }: ResourceKey, value: unknown): Written {
+function wrapInConfig({ parent, id }: ResourceKey, value: unknown): Written {
   return { zones: { [parent]: { file: "-", steer: { [id]: value } } } };
 }
 
 function decodeRawName(key: ResourceKey, value: unknown): ReturnType<typeof decodeState> {
   const paths = { resolvePath: String, defaultCountryFile: "", learnedFolder: "", zonesFolder: "" };
-  return decodeState(rawName(key, value), { ...paths, placeOf: placeAtPath, foundZones: [] });
+  return decodeState(wrapInConfig(key, value), { ...paths, placeOf: placeAtPath, foundZones: [] });
 }
 
-/** Nothing if the value has errors. */
+/** Returns an empty list if the value has errors. */
 export function decodeName(key: ResourceKey, value: unknown): readonly SteeredName[] {
   const { decoded, faults } = decodeRawName(key, value);
   return hasError(faults) ? [] : decoded.steers.map(({ steered }) => steered);
 }
 
-/** The value of a name as if the root had it. */
+/**
+ * The value of a steered name, decoded as if it were the root's, so that all names with that value
+ * can share it.
+ */
 interface DecodedName {
   readonly steers: readonly WrittenSteer[];
   readonly hasFaults: boolean;
@@ -231,31 +252,38 @@ const decodedNames = new WeakMap<object, DecodedName>();
 
 function decodeValue(value: unknown): DecodedName {
   if (value === null) return DELETED;
-  const known = decodedNames.get(value as object);
-  if (known !== undefined) return known;
+  const cached = decodedNames.get(value as object);
+  if (cached !== undefined) return cached;
+
   const { decoded, faults } = decodeRawName(ROOT_KEY, value);
   const steering = decoded.steers.map(({ steered: { types, policy } }) => {
     return { types, policy, isFromApi: true } as const;
   });
+
   const name = { steers: decoded.steers, hasFaults: faults.length > 0, steering };
   if (typeof value === "object") decodedNames.set(value, name);
   return name;
 }
 
-function steersOf(key: ResourceKey, value: unknown, shapes: Fault[]): readonly WrittenSteer[] {
+/**
+ * Moves the shared decoded value to this name. A value with faults is decoded again, for the right
+ * paths.
+ */
+function buildSteers(key: ResourceKey, value: unknown, shapes: Fault[]): readonly WrittenSteer[] {
   const { steers, hasFaults } = decodeValue(value);
   if (hasFaults) {
     const { decoded, faults } = decodeRawName(key, value);
     append(shapes, faults);
     return decoded.steers;
   }
-  const own = pathOfKey(key);
-  const moved = (path: Path): Path => [...own, ...path.slice(own.length)];
+
+  const namePath = pathOfKey(key);
+  const movePath = (path: Path): Path => [...namePath, ...path.slice(namePath.length)];
   return steers.map(({ steered, policyPath, typesPath }) => ({
     zone: key.parent,
     steered: { ...steered, owner: key.id },
-    policyPath: moved(policyPath),
-    typesPath: typesPath && moved(typesPath),
+    policyPath: movePath(policyPath),
+    typesPath: typesPath && movePath(typesPath),
   }));
 }
 
@@ -266,15 +294,16 @@ function updateFileSteers(
 ): FileSteers {
   if (last?.names === names) return last;
 
-  const isKept =
+  const onlyApiNamesChanged =
     last !== undefined &&
-    differences(packedNames(last.names), packedNames(names)).every(([, was = [], is = []]) =>
-      [...was, ...is].every(({ isFromApi }) => isFromApi),
+    differences(packedNames(last.names), packedNames(names)).every(
+      ([, oldRows = [], newRows = []]) =>
+        [...oldRows, ...newRows].every(({ isFromApi }) => isFromApi),
     );
-  return { names, steers: isKept ? last.steers : steersOfFiles(apex, names) };
+  return { names, steers: onlyApiNamesChanged ? last.steers : sampleFileSteers(apex, names) };
 }
 
-function steersOfFiles(apex: string, names: SteeredNames): readonly WrittenSteer[] {
+function sampleFileSteers(apex: string, names: SteeredNames): readonly WrittenSteer[] {
   const rows = isPacked(names)
     ? groupKeys(names, CHECKED_MAX).flatMap(({ value, keys }) =>
         keys.flatMap((owner) => rowsOf(owner, value)),

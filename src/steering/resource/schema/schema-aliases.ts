@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The key `aliases` of a zone: its schema. */
+/**
+ * The schema of a zone's key `aliases`, which makes the target of an ALIAS record resolve
+ * separately for each listed region.
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { prefixField, reference, text } from "../fields.ts";
 
-/** Each is one more question to the resolver for each target. */
+/** Each region costs one more query to the resolver for each target. */
 const REGIONS_MAX = 64;
 
 const region = text({ max: 256, doc: "A location, `net/<name>` or `asn/<name>`, as in `match`." });

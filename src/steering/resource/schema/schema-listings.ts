@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The schemas of the sources `file`, `url`, `kubernetes` and `consul`. */
+/**
+ * The schemas of each kind of discovery source: `file`, `url`, `kubernetes`, `consul` and `srv`.
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { flag, hostNameField, integer, oneOf, pathField, pattern, text } from "../fields.ts";
@@ -26,8 +28,8 @@ const tlsShape = {
   key: pathField("PEM file with the private key of `certificate`.").optional(),
 };
 
-const word = (form: RegExp, wanted: string, doc: string) =>
-  pattern(form, wanted).register(z.globalRegistry, { description: doc, "x-type": "text" });
+const patternText = (regex: RegExp, wanted: string, doc: string) =>
+  pattern(regex, wanted).register(z.globalRegistry, { description: doc, "x-type": "text" });
 
 const path = pathField("A path.");
 
@@ -42,7 +44,7 @@ export const fileFields = z
 export const urlFields = deferStrictObject(() => ({
   address: text({ max: 2048, doc: "An http or https URL that returns the list as JSON." }),
   tokenFile: pathField("File with a token that is sent as `Authorization`.").optional(),
-  tokenScheme: word(
+  tokenScheme: patternText(
     /^[A-Za-z][\w-]{0,31}$/,
     "write one word, such as Bearer",
     "The word before the token, such as `Token` or `Basic`.",
@@ -66,17 +68,17 @@ export const kubernetesFields = deferStrictObject(() => ({
     ["endpoints", "nodes", "loadBalancers", "ingress", "gateway"],
     "`endpoints`: the Pods behind Services, from EndpointSlices. `nodes`: the external addresses of their Nodes. `loadBalancers`: the addresses or host names of Services of the type LoadBalancer. `ingress`, `gateway`: those of the object `name`, which leads to the Services.",
   ).default("endpoints"),
-  name: word(
+  name: patternText(
     /^(?:[a-z0-9][a-z0-9-]{0,62}\/)?[a-z0-9][a-z0-9.-]{0,252}$/,
     "write NAME or NAMESPACE/NAME, in lower case",
     "Name of the Ingress or Gateway, or `NAMESPACE/NAME`. Only for these roles.",
   ).optional(),
-  namespace: word(
+  namespace: patternText(
     /^(?:\*|[a-z0-9][a-z0-9-]{0,62})$/,
     `${KUBERNETES_NAME}, or "*" for all`,
     'Namespace, or `"*"` for all. If not given, that of the context or of the service account.',
   ).optional(),
-  service: word(
+  service: patternText(
     /^[a-z0-9][a-z0-9-]{0,62}$/,
     KUBERNETES_NAME,
     "Name of the Service. This or `selector` is needed.",
@@ -85,7 +87,7 @@ export const kubernetesFields = deferStrictObject(() => ({
     max: 2048,
     doc: "Selects Services by their labels, as `kubectl -l` does: `app=cache,tier!=canary`.",
   }).optional(),
-  port: word(
+  port: patternText(
     /^[a-z0-9][a-z0-9-]{0,62}$/,
     KUBERNETES_NAME,
     "Name of the Service's port. If not given, its only port, or none if it has several.",
@@ -152,7 +154,7 @@ export const srvFields = deferStrictObject(() => ({
         value
           .replace(/\.$/, "")
           .split(".")
-          .every((one) => PATTERN_LABEL.test(one)),
+          .every((label) => PATTERN_LABEL.test(label)),
       "not a pattern such as *.{pop}.example.net, with at most one {label} and two * between dots",
     )
     .optional(),

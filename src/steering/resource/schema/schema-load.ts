@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The schema of the section `loads`: how endpoints are asked for their load. */
+/**
+ * The schema of the section `loads`, which defines how the load of endpoints is polled or received.
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { flag, hostField, integer, oneOf, pathField, pattern, text } from "../fields.ts";
 
-/** Where the agent has its report, and its metrics. */
+/** The paths of the agent's report and of its metrics. */
 const AGENT_PATH = "/load";
 const METRICS_PATH = "/metrics";
 
-/** Of one source: each of them is sent to followers every second. */
+/** The limit for one row of `loads`, because each resource is sent to followers every second. */
 export const RESOURCES_MAX = 4;
 
 export const resourceName = pattern(

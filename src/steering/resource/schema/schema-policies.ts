@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The options of a policy. Each row has the schema of its option, and says what the option affects.
+ * The table of all options of a policy. Each row has the schema of its option, and lists what the
+ * option affects.
  *
- * Threads that plan must not load schemas. So `npm run gen` writes the lists that follow from these rows to
- * gen/policy-options.ts, and other code imports those.
+ * The planning threads must not load schemas. So `npm run gen` derives lists from these rows and
+ * writes them to gen/policy-options.ts, which other code imports.
  */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
@@ -41,7 +42,10 @@ export interface PolicyOption {
    *   The scope `name` implies this.
    */
   readonly affects: readonly ["table" | "ttls", ...("aliases" | "signing" | "checks")[]];
-  /** It causes a warning without `order: nearest`, or without the scorer `geo-latency-inverse`. */
+  /**
+   * The option has no effect, and causes a warning, without `order: nearest` or without the scorer
+   * `geo-latency-inverse`.
+   */
   readonly needs?: "nearest" | "inverse";
 }
 
@@ -65,7 +69,7 @@ const stickyFields = deferStrictObject(() => ({
 })).meta({ description: "Size of the networks whose clients get the same answer." });
 
 const ttl = (doc: string) => integer({ min: 0, max: TTL_SECS_MAX, unit: "seconds", doc });
-const span = (doc: string) => integer({ min: 0, max: DAY_SECS, unit: "seconds", doc });
+const duration = (doc: string) => integer({ min: 0, max: DAY_SECS, unit: "seconds", doc });
 
 /** In the order of the reference page. */
 export const listPolicyOptions = () =>
@@ -316,12 +320,12 @@ export const listPolicyOptions = () =>
       affects: ["ttls", "aliases", "signing"],
     },
     ttlHoldSecs: {
-      field: span("How long `ttlDegradedSecs` applies after a recovery.").default(120),
+      field: duration("How long `ttlDegradedSecs` applies after a recovery.").default(120),
       scope: "pools",
       affects: ["ttls"],
     },
     slowStartSecs: {
-      field: span("Time from the recovery of an endpoint to its full weight.").default(60),
+      field: duration("Time from the recovery of an endpoint to its full weight.").default(60),
       scope: "pools",
       affects: ["table"],
     },
@@ -345,6 +349,7 @@ export const listPolicyOptions = () =>
     },
   }) satisfies Record<string, PolicyOption>;
 
+/** Extracts the schemas from a table of options, as the shape of a zod object. */
 export function takeFields<Options extends Record<string, PolicyOption>>(options: Options) {
   const fields = Object.entries(options).map(([key, { field }]) => [key, field]);
   return Object.fromEntries(fields) as { [Key in keyof Options]: Options[Key]["field"] };

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The schema of probes, and of what pools and endpoints set about them. The keys here are shared by several kinds,
- * or stored with every probe. The others come from the rows of the plug-ins (probe-row.ts).
+ * The schema of probes, and of the probe settings of pools and endpoints. The keys here are shared
+ * by several kinds of probes, or stored with every probe. The others come from the plug-ins
+ * (probe-row.ts).
  */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
@@ -27,7 +28,7 @@ import {
 import { ownKeys, probeRows } from "../gen/probe-rows.ts";
 import { VERDICT_KEY_KINDS, verdictShape } from "./schema-verdicts.ts";
 
-/** Of one pool or endpoint. */
+/** The most probes that one pool or endpoint may have. */
 const PROBES_MAX = 16;
 
 const status = integer({ min: 100, max: 599, doc: "A status code." });
@@ -100,7 +101,7 @@ export const probeFields = deferStrictObject(() => ({
   expectHex: hex(
     "TCP, TLS and UDP: bytes that the answer must contain, instead of `expect`.",
   ).optional(),
-  ...makeOwnFields(),
+  ...makePluginFields(),
   service: optionalText({
     max: 255,
     doc: "gRPC only: name of the service to check. If empty, the whole server is checked.",
@@ -168,12 +169,12 @@ function describePorts(): string {
 type OwnKeys = typeof ownKeys;
 type OwnFields = { [Key in keyof OwnKeys]: z.ZodOptional<OwnKeys[Key]["schema"]> };
 
-function makeOwnFields(): OwnFields {
+function makePluginFields(): OwnFields {
   const fields = Object.entries(ownKeys).map(([key, { schema }]) => [key, schema.optional()]);
   return Object.fromEntries(fields);
 }
 
-/** In the order of their findings. */
+/** Faults about these keys are reported in this order. */
 const KEYS_OF_SOME_KINDS = [
   "method",
   "path",
@@ -197,7 +198,7 @@ const KEYS_OF_SOME_KINDS = [
   "requestsPerConnection",
 ] satisfies (keyof ProbeFields)[];
 
-/** Keys of a probe that only some kinds have. */
+/** For each key that only some kinds of probes have, those kinds. */
 export const PROBE_KEY_KINDS: Readonly<Record<string, readonly ProbeKind[]>> = {
   ...VERDICT_KEY_KINDS,
   ...Object.fromEntries(KEYS_OF_SOME_KINDS.map((key) => [key, listKindsWith(key)])),
@@ -221,7 +222,7 @@ const endpointProbeFields = deferStrictObject(() => ({
   }),
 })).register(z.globalRegistry, { description: "Settings of the probes for this endpoint." });
 
-/** Keys of an endpoint. */
+/** The keys of an endpoint that concern its probes. */
 export const endpointProbeShape = {
   probe: endpointProbeFields.optional(),
   probes: z.array(reference("Id.")).max(PROBES_MAX).optional().register(z.globalRegistry, {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The schema of `reachability` of a map: when the failures that browsers report move clients. */
+/**
+ * The schema of a map's `reachability`: the thresholds at which failures that browsers report move
+ * a region's clients away from a POP.
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { decimal, integer, reference } from "../fields.ts";

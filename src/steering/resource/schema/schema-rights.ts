@@ -21,9 +21,10 @@ export const patternList = (doc: string) =>
 const typeField = z.string().check((context) => {
   const type = typeNumber(context.value);
   if (type === Type.ANY || (type > 0 && !isMetaType(type))) return;
+
   const known = RR_TYPES.map(({ mnemonic }) => mnemonic);
-  const meant = type < 0 ? suggestionText(context.value.toUpperCase(), known) : "";
-  push(context, "CONFIG_VALUE", `not a record type${meant}`);
+  const suggestion = type < 0 ? suggestionText(context.value.toUpperCase(), known) : "";
+  push(context, "CONFIG_VALUE", `not a record type${suggestion}`);
 });
 
 const typeList = (doc: string) =>
@@ -54,12 +55,14 @@ const ruleFields = deferStrictObject(() => ({
       const params = { fault: "CONFIG_VALUE" };
       issues.push({ code: "custom", input: value, path: [field], message, params });
     };
+
     if (manage && (deny || names !== undefined || types.length + exceptTypes.length > 0)) {
       refuse(
         "manage",
         "manage covers all records, so the rule cannot have names, types, exceptTypes or deny",
       );
     }
+
     const isAny = (text: string): boolean => typeNumber(text) === Type.ANY;
     if (!deny && types.some(isAny))
       refuse(

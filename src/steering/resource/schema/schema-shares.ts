@@ -1,28 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Failover lists with shares as they are written, and as rows of `match` (shares.ts). */
+/**
+ * The schema of a policy's failover list, and its conversion to a row of `match`. Each *step* of
+ * the list is a pool or policy, or several that share the clients by weight, such as `{ own: 90,
+ * rented: 10 }` (see shares.ts).
+ */
 import * as z from "zod";
 import { PLAN_ENTRIES_MAX } from "../../../base/layout/limits.ts";
 import { decimal, pattern, reference } from "../fields.ts";
 import type { GeoMatch, SharedStep } from "../types.ts";
 
 const WEIGHT_MAX = 1_000_000;
-/** Three times 33.3 % are all clients. */
+/** The tolerance for a sum of percentages, so that three times 33.3 % is accepted. */
 const PERCENT_SLACK = 0.11;
 
 type WrittenShares = Readonly<Record<string, number | string>>;
 type WrittenStep = string | WrittenShares;
 
-const weightOf = (share: number | string): number => Number.parseFloat(String(share));
+const parseWeight = (share: number | string): number => Number.parseFloat(String(share));
 
-/** Why these are no shares; null if they are. */
-function refusalOf(shares: WrittenShares): string | null {
-  const all = Object.values(shares);
-  const sum = all.reduce<number>((total, one) => total + weightOf(one), 0);
-  const percents = all.filter((one) => typeof one === "string").length;
-  if (all.length > PLAN_ENTRIES_MAX)
+/** Returns why the shares are invalid, or null. */
+function findSharesRefusal(shares: WrittenShares): string | null {
+  const values = Object.values(shares);
+  const sum = values.reduce<number>((total, share) => total + parseWeight(share), 0);
+  const percentCount = values.filter((share) => typeof share === "string").length;
+
+  if (values.length > PLAN_ENTRIES_MAX)
     return `at most ${PLAN_ENTRIES_MAX} pools or policies can share the clients`;
   if (sum === 0) return "at least one share must be more than 0";
-  if (percents === 0 || !(Math.abs(sum - 100) > PERCENT_SLACK)) return null;
+  if (percentCount === 0 || !(Math.abs(sum - 100) > PERCENT_SLACK)) return null;
   return `the shares add up to ${Number(sum.toFixed(2))} %, but must add up to 100 %`;
 }
 
@@ -34,7 +39,7 @@ export function sharesField(doc: string) {
   return z
     .record(reference("Id."), share)
     .check(({ value, issues }) => {
-      const message = refusalOf(value);
+      const message = findSharesRefusal(value);
       if (message !== null) issues.push({ code: "custom", message, input: value });
     })
     .register(z.globalRegistry, { description: doc, "x-type": "shares by id" });
@@ -56,7 +61,10 @@ export function rowField(doc: string) {
     .register(z.globalRegistry, { description: doc, "x-type": "id, shares or a list of them" });
 }
 
-/** The row for a list as it is written. The largest share comes first, however they are written. */
+/**
+ * Converts a written list to a row. Within a step the largest share comes first, whatever the
+ * written order.
+ */
 export function decodeSteps(
   location: string,
   written: WrittenStep | readonly WrittenStep[],
@@ -68,8 +76,9 @@ export function decodeSteps(
       pools.push(step);
       continue;
     }
+
     const sorted = Object.entries(step)
-      .map(([entry, share]) => ({ entry, weight: weightOf(share) }))
+      .map(([entry, share]) => ({ entry, weight: parseWeight(share) }))
       .sort((a, b) => b.weight - a.weight || (a.entry < b.entry ? -1 : 1));
     shares.push({ at: pools.length, weights: sorted.map(({ weight }) => weight) });
     pools.push(...sorted.map(({ entry }) => entry));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The schema of the section `signing`. */
+/** The schema of the section `signing`: the DNSSEC signing policies that zones can use. */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { decimal, integer, oneOf } from "../fields.ts";
@@ -8,7 +8,7 @@ import { serverAddress } from "./schema-transfer.ts";
 
 type AlgorithmName = keyof typeof SIGNING_ALGORITHMS;
 
-/** The least is a second, after rounding. */
+/** The minimum rounds to one second. */
 const days = (max: number, doc: string) => decimal({ min: 0.00001, max, unit: "days", doc });
 const seconds = (min: number, doc: string) =>
   integer({ min, max: 30 * DAY_SECS, unit: "seconds", doc });

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The schema of the sections `sources` and `allowAddresses`: endpoints that come from outside. */
+/**
+ * The schema of the section `sources`, the discovery sources that list endpoints, and of
+ * `allowAddresses`, the special addresses that they may give.
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { WEIGHT_MAX } from "../../../base/layout/limits.ts";

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The schema of the section `zoneTemplate`. */
+/**
+ * The schema of the section `zoneTemplate`: the default SOA and NS records of zones that are
+ * created by API.
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { integer, nameField } from "../fields.ts";

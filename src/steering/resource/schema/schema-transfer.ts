@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The schema for exchange with other servers: keys, the servers, and access lists.
+ * The schema of everything that concerns other name servers: TSIG keys, remotes, access lists,
+ * transfers, forwarding and catalog zones.
  *
- * An access list has no order and no negation: a request passes if one row fits. Everything else is
- * refused, so a forgotten list does not expose a zone.
+ * An access list has no order and no negation: a request passes if any rule matches. Everything
+ * else is refused, so a forgotten list does not expose a zone.
  *
- * A catalog's row holds the templates of its members: they have the options of zones, except those
+ * A catalog's row holds the templates of its members. They have the options of zones, except those
  * that a secondary zone cannot have.
  */
 import * as z from "zod";
@@ -27,7 +28,7 @@ import {
 import { parseServer } from "../server-address.ts";
 import { patternList, rightsField } from "./schema-rights.ts";
 
-/** Entries of a list: addresses of a remote, and the lists of a zone. */
+/** The maximum lengths of a remote's addresses, and of the lists of a zone. */
 export const LIST_MAX = {
   addresses: 16,
   primaries: 64,
@@ -97,7 +98,7 @@ const accessFields = deferStrictObject(() => ({
   tls: flag("Accept the request only over TLS.").default(false),
 })).meta({ description: "A rule of an access list. A request must meet all its conditions." });
 
-/** `any`, an address, a network, the id of a remote, or a row. */
+/** Each entry is `any`, an address, a network, the id of a remote, or a mapping of conditions. */
 const accessList = (doc: string) =>
   z
     .array(z.union([text({ max: 255, doc: "Short form." }), accessFields]))
@@ -125,7 +126,7 @@ const transferRules = z
     "x-type": "access list",
   });
 
-/** One string of a TXT record. */
+/** A group name must fit into one string of a TXT record. */
 const groupName = pattern(/^[ -~]{1,255}$/, "use 1 to 255 printable ASCII characters");
 
 const notifyNsFields = deferStrictObject(() => ({
@@ -141,7 +142,7 @@ const notifyNsFields = deferStrictObject(() => ({
   }),
 })).meta({ description: "How NOTIFY is sent to the NS records. `true` is short for `{}`." });
 
-/** Of a zone, or of all zones in `zoneDefaults`. */
+/** The settings that a zone and `zoneDefaults` both have. */
 export const transferShape = {
   notify: z.array(reference("Id.")).max(LIST_MAX.notify).optional().meta({
     description: "Remotes that receive a NOTIFY when the zone has changed.",
@@ -190,7 +191,7 @@ export const transferShape = {
     }),
 };
 
-/** Of a zone whose queries are answered by others. */
+/** The settings of a forwarded zone. */
 export const forwardShape = {
   forward: z.array(serverAddress).min(1).max(LIST_MAX.forward).optional().meta({
     description:

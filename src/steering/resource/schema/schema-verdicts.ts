@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The keys of probes whose verdict comes from outside, and their values. */
+/**
+ * The schema and the decoding of the probe kinds `push`, `file` and `command`. The server does not
+ * send these probes: another program supplies the verdict.
+ */
 import * as z from "zod";
 import {
   isOutside,
@@ -37,15 +40,16 @@ export const VERDICT_KEY_KINDS: Readonly<Record<string, readonly ProbeKind[]>> =
 };
 
 /** Common keys that these kinds do not have. */
-const UNUSED: Partial<Record<ProbeKind, readonly string[]>> = {
+const INAPPLICABLE_KEYS: Partial<Record<ProbeKind, readonly string[]>> = {
   push: ["port", "intervalMs", "timeoutMs", "retries", "rise", "fall"],
   file: ["port", "timeoutMs", "retries"],
 };
 
-/** Their own defaults of common keys. */
-const DEFAULTS: Partial<Record<ProbeKind, Partial<ProbeSettings>>> = {
+/** These kinds have their own defaults for some common keys. */
+const KIND_DEFAULTS: Partial<Record<ProbeKind, Partial<ProbeSettings>>> = {
   push: { retries: 0, rise: 1 },
-  // The shortest interval: a look-up in memory is never too slow.
+  // The timeout is the shortest allowed interval, so a lookup in memory never causes a warning
+  // about slow probes.
   file: { timeoutMs: 100, retries: 0, rise: 1 },
   command: { timeoutMs: 2000, retries: 0 },
 };
@@ -63,12 +67,14 @@ export function decodeVerdictKeys(
   { isWritten, resolvePath, report }: Context,
 ): Partial<ProbeSettings> {
   if (!isOutside(kind)) return {};
-  for (const key of UNUSED[kind]?.filter(isWritten) ?? []) {
+
+  for (const key of INAPPLICABLE_KEYS[kind]?.filter(isWritten) ?? []) {
     report("CONFIG_KEYS_EXCLUSIVE", [key], `a ${kind} probe has no ${key}`);
   }
   if (kind !== "push" && !isWritten(kind)) {
     report("CONFIG_KEY_MISSING", ["kind"], `a ${kind} probe needs the key ${kind}`);
   }
+
   if (command !== undefined && !PROGRAM_NAME.test(command[0]!)) {
     const detail = `${JSON.stringify(command[0])} is not a file name: name a program in the folder node.commands, and write each argument as an item of the list`;
     report("CONFIG_VALUE", ["command", 0], detail);
@@ -76,7 +82,8 @@ export function decodeVerdictKeys(
   if (command?.some((word) => word.includes("\0"))) {
     report("CONFIG_VALUE", ["command"], "an argument has a null character");
   }
-  const defaults = Object.entries(DEFAULTS[kind]!).filter(([key]) => !isWritten(key));
+
+  const defaults = Object.entries(KIND_DEFAULTS[kind]!).filter(([key]) => !isWritten(key));
   return {
     ...Object.fromEntries(defaults),
     ...(file !== undefined && { file: { path: resolvePath(file), written: file } }),

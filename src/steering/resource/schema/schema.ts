@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The schema of every resource. Defaults, bounds, units and meanings of all fields are defined only
- * in this folder, and in the rows of probe plug-ins.
+ * The zod schemas of POPs, pools, endpoints, maps, policies and zones, and the table of all
+ * sections of the configuration. Defaults, bounds, units and descriptions of all fields are defined
+ * only in this folder, and in the rows of probe plug-ins.
  *
- * It describes the text of the configuration, not the values of `types.ts`: short forms are not
- * expanded and names may be relative. `decode.ts` converts one to the other. Errors of a single
- * field are found here, and errors that concern several resources in `check.ts`.
+ * A schema describes the text of the configuration, not the values of `types.ts`: short forms are
+ * not expanded, and names may be relative. `decode.ts` converts the one to the other. Errors of a
+ * single field are found here, and errors that concern several resources in `check.ts`.
  */
 
 import * as z from "zod";
@@ -95,7 +96,8 @@ const active = deferStrictObject(() => ({
 const record = z.string().min(1).max(65_535);
 const recordsField = (doc: string) =>
   z
-    // Null is what YAML makes of the text behind a comma; decodeRecords says so.
+    // In a YAML flow mapping, text after a comma becomes a key with the value null. decodeRecords
+    // reports that.
     .record(z.string(), z.array(record).min(1).max(ENDPOINT_RECORDS_MAX).nullable())
     .meta({ description: doc, "x-type": "records by type" });
 
@@ -326,7 +328,7 @@ export const zoneFields = deferStrictObject(() => ({
   ...transferShape,
 })).meta({ description: "A zone." });
 
-/** Sections of the configuration: the rows of each by id. */
+/** The schema of one row, for each section of the configuration. */
 export const sections = {
   pops: popFields,
   probes: probeFields,
