@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The form into which every importer translates steering: class of clients → ordered tiers →
- * weighted record sets with checks. The other files here make rows of it.
+ * The intermediate form into which every importer translates the steering of another DNS server. A
+ * name has a *route*, which has a *row* for each class of clients. A row is a list of *tiers* in
+ * failover order. A tier is a set of records with health checks, a weighted split among several
+ * lists of tiers, or another route. The other files here turn this form into Azimuth's pools, maps
+ * and policies.
  *
- * The form says what the old server does. It knows nothing of Azimuth's defaults, which differ from
- * those of all others, so only the writer has to know these.
+ * The form describes what the old server does. It knows nothing of Azimuth's defaults, which differ
+ * from those of other servers, so only the writers have to know them.
  *
  * Invariants
  *   F1  A client gets records of its own row only. A row lists all of its failover.
@@ -12,21 +15,26 @@
  *   F3  A weight of 0 is a standby: it serves only while all others of its tier are down.
  */
 
-/** One name with one policy. Give each type its own, unless both address families fail together. */
+/**
+ * One name with one policy. An importer gives each type its own, unless both address families fail
+ * together.
+ */
 export interface SteeredName {
-  /** Where it is written, for notes. */
+  /** Its position in the imported files, for notes. */
   readonly at: { readonly file: string; readonly line: number };
   /** Absolute, lower case, with the final dot. */
   readonly owner: string;
   /** Such as `["A"]`, `["A", "AAAA"]`, `["CNAME"]` or `["TXT"]`. */
   readonly types: readonly string[];
   readonly route: Route;
-  /** What the rows refer to, or the id of a map that is written already. */
+  /**
+   * The databases and networks that the rows refer to, or the id of a map that is already written.
+   */
   readonly geography?: Geography | string;
   readonly ttlSecs: number;
-  /** After a failure; `ttlSecs` if not given. */
+  /** The TTL after a failure; `ttlSecs` if not given. */
   readonly ttlDegradedSecs?: number;
-  /** Of answers without data; that of the SOA if not given. */
+  /** The TTL of answers without data; that of the SOA if not given. */
   readonly negativeTtlSecs?: number;
   /** Time in which clients return after a recovery; at once if not given. */
   readonly slowStartSecs?: number;
@@ -35,13 +43,19 @@ export interface SteeredName {
    * records, end the row with a tier that has no checks.
    */
   readonly allDown?: "none" | "servfail";
-  /** A tier that is up keeps its clients also if it has no IPv6 address: they get no data then. */
+  /**
+   * A tier that is up keeps its clients even if it has no IPv6 address. AAAA queries then get no
+   * data.
+   */
   readonly keepsWithoutIpv6?: boolean;
   /** Client subnets are ignored. */
   readonly byResolver?: boolean;
 }
 
-/** Paths are absolute. Only what the rows need is written, so all names may share one. */
+/**
+ * How clients are located. Paths are absolute. Only the parts that the rows need are written, so
+ * all names may share one.
+ */
 export interface Geography {
   /** `builtin` or an MMDB file; distances follow cables. `builtin` if none of the three is given. */
   readonly database?: string;
@@ -57,19 +71,25 @@ export interface Geography {
   readonly unknown?: string;
 }
 
-/** Names are optional everywhere: the writer derives ids from the owner and the row. */
+/**
+ * Hints for the id of the written row. Without them, the writer derives it from the owner and the
+ * location.
+ */
 interface Named {
-  /** Follows the owner in the id: `eu` gives `www-eu`. */
+  /** A suffix for the id: with the owner `www`, `eu` gives `www-eu`. */
   readonly label?: string;
-  /** Whole ids instead, of which the first free one is used. */
+  /** Complete ids to use instead. The first that is free is taken. */
   readonly ids?: readonly string[];
 }
 
-/** Tiers by class of clients. As a tier itself, it is down when all tiers of the client's row are. */
+/**
+ * Lists of tiers by class of clients. A route can be a tier itself; it is down when all tiers of
+ * the client's row are.
+ */
 export interface Route extends Named {
   /**
-   * By `net/<id>`, `asn/<id>`, `EU/DE/BY/Munich`, `NA/US/CA`, `EU/DE`, `EU` and `default`; the first
-   * of these that fits a client decides. No tiers, or no row for a client, means no data.
+   * Keyed by `net/<id>`, `asn/<id>`, `EU/DE/BY/Munich`, `NA/US/CA`, `EU/DE`, `EU` or `default`, in
+   * this order of precedence. A client with no row, or with a row without tiers, gets no data.
    */
   readonly rows: ReadonlyMap<string, readonly Tier[]>;
   /** A and AAAA come from the same site. */
@@ -93,13 +113,13 @@ export interface RecordSet extends Named {
   readonly answers?: number;
   /** Only members of the nearest site that works are chosen. Sites need coordinates then. */
   readonly isNearest?: boolean;
-  /** Of members without their own. All must pass. */
+  /** The checks of members that have none of their own. All must pass. */
   readonly checks?: readonly Check[];
-  /** With a smaller part of its weight up, the set is down. */
+  /** The set is down if less than this share of its weight is up. */
   readonly minUpRatio?: number;
-  /** Instead of that of the name. */
+  /** Overrides the TTL of the name. */
   readonly ttlSecs?: number;
-  /** Wanted for its own policy, if it needs one. */
+  /** The preferred id of its own policy, if it needs one. */
   readonly policyId?: string;
 }
 
@@ -121,7 +141,10 @@ export interface Member {
   readonly v6?: string;
   readonly target?: string;
   readonly host?: string;
-  /** By type, as in a zone file with complete names. They are answered together. */
+  /**
+   * Record data by type, as in a zone file with fully qualified names. The records of a type are
+   * answered together.
+   */
   readonly records?: Readonly<Record<string, readonly string[]>>;
   /** 1 if not given. */
   readonly weight?: number;
@@ -135,7 +158,7 @@ export interface Member {
   readonly checkAddress?: string;
 }
 
-/** Becomes a POP. */
+/** The site of a member. It becomes a POP. */
 export interface ImportedPop {
   readonly name: string;
   readonly latitude?: number;
@@ -144,7 +167,7 @@ export interface ImportedPop {
   readonly bias?: number;
 }
 
-/** A row of `probes` with a name for it, or the id of one that is written already. */
+/** A row of `probes` with a name for it, or the id of one that is already written. */
 export type Check = { readonly name: string; readonly probe: Readonly<object> } | string;
 
 /** A member with one record, whose data is written as in a zone file with complete names. */
@@ -157,7 +180,7 @@ export function memberOf(type: string, data: string): Member {
 /** A set that answers with all of these records. */
 export function setOf(type: string, data: readonly string[]): RecordSet {
   const members = ["A", "AAAA", "CNAME"].includes(type)
-    ? [...new Set(data)].map((one) => memberOf(type, one))
+    ? [...new Set(data)].map((text) => memberOf(type, text))
     : [{ records: { [type]: [...new Set(data)] } }];
   return { members, choice: "all" };
 }
@@ -165,32 +188,38 @@ export function setOf(type: string, data: readonly string[]): RecordSet {
 /** A route that treats all clients alike. */
 export const routeOf = (tiers: readonly Tier[]): Route => ({ rows: new Map([["default", tiers]]) });
 
-/** A tier and all that it contains, each once. */
+/** Collects a tier and all tiers nested in it, each once. */
 export function tiersIn(tier: Tier, found = new Set<Tier>()): ReadonlySet<Tier> {
   if (found.has(tier)) return found;
   found.add(tier);
   if ("members" in tier) return found;
+
   const lists = "rows" in tier ? [...tier.rows.values()] : tier.branches.map(({ tiers }) => tiers);
   for (const inner of lists.flat()) tiersIn(inner, found);
   return found;
 }
 
 export const setsIn = (tier: Tier): readonly RecordSet[] =>
-  [...tiersIn(tier)].filter((one) => "members" in one);
+  [...tiersIn(tier)].filter((inner) => "members" in inner);
 
 export const hasChecks = ({ members, checks = [] }: RecordSet): boolean =>
   members.some((member) => (member.checks ?? checks).length > 0);
 
-/** Branches that share the clients: one weighted set if each is a single record, or else shares. */
+/**
+ * Builds a tier whose branches share the clients: one weighted set if each branch is a single
+ * record, else `Shares`.
+ */
 export function weightedOf(branches: readonly Branch[], choice: Shares["choice"]): Tier {
   const sets = branches.flatMap(({ tiers }) =>
     tiers.length === 1 && "members" in tiers[0]! ? tiers[0] : [],
   );
+
   const isSingle = ({ members, ttlSecs }: RecordSet): boolean =>
     members.length === 1 && members[0]!.host === undefined && ttlSecs === sets[0]!.ttlSecs;
   if (sets.length === 0 || sets.length < branches.length || !sets.every(isSingle)) {
     return { branches, choice };
   }
+
   const members = sets.map(({ members: [member], checks }, i): Member => {
     const { label, weight } = branches[i]!;
     return {
@@ -200,6 +229,7 @@ export function weightedOf(branches: readonly Branch[], choice: Shares["choice"]
       weight,
     };
   });
+
   const { ttlSecs } = sets[0]!;
   return { members, choice, ...(ttlSecs !== undefined && { ttlSecs }) };
 }

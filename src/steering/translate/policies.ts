@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes a route as a policy. A policy has one way to choose and one TTL, so a tier that needs
- * others gets a policy of its own, which the first one names.
+ * Writes an imported route (form.ts) as a row of `policies`, with its pools. A policy has one
+ * picker, one order and one TTL: its *style*. A tier that needs another style gets a policy of its
+ * own, to which the outer one refers as `policy:<id>`.
  *
  * Invariants
- *   W1  Rows are fenced (F1).
- *   W2  Standbys are a pool of their own, right after their set (F3). With `weight: 0` they would
- *       come after all pools of the row.
+ *   W1  A policy with several rows has `fence`, so that clients get only the records of their own
+ *       row (F1 in form.ts).
+ *   W2  Standbys get a pool of their own, right after their set (F3 in form.ts). With `weight: 0`
+ *       they would come after all pools of the row.
  */
 import { ANSWERS_MAX } from "../../base/layout/limits.ts";
 import {
@@ -27,31 +29,33 @@ export interface PolicyTarget {
   readonly put: PutRow;
   /** Id of the map. */
   readonly map: string;
-  /** The beginning of ids that the form does not give. */
+  /** The prefix of the ids that have to be generated. */
   readonly stem: string;
-  /** Reports what cannot be written exactly. */
+  /** Reports a difference from the old server that cannot be avoided. */
   readonly differs: (text: string) => void;
 }
 
 type Steered = Omit<SteeredName, "at" | "owner" | "types" | "geography">;
 
-interface Writing extends PolicyTarget {
+interface WriteContext extends PolicyTarget {
   readonly name: Steered;
+  /** Whether any set has checks. */
   readonly canFail: boolean;
-  /** Several rows name the same route. */
+  /** The ids of the routes that are already written, because several rows may share a route. */
   readonly done: Map<Route, string>;
 }
 
-/** The id of the policy of a name. */
+/** Writes the policy of a name, and returns its id. */
 export function writePolicy(target: PolicyTarget, name: Steered): string {
   const { route, allDown, byResolver, negativeTtlSecs } = name;
-  const writing = { ...target, name, canFail: setsIn(route).some(hasChecks), done: new Map() };
+  const context = { ...target, name, canFail: setsIn(route).some(hasChecks), done: new Map() };
+
   const client = byResolver ? "resolver" : undefined;
-  const negative = negativeTtlSecs === undefined ? undefined : ttlOf(negativeTtlSecs);
-  return policyOf(writing, route, target.stem, { allDown, client, negativeTtlSecs: negative });
+  const negativeTtl = negativeTtlSecs === undefined ? undefined : clampTtl(negativeTtlSecs);
+  return writeRoute(context, route, target.stem, { allDown, client, negativeTtlSecs: negativeTtl });
 }
 
-/** What a tier needs of its policy. What is missing has no effect on it. */
+/** The options that a tier needs of its policy. A missing one does not matter to it. */
 interface Style {
   readonly order?: "nearest" | "weight";
   readonly picker?: string;
@@ -71,60 +75,102 @@ const DEFAULTS = {
   negativeTtlSecs: 5,
 };
 const TTL_DEGRADED_SECS = 60;
-/** A week, the most that a policy takes. */
-const ttlOf = (secs: number): number => Math.min(secs, 604_800);
+/** Limits a TTL to a week, the most that a policy accepts. */
+const clampTtl = (secs: number): number => Math.min(secs, 604_800);
 
-function policyOf(writing: Writing, route: Route, hint: string, ofName: object = {}): string {
-  const rows = [...route.rows].map(([at, tiers]) => [at, plainTiers(tiers)] as const);
+/** `idHint` is the id if the route gives none. `nameOptions` belong only to the policy of the name itself. */
+function writeRoute(
+  context: WriteContext,
+  route: Route,
+  idHint: string,
+  nameOptions: object = {},
+): string {
+  const rows = [...route.rows].map(
+    ([location, tiers]) => [location, simplifyTiers(tiers)] as const,
+  );
   if (!route.rows.has("default")) rows.push(["default", []]);
-  const tiers = rows.flatMap(([, list]) => list);
+
+  const tiers = rows.flatMap(([, rowTiers]) => rowTiers);
+  const { style, sets } = chooseStyle(context, tiers);
+
+  const ids = listWantedIds(context, route, idHint);
+  const match = rows.map(([location, rowTiers]) => {
+    const rowId = location === "default" ? ids[0]! : `${ids[0]}-${locationToWord(location)}`;
+    return [location, writeRow({ writing: context, route, style }, rowTiers, rowId)] as const;
+  });
+
+  const fields = {
+    map: context.map,
+    ...(match.length > 1
+      ? { match: Object.fromEntries(match), fence: true }
+      : toShortForm(match[0]![1])),
+    ...buildOptions(context, route, style, sets),
+    ...nameOptions,
+  };
+  return context.put("policies", ids, without(DEFAULTS, fields));
+}
+
+/**
+ * Merges the styles of the tiers, shares first, and skips each that conflicts with those before it. It also
+ * returns the sets that the policy may list directly.
+ */
+function chooseStyle(context: WriteContext, tiers: readonly Tier[]) {
   const shares = tiers.filter((tier) => "branches" in tier);
-  const branches = shares.flatMap((tier) => tier.branches.map((one) => plainTiers(one.tiers)));
+  const branches = shares.flatMap((tier) =>
+    tier.branches.map((branch) => simplifyTiers(branch.tiers)),
+  );
   const sets = [...tiers, ...branches.filter(({ length }) => length === 1).flat()].filter(
     (tier) => "members" in tier,
   );
+
   const style: Style = {};
-  for (const own of [...shares, ...sets].map((tier) => styleOf(writing, tier))) {
-    if (fits(own, style)) Object.assign(style, own);
+  for (const needed of [...shares, ...sets].map((tier) => findNeededStyle(context, tier))) {
+    if (isCompatible(needed, style)) Object.assign(style, needed);
   }
-  const ids = idsOf(writing, route, hint);
-  const match = rows.map(([location, list]) => {
-    const row = location === "default" ? ids[0]! : `${ids[0]}-${wordOf(location)}`;
-    const entries = list.map((tier, i) =>
-      entryOf({ writing, route, style }, tier, i === 0 ? row : `${row}-backup`),
-    );
-    const unique = [...new Map(entries.map((one) => [JSON.stringify(one), one])).values()];
-    if (unique.length === 0) return [location, writing.put("pools", ["no-answer"], {})] as const;
-    return [location, unique.length === 1 ? unique[0]! : unique] as const;
-  });
-  const fields = {
-    map: writing.map,
-    ...(match.length > 1 ? { match: Object.fromEntries(match), fence: true } : short(match[0]![1])),
-    ...optionsOf(writing, route, style, sets),
-    ...ofName,
-  };
-  return writing.put("policies", ids, without(DEFAULTS, fields));
+  return { style, sets };
+}
+
+/** Writes the tiers of one row, and returns its value in `match`. A row without tiers gets an empty pool. */
+function writeRow(outer: Outer, tiers: readonly Tier[], rowId: string): Entry | readonly Entry[] {
+  const entries = tiers.map((tier, i) =>
+    writeEntry(outer, tier, i === 0 ? rowId : `${rowId}-backup`),
+  );
+
+  const unique = [...new Map(entries.map((entry) => [JSON.stringify(entry), entry])).values()];
+  if (unique.length === 0) return outer.writing.put("pools", ["no-answer"], {});
+  return unique.length === 1 ? unique[0]! : unique;
 }
 
 /** `de` for `EU/DE`, `us-ca` for `NA/US/CA`, `office` for `net/office`. */
-function wordOf(location: string): string {
+function locationToWord(location: string): string {
   const parts = location.toLowerCase().split("/");
   return parts.slice(parts.length > 1 ? 1 : 0).join("-");
 }
 
-function short(row: Entry | readonly Entry[]): object {
+/** The keys that replace `match` if there is only the row `default`. */
+function toShortForm(row: Entry | readonly Entry[]): object {
   if (typeof row === "string") return { pool: row };
   return Array.isArray(row) ? { pools: row } : { shares: row };
 }
 
-function optionsOf(writing: Writing, route: Route, style: Style, sets: readonly RecordSet[]) {
-  const { name, canFail } = writing;
+function buildOptions(
+  context: WriteContext,
+  route: Route,
+  style: Style,
+  sets: readonly RecordSet[],
+) {
+  const { name, canFail } = context;
   const { picker, ttlSecs } = style;
   const skip = route.skipsNearest ? 1 : undefined;
-  // The other options have no effect in a policy that names no pool.
+
+  // Without a TTL the policy lists no pool, so the other options would have no effect.
   if (ttlSecs === undefined) return { skip, picker };
-  const usual = Math.min(ttlSecs, TTL_DEGRADED_SECS);
-  const degraded = Math.min(ttlSecs, name.ttlDegradedSecs ?? (canFail ? ttlSecs : usual));
+
+  const defaultDegradedSecs = Math.min(ttlSecs, TTL_DEGRADED_SECS);
+  const degradedSecs = Math.min(
+    ttlSecs,
+    name.ttlDegradedSecs ?? (canFail ? ttlSecs : defaultDegradedSecs),
+  );
   return {
     order: style.order ?? (picker === undefined ? undefined : "weight"),
     toleranceRatio: style.order === "nearest" ? 0 : undefined,
@@ -134,35 +180,44 @@ function optionsOf(writing: Writing, route: Route, style: Style, sets: readonly 
     answers: style.answers,
     families: route.isTogether || name.keepsWithoutIpv6 ? "together" : undefined,
     ttlSecs,
-    ttlDegradedSecs: degraded === usual ? undefined : degraded,
+    ttlDegradedSecs: degradedSecs === defaultDegradedSecs ? undefined : degradedSecs,
     slowStartSecs: picker !== "all" && sets.some(hasChecks) ? (name.slowStartSecs ?? 0) : undefined,
   };
 }
 
-/** Without empty sets and needless routes, and with standbys as tiers (W2). */
-function plainTiers(tiers: readonly Tier[]): readonly Tier[] {
+/**
+ * Removes empty sets, unwraps trivial routes and shares, and makes standbys a tier of their own
+ * (W2).
+ */
+function simplifyTiers(tiers: readonly Tier[]): readonly Tier[] {
   return tiers.flatMap((tier): readonly Tier[] => {
-    if ("members" in tier) return withStandbys(tier);
+    if ("members" in tier) return splitStandbys(tier);
     if ("branches" in tier) {
-      const branches = tier.branches.filter((one) => plainTiers(one.tiers).length > 0);
+      const branches = tier.branches.filter((branch) => simplifyTiers(branch.tiers).length > 0);
       if (branches.length > 1) return [{ ...tier, branches }];
-      return plainTiers(branches[0]?.tiers ?? []);
+      return simplifyTiers(branches[0]?.tiers ?? []);
     }
+
     const { rows, ids, isTogether, skipsNearest } = tier;
-    const isList = rows.size === 1 && rows.has("default") && !ids && !isTogether && !skipsNearest;
-    return isList ? plainTiers(rows.get("default")!) : [tier];
+    const isTrivial =
+      rows.size === 1 && rows.has("default") && !ids && !isTogether && !skipsNearest;
+    return isTrivial ? simplifyTiers(rows.get("default")!) : [tier];
   });
 }
 
-function withStandbys(set: RecordSet): readonly RecordSet[] {
+function splitStandbys(set: RecordSet): readonly RecordSet[] {
   const members = set.members.filter(({ weight }) => weight !== 0);
-  const spare = set.members.flatMap((one) => (one.weight === 0 ? { ...one, weight: 1 } : []));
-  if (members.length === 0) return spare.length === 0 ? [] : [{ ...set, members: spare }];
-  if (spare.length === 0) return [set];
+  const standbys = set.members.flatMap((member) =>
+    member.weight === 0 ? { ...member, weight: 1 } : [],
+  );
+
+  if (members.length === 0) return standbys.length === 0 ? [] : [{ ...set, members: standbys }];
+  if (standbys.length === 0) return [set];
+
   const label = set.label === undefined ? "standby" : `${set.label}-standby`;
   return [
     { ...set, members },
-    { ...set, members: spare, label },
+    { ...set, members: standbys, label },
   ];
 }
 
@@ -174,94 +229,108 @@ const PICKERS = {
   each: "independent",
 } as const;
 
-function styleOf({ name }: Writing, tier: RecordSet | Shares): Style {
+function findNeededStyle({ name }: WriteContext, tier: RecordSet | Shares): Style {
   const picker = PICKERS[tier.choice];
   if ("branches" in tier) return { picker };
   const { members, isNearest, choice } = tier;
-  const hasSites = new Set(members.map(({ site }) => site?.name)).size > 1;
+
+  const hasSeveralSites = new Set(members.map(({ site }) => site?.name)).size > 1;
   const answers = choice === "all" || choice === "each" ? 1 : (tier.answers ?? 1);
   return {
-    ...((isNearest || hasSites) && { order: isNearest ? "nearest" : "weight" }),
-    ...((mostOf(tier) > 1 || members.some(({ host }) => host !== undefined)) && {
+    ...((isNearest || hasSeveralSites) && { order: isNearest ? "nearest" : "weight" }),
+    ...((countCandidates(tier) > 1 || members.some(({ host }) => host !== undefined)) && {
       picker,
       answers: Math.min(answers, ANSWERS_MAX),
     }),
-    ttlSecs: ttlOf(tier.ttlSecs ?? name.ttlSecs),
+    ttlSecs: clampTtl(tier.ttlSecs ?? name.ttlSecs),
   };
 }
 
-const fits = (own: Style, all: Style): boolean =>
-  Object.entries(own).every(([key, value]) => (all[key as keyof Style] ?? value) === value);
+const isCompatible = (needed: Style, style: Style): boolean =>
+  Object.entries(needed).every(([key, value]) => (style[key as keyof Style] ?? value) === value);
 
-/** The most members among which one answer is chosen. */
-function mostOf({ members, isNearest }: RecordSet): number {
+/** Returns the largest number of members among which one answer is chosen. */
+function countCandidates({ members, isNearest }: RecordSet): number {
   const sizes = (["v4", "v6", "target", "records"] as const).flatMap((kind) => {
-    const own = members.filter((one) => one[kind] !== undefined);
+    const membersOfKind = members.filter((member) => member[kind] !== undefined);
     const siteOf = ({ site }: Member) => (isNearest ? site?.name : "");
-    return [...Map.groupBy(own, siteOf).values()].map(({ length }) => length);
+    return [...Map.groupBy(membersOfKind, siteOf).values()].map(({ length }) => length);
   });
   return sizes.reduce((most, size) => Math.max(most, size), 0);
 }
 
-function idsOf({ stem }: Writing, { ids, label }: Pick<Tier, "ids" | "label">, hint: string) {
+function listWantedIds(
+  { stem }: WriteContext,
+  { ids, label }: Pick<Tier, "ids" | "label">,
+  hint: string,
+) {
   return ids ?? [label === undefined ? hint : `${stem}-${label}`];
 }
 
-/** The policy that a tier stands in. */
+/** The policy that contains a tier. */
 interface Outer {
-  readonly writing: Writing;
+  readonly writing: WriteContext;
   readonly route: Route;
   readonly style: Style;
 }
 
-function entryOf(outer: Outer, tier: Tier, hint: string): Entry {
-  const isOwn = "branches" in tier && fits(styleOf(outer.writing, tier), outer.style);
-  return isOwn ? sharesOf(outer, tier, hint) : idOf(outer, tier, hint);
+function writeEntry(outer: Outer, tier: Tier, hint: string): Entry {
+  const canInlineShares =
+    "branches" in tier && isCompatible(findNeededStyle(outer.writing, tier), outer.style);
+  return canInlineShares ? writeShares(outer, tier, hint) : writeTier(outer, tier, hint);
 }
 
-/** A pool, or `policy:<id>`. */
-function idOf({ writing, route, style }: Outer, tier: Tier, hint: string): string {
+/**
+ * Writes a tier as a pool if it fits the outer style, else as a policy. Returns the pool's id, or
+ * `policy:<id>`.
+ */
+function writeTier({ writing, route, style }: Outer, tier: Tier, hint: string): string {
   // The policy of the name is written last, and its id must still be free then.
-  const inner = hint === writing.stem ? `${hint}-main` : hint;
+  const innerHint = hint === writing.stem ? `${hint}-main` : hint;
   if ("rows" in tier) {
-    const id = writing.done.get(tier) ?? policyOf(writing, tier, inner);
+    const id = writing.done.get(tier) ?? writeRoute(writing, tier, innerHint);
     writing.done.set(tier, id);
     return `policy:${id}`;
   }
-  if ("members" in tier && fits(styleOf(writing, tier), style)) {
-    const most = Math.min(
-      mostOf(tier),
+
+  if ("members" in tier && isCompatible(findNeededStyle(writing, tier), style)) {
+    const answerCount = Math.min(
+      countCandidates(tier),
       /all|each/.test(tier.choice) ? Infinity : (tier.answers ?? 1),
     );
-    if (most > ANSWERS_MAX) {
-      writing.differs(`answers have at most ${ANSWERS_MAX} of its ${most} addresses`);
+    if (answerCount > ANSWERS_MAX) {
+      writing.differs(`answers have at most ${ANSWERS_MAX} of its ${answerCount} addresses`);
     }
-    return poolOf(writing.put, idsOf(writing, tier, hint), tier);
+    return poolOf(writing.put, listWantedIds(writing, tier, hint), tier);
   }
-  const ids = "policyId" in tier ? [tier.policyId!] : idsOf(writing, tier, inner);
-  const own = { ...routeOf([tier]), ids, isTogether: route.isTogether === true };
-  return `policy:${policyOf(writing, own, inner)}`;
+
+  const ids = "policyId" in tier ? [tier.policyId!] : listWantedIds(writing, tier, innerHint);
+  const wrapperRoute = { ...routeOf([tier]), ids, isTogether: route.isTogether === true };
+  return `policy:${writeRoute(writing, wrapperRoute, innerHint)}`;
 }
 
-/** Of one step (src/steering/resource/schema/schema-shares.ts). */
+/** The most branches that one step may have (src/steering/resource/schema/schema-shares.ts). */
 const STEP_BRANCHES_MAX = 16;
 
-function sharesOf(outer: Outer, shares: Shares, hint: string): Entry {
-  const [base] = idsOf(outer.writing, shares, hint);
-  const isEven = shares.branches.every(({ weight }) => weight === 0);
+function writeShares(outer: Outer, shares: Shares, hint: string): Entry {
+  const [baseId] = listWantedIds(outer.writing, shares, hint);
+  const areAllZero = shares.branches.every(({ weight }) => weight === 0);
   let { branches } = shares;
+
   if (branches.length > STEP_BRANCHES_MAX) {
     const text = `of its ${branches.length} weighted sets, only the ${STEP_BRANCHES_MAX} with the highest weights are used`;
     outer.writing.differs(text);
     branches = branches.toSorted((a, b) => b.weight - a.weight).slice(0, STEP_BRANCHES_MAX);
   }
+
   const weights = new Map<string, number>();
   for (const [i, branch] of branches.entries()) {
-    const tiers = plainTiers(branch.tiers);
-    const [own] = idsOf(outer.writing, branch, `${base}-${i + 1}`);
-    const id = idOf(outer, tiers.length === 1 ? tiers[0]! : routeOf(tiers), own!);
-    weights.set(id, (weights.get(id) ?? 0) + (isEven ? 1 : branch.weight));
+    const tiers = simplifyTiers(branch.tiers);
+    const [branchHint] = listWantedIds(outer.writing, branch, `${baseId}-${i + 1}`);
+    const id = writeTier(outer, tiers.length === 1 ? tiers[0]! : routeOf(tiers), branchHint!);
+    weights.set(id, (weights.get(id) ?? 0) + (areAllZero ? 1 : branch.weight));
   }
+
   const ids = [...weights.keys()];
   if (ids.length === 1) return ids[0]!;
   return Object.fromEntries(scaled([...weights.values()]).map((weight, i) => [ids[i]!, weight]));

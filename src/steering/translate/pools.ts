@@ -1,38 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Writes a record set as a pool, with its POPs and probes. */
+/**
+ * Writes an imported record set (form.ts) as a row of `pools`, together with the POPs and probes
+ * that it needs.
+ */
 import { WEIGHT_MAX } from "../../base/layout/limits.ts";
 import type { Check, ImportedPop, Member, RecordSet } from "./form.ts";
 import { freeId, NOWHERE, type PutRow, popName, without } from "./ids.ts";
 
-/** The id of the pool. */
+/** Returns the id of the pool. `wanted` has the preferred ids. */
 export function poolOf(put: PutRow, wanted: readonly string[], set: RecordSet): string {
   const { members, minUpRatio } = set;
-  const probes = members.map(({ checks = set.checks ?? [] }) => probesOf(put, checks));
-  const isShared = new Set(probes.map(String)).size === 1;
+  const probes = members.map(({ checks = set.checks ?? [] }) => writeProbes(put, checks));
+  const haveSameProbes = new Set(probes.map(String)).size === 1;
   const weights = scaled(members.map(({ weight = 1 }) => weight));
-  const isEven = new Set(weights).size === 1;
+  const haveSameWeight = new Set(weights).size === 1;
+
   const endpoints = new Map<string, object>();
   for (const [i, member] of members.entries()) {
     const { v4, v6, target, host, records, checksUpMin } = member;
     const fields = {
-      pop: popOf(put, member.site),
+      pop: writePop(put, member.site),
       v4,
       v6,
       target,
       host,
       records,
-      weight: isEven ? undefined : weights[i],
+      weight: haveSameWeight ? undefined : weights[i],
       drain: member.isDown,
-      probes: isShared ? [] : probes[i],
+      probes: haveSameProbes ? [] : probes[i],
       probesUpMin: checksUpMin === undefined ? undefined : Math.min(checksUpMin, probes[i]!.length),
       probeAddress: probes[i]!.length === 0 ? undefined : member.checkAddress,
     };
-    const probeAddress = v4 !== undefined && v6 !== undefined ? undefined : (v4 ?? v6);
-    const defaults = { drain: false, probes: [], probesUpMin: probes[i]!.length, probeAddress };
-    endpoints.set(endpointId(member, i, endpoints), without(defaults, fields));
+
+    const defaultProbeAddress = v4 !== undefined && v6 !== undefined ? undefined : (v4 ?? v6);
+    const defaults = {
+      drain: false,
+      probes: [],
+      probesUpMin: probes[i]!.length,
+      probeAddress: defaultProbeAddress,
+    };
+    endpoints.set(chooseEndpointId(member, i, endpoints), without(defaults, fields));
   }
+
   const fields = {
-    probes: isShared ? probes[0] : [],
+    probes: haveSameProbes ? probes[0] : [],
     minUpRatio,
     endpoints: Object.fromEntries(endpoints),
   };
@@ -41,13 +52,19 @@ export function poolOf(put: PutRow, wanted: readonly string[], set: RecordSet): 
 
 const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
-function endpointId(member: Member, index: number, taken: ReadonlyMap<string, object>): string {
+function chooseEndpointId(
+  member: Member,
+  index: number,
+  taken: ReadonlyMap<string, object>,
+): string {
   const { id, v4, v6, host, target } = member;
   if (id !== undefined && ID.test(id) && !taken.has(id)) return id;
   return freeId(id ?? v4 ?? v6 ?? (host ?? target)?.replace(/\.$/, "") ?? `${index + 1}`, taken);
 }
 
-/** In the same proportions, as far as whole numbers up to WEIGHT_MAX allow. */
+/**
+ * Converts weights to whole numbers up to WEIGHT_MAX, keeping their proportions as far as possible.
+ */
 export function scaled(weights: readonly number[]): readonly number[] {
   const heaviest = weights.reduce((most, weight) => Math.max(most, weight), 0);
   if (heaviest <= WEIGHT_MAX && weights.every(Number.isInteger)) return weights;
@@ -55,18 +72,18 @@ export function scaled(weights: readonly number[]): readonly number[] {
   return weights.map((weight) => (weight === 0 ? 0 : Math.max(1, Math.round(weight * ratio))));
 }
 
-function popOf(put: PutRow, { name, ...place }: ImportedPop = { name: "anywhere" }): string {
+function writePop(put: PutRow, { name, ...place }: ImportedPop = { name: "anywhere" }): string {
   return put("pops", [popName(name)], { ...NOWHERE, ...without({ bias: 0 }, place) });
 }
 
-function probesOf(put: PutRow, checks: readonly Check[]): readonly string[] {
-  const idOf = (check: Check): string => {
+function writeProbes(put: PutRow, checks: readonly Check[]): readonly string[] {
+  const writeProbe = (check: Check): string => {
     if (typeof check === "string") return check;
     const { host = "" } = check.probe as { readonly host?: string };
-    const wanted = [check.name, `${check.name}-${host}`].map((one) => freeId(one, new Set()));
+    const wanted = [check.name, `${check.name}-${host}`].map((name) => freeId(name, new Set()));
     return put("probes", wanted, plainProbe(check.probe));
   };
-  return [...new Set(checks.map(idOf))];
+  return [...new Set(checks.map(writeProbe))];
 }
 
 const PROBE_DEFAULTS = {
@@ -84,7 +101,10 @@ const PROBE_DEFAULTS = {
 };
 const PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
 
-/** A row of `probes` without its defaults. Verdicts from outside have other ones, and stay. */
+/**
+ * Removes the keys that have their default from a row of `probes`. The kinds with verdicts from
+ * outside have other defaults, and are left unchanged.
+ */
 export function plainProbe(probe: object): object {
   const { kind } = probe as { readonly kind: string };
   if (["file", "push", "command"].includes(kind)) return probe;

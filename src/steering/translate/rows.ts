@@ -1,54 +1,70 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Drops the rows of a route that say nothing new. An importer may then give a row for every place. */
+/**
+ * Transforms the rows of an imported route (form.ts). `withoutInherited` drops those that equal the
+ * row of the surrounding location, so an importer may simply give a row for every place.
+ */
 import { ancestors } from "../geo/location.ts";
 import type { Route, Tier } from "./form.ts";
 
 type Rows = Route["rows"];
 
-/** The route with `change` applied to its rows, and to those of all routes in it. */
+/** Applies `change` to the rows of a route, and to those of all routes nested in it. */
 export function mapRows(route: Route, change: (rows: Rows) => Rows): Route {
-  const done = new Map<Tier, Tier>();
-  const changed = (tier: Tier): Tier => {
+  const results = new Map<Tier, Tier>();
+  const mapTier = (tier: Tier): Tier => {
     if ("members" in tier) return tier;
-    if (done.has(tier)) return done.get(tier)!;
+    if (results.has(tier)) return results.get(tier)!;
+
     if ("rows" in tier) {
-      const rows = new Map([...tier.rows].map(([at, tiers]) => [at, tiers.map(changed)]));
-      done.set(tier, { ...tier, rows: change(rows) });
+      const rows = new Map(
+        [...tier.rows].map(([location, tiers]) => [location, tiers.map(mapTier)]),
+      );
+      results.set(tier, { ...tier, rows: change(rows) });
     } else {
-      const branches = tier.branches.map((one) => ({ ...one, tiers: one.tiers.map(changed) }));
-      done.set(tier, { ...tier, branches });
+      const branches = tier.branches.map((branch) => ({
+        ...branch,
+        tiers: branch.tiers.map(mapTier),
+      }));
+      results.set(tier, { ...tier, branches });
     }
-    return done.get(tier)!;
+    return results.get(tier)!;
   };
-  return changed(route) as Route;
+  return mapTier(route) as Route;
 }
 
 export const isPlace = (location: string): boolean => !/^(?:default$|net\/|asn\/)/.test(location);
 
-/** Without places that get the same as the place around them. */
+/** Drops the row of each place that has the same tiers as the place around it. */
 export function withoutInherited(rows: Rows): Rows {
-  const contents = new Map([...rows].map(([at, tiers]) => [at, tiers.map(contentOf).join()]));
-  const usual = contents.get("default") ?? "";
-  const isAlike = [...contents.values()].every((content) => content === usual);
-  const isNew = (at: string): boolean => {
-    // A network may lie in any place, or in another network.
-    if (!isPlace(at)) return at === "default" || !isAlike;
-    const around = ancestors(at).find((path) => path !== at && rows.has(path));
-    return contents.get(at) !== (around === undefined ? usual : contents.get(around));
+  const contents = new Map(
+    [...rows].map(([location, tiers]) => [location, tiers.map(describeTier).join()]),
+  );
+  const defaultContent = contents.get("default") ?? "";
+  const areAllEqual = [...contents.values()].every((content) => content === defaultContent);
+
+  const isNeeded = (location: string): boolean => {
+    // A network may be in any place or in another network, so its row is dropped only if all rows
+    // are equal.
+    if (!isPlace(location)) return location === "default" || !areAllEqual;
+    const parent = ancestors(location).find((path) => path !== location && rows.has(path));
+    return (
+      contents.get(location) !== (parent === undefined ? defaultContent : contents.get(parent))
+    );
   };
-  return new Map([...rows].filter(([at]) => isNew(at)));
+
+  return new Map([...rows].filter(([location]) => isNeeded(location)));
 }
 
-const contents = new WeakMap<Tier, string>();
+const contentCache = new WeakMap<Tier, string>();
 
-/** What a tier answers, whatever its name. */
-function contentOf(tier: Tier): string {
+/** A text that is equal for tiers that answer alike, whatever their labels and ids. */
+function describeTier(tier: Tier): string {
   const content =
-    contents.get(tier) ??
+    contentCache.get(tier) ??
     JSON.stringify(tier, (key, value: unknown) => {
       if (key === "label" || key === "ids") return undefined;
       return value instanceof Map ? [...value] : value;
     });
-  contents.set(tier, content);
+  contentCache.set(tier, content);
   return content;
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a dynamic record of octoDNS. It comes as a LUA record, whose script begins with a comment
- * that has the pools and rules as JSON. octoDNS reads only that comment back, so no Lua has to run.
+ * Parses a *dynamic record* of octoDNS, a tool that manages zones as code: pools of weighted
+ * values, and rules that select a pool by location (*geo*) or subnet. The record arrives as a LUA
+ * record, whose script begins with a comment that has the pools and rules as JSON. octoDNS reads
+ * only that comment back, so no Lua has to run.
  */
 import * as z from "zod";
 import { addressText } from "../../../base/common/address.ts";
@@ -13,7 +15,9 @@ import { covers, type Prefix, parseAddress, parsePrefix, printPrefix } from "../
 const MARKER = /^(A|AAAA|CNAME) ";-- octodns-dynamic:v1:([\w=-]+)\n/;
 /** Characters of a whole record. */
 const CONTENT_MAX = 256 * 1024;
-/** Geos and subnets of one record: each is compared with all before it. */
+/**
+ * The limit for the geos and subnets of one record, because each is compared with all before it.
+ */
 const TARGETS_MAX = 1000;
 
 const payloadShape = z.object({
@@ -61,7 +65,7 @@ export interface DynamicRule {
 
 export interface DynamicRecord {
   readonly type: "A" | "AAAA" | "CNAME";
-  /** Those that a rule can reach, by name. */
+  /** The pools that some rule can reach, by name. */
   readonly pools: ReadonlyMap<string, readonly DynamicValue[]>;
   /** The last one is for all other clients. */
   readonly rules: readonly DynamicRule[];
@@ -69,24 +73,27 @@ export interface DynamicRecord {
 
 class Invalid extends Error {}
 
-/** The record, or why `content` is none that can be served. */
+/** Returns the record, or why `content` cannot be served. */
 export function readDynamic(content: string): DynamicRecord | string {
-  const found = MARKER.exec(content);
-  if (found === null) return "Azimuth runs no Lua; it takes only the dynamic records of octoDNS";
+  const match = MARKER.exec(content);
+  if (match === null) return "Azimuth runs no Lua; it takes only the dynamic records of octoDNS";
   if (content.length > CONTENT_MAX) return `has more than ${CONTENT_MAX} characters`;
-  const type = found[1] as DynamicRecord["type"];
+
+  const type = match[1] as DynamicRecord["type"];
   try {
-    const payload = payloadOf(found[2]!);
+    const payload = decodePayload(match[2]!);
     checkOrder(payload.rules);
-    const last = chainOf(payload, payload.rules.at(-1)!.pool);
+    const defaultChain = listFallbackChain(payload, payload.rules.at(-1)!.pool);
     const rules = payload.rules.map(({ pool, geos, subnets }) => ({
-      // The last resort of octoDNS are the record's own values, for which the last rule stands here.
-      pools: [...new Set([...chainOf(payload, pool), ...last])],
-      locations: geos.map(locationOf),
-      subnets: subnets.map((one) => printPrefix(prefixOf(one))),
+      // octoDNS finally falls back to the record's own values. The pools of the last rule take
+      // their place here.
+      pools: [...new Set([...listFallbackChain(payload, pool), ...defaultChain])],
+      locations: geos.map(geoToLocation),
+      subnets: subnets.map((subnet) => printPrefix(parseSubnet(subnet))),
     }));
+
     const names = new Set(rules.flatMap(({ pools }) => pools));
-    const pools = [...names].map((name) => [name, valuesOf(payload, name, type)] as const);
+    const pools = [...names].map((name) => [name, decodePoolValues(payload, name, type)] as const);
     return { type, pools: new Map(pools), rules };
   } catch (error) {
     if (error instanceof Invalid) return error.message;
@@ -94,20 +101,22 @@ export function readDynamic(content: string): DynamicRecord | string {
   }
 }
 
-function payloadOf(encoded: string): Payload {
+function decodePayload(encoded: string): Payload {
   let document: unknown;
   try {
     document = JSON.parse(Buffer.from(encoded, "base64url").toString());
   } catch {
     throw new Invalid("the comment of octoDNS has no valid JSON");
   }
+
   const { data, error } = payloadShape.safeParse(document);
   if (data !== undefined) return data;
   const { path, message } = error.issues[0]!;
   throw new Invalid(`${["dynamic", ...path].join(".")}: ${message}`);
 }
 
-function chainOf({ pools }: Payload, first: string): readonly string[] {
+/** Lists a pool and its fallbacks, in order. */
+function listFallbackChain({ pools }: Payload, first: string): readonly string[] {
   const chain = new Set<string>();
   for (let name: string | null = first; name !== null && !chain.has(name); ) {
     if (!Object.hasOwn(pools, name)) throw new Invalid(`there is no pool ${name}`);
@@ -117,7 +126,7 @@ function chainOf({ pools }: Payload, first: string): readonly string[] {
   return [...chain];
 }
 
-function valuesOf(payload: Payload, pool: string, type: string): readonly DynamicValue[] {
+function decodePoolValues(payload: Payload, pool: string, type: string): readonly DynamicValue[] {
   const values = payload.pools[pool]!.values.map(({ value, weight, status }) => {
     const address = parseAddress(value);
     const isValid =
@@ -125,15 +134,20 @@ function valuesOf(payload: Payload, pool: string, type: string): readonly Dynami
         ? value.endsWith(".") && isNameText(value)
         : address?.family === (type === "A" ? 4 : 6);
     if (!isValid) throw new Invalid(`pool ${pool}: ${value} is not a value of ${type}`);
-    const plain = type === "CNAME" ? value.toLowerCase() : addressText(address!.octets);
-    return { value: plain, weight, isDown: status === "down" };
+
+    const canonical = type === "CNAME" ? value.toLowerCase() : addressText(address!.octets);
+    return { value: canonical, weight, isDown: status === "down" };
   });
+
   if (new Set(values.map(({ value }) => value)).size === values.length) return values;
   throw new Invalid(`pool ${pool} has a value twice`);
 }
 
-/** A few countries are on another continent for octoDNS than for Azimuth. */
-function locationOf(geo: string): string {
+/**
+ * Converts a geo such as `EU-DE` to a location path. The continent is looked up, because octoDNS
+ * puts a few countries on another one.
+ */
+function geoToLocation(geo: string): string {
   const [first = "", country, province] = geo.split("-");
   const continent = country === undefined ? first : (continentOf(country) ?? "");
   if (!/^[A-Z]{2}(?:-[A-Z]{2}(?:-[A-Z0-9]{1,3})?)?$/.test(geo) || !continents.has(continent)) {
@@ -142,19 +156,20 @@ function locationOf(geo: string): string {
   return [continent, country, province].filter((part) => part !== undefined).join("/");
 }
 
-function prefixOf(subnet: string): Prefix {
+function parseSubnet(subnet: string): Prefix {
   const prefix = parsePrefix(subnet);
   if (typeof prefix === "string") throw new Invalid(`the subnet ${subnet} is not valid`);
   return prefix;
 }
 
 /**
- * For octoDNS the first rule that fits decides, for Azimuth the most specific one, and a subnet is
- * more specific than any geo. Orders in which the two would differ are refused.
+ * In octoDNS the first matching rule decides. In Azimuth the most specific one does, and a subnet
+ * is more specific than any geo. Orders of rules for which the two would differ are refused.
  */
 function checkOrder(rules: Payload["rules"]): void {
   const count = rules.reduce((sum, { geos, subnets }) => sum + geos.length + subnets.length, 0);
   if (count > TARGETS_MAX) throw new Invalid(`has more than ${TARGETS_MAX} geos and subnets`);
+
   const earlierGeos: string[] = [];
   const earlierSubnets: Prefix[] = [];
   let hasGeoRule = false;
@@ -167,14 +182,16 @@ function checkOrder(rules: Payload["rules"]): void {
       throw new Invalid(`${rule}: rules with subnets must come before those with geos alone`);
     }
     hasGeoRule ||= subnets.length === 0;
+
     const hidden =
-      geos.find((geo) => earlierGeos.some((one) => `${geo}-`.startsWith(`${one}-`))) ??
+      geos.find((geo) => earlierGeos.some((earlier) => `${geo}-`.startsWith(`${earlier}-`))) ??
       subnets.find((subnet) => {
-        const prefix = prefixOf(subnet);
-        return earlierSubnets.some((one) => covers(one, prefix));
+        const prefix = parseSubnet(subnet);
+        return earlierSubnets.some((earlier) => covers(earlier, prefix));
       });
     if (hidden !== undefined) throw new Invalid(`${rule}: an earlier rule covers ${hidden}`);
+
     earlierGeos.push(...geos);
-    earlierSubnets.push(...subnets.map(prefixOf));
+    earlierSubnets.push(...subnets.map(parseSubnet));
   }
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Puts the subnets of many dynamic records into one map, because each map has a whole copy of its database.
- * Every subnet is a network of the map. Decision 48 has the alternatives.
+ * Puts the subnets of many dynamic records of octoDNS (dynamic.ts) into one shared map, because
+ * each map has a whole copy of its database. Each record has its own policy, and every subnet is a
+ * network of the map. Decision 48 has the alternatives.
  *
  * Invariants
  *   own-rules-only  No record changes the answers of another. A policy has a row for each network inside its own
@@ -10,8 +11,9 @@
  *   private-apart   A listed private network ends the fallback to the resolver's address for all policies of the map.
  *                   So records with private subnets have maps of their own, which list all private blocks.
  *
- * Example: record A has 192.0.2.0/24, and record B comes with 192.0.2.128/25. The policy of A gets a second row, for
- * the network of B, with the pools of its first. When B goes, that network makes no difference any more, and goes too.
+ * Example: record A has 192.0.2.0/24, and record B is added with 192.0.2.128/25. The policy of A
+ * gets a second row, for the network of B, with the same pools as its first. When B is removed,
+ * that network no longer makes a difference, and is removed too.
  */
 import { nameRecordNetwork } from "../../../base/common/record-network.ts";
 import { sameValue } from "../../../base/common/same-value.ts";
@@ -26,9 +28,15 @@ interface Resource {
   readonly value: unknown;
 }
 
-/** Policies times regions of one map. Each pair is planned, so more records are cheaper in a second map. */
+/**
+ * The limit for policies times regions of one map. Each pair is planned, so further records are
+ * cheaper in a second map.
+ */
 const PLAN_ROWS_MAX = 1_000_000;
-/** Rows that one record may cause for the networks of others, in its own policy and in theirs. */
+/**
+ * The limit for *borrowed* rows that one record may cause: those in its policy for the networks of
+ * others, and those in other policies for its networks.
+ */
 const BORROWED_ROWS_MAX = 256;
 /** About the number of countries. */
 const PLACES_MAX = 250;
@@ -48,14 +56,14 @@ type Pools = unknown;
 
 interface Network {
   readonly prefix: Prefix;
-  /** Estimated: one for each place that its clients are in. */
+  /** The estimated number of its regions: one for each place that its clients are in. */
   readonly regions: number;
-  /** By id of the policy. */
+  /** The row that each policy has for this network, by the id of the policy. */
   readonly rows: Map<string, Pools>;
 }
 
 interface SharedMap {
-  /** All keys but `networks`. */
+  /** All keys of the map except `networks`. */
   readonly base: Row;
   readonly isPrivate: boolean;
   /** By name. */
@@ -74,16 +82,20 @@ export interface ChangedRows {
   readonly policies: ReadonlyMap<string, Row>;
 }
 
-/** Changes the dynamic records of one request or import. `finish` gives the rows to write. */
+/**
+ * Collects the changes to dynamic records of one request or import. `finish` returns the rows to
+ * write.
+ */
 export class SharedMaps {
   readonly #givenMaps: ReadonlyMap<string, Row>;
   readonly #givenPolicies: ReadonlyMap<string, Row>;
   readonly #policies: Map<string, Row>;
-  /** By id: the maps that were looked at. */
+  /** The shared maps that were read or created so far, by id. */
   readonly #shared = new Map<string, SharedMap>();
+  /** Ids of the shared maps that were changed. */
   readonly #touched = new Set<string>();
-  /** By id: maps without subnets, which need no such care. */
-  readonly #plain = new Map<string, Row>();
+  /** Maps without subnets, by id. Equal ones just share an id. */
+  readonly #mapsWithoutSubnets = new Map<string, Row>();
 
   constructor(maps: ReadonlyMap<string, unknown>, policies: ReadonlyMap<string, unknown>) {
     this.#givenMaps = maps as ReadonlyMap<string, Row>;
@@ -98,7 +110,7 @@ export class SharedMaps {
 
   remove(id: string): void {
     const mapId = this.#policies.get(id)?.["map"];
-    const map = typeof mapId === "string" ? this.#open(mapId) : undefined;
+    const map = typeof mapId === "string" ? this.#loadMap(mapId) : undefined;
     this.#policies.delete(id);
     if (map === undefined) return;
 
@@ -107,12 +119,15 @@ export class SharedMaps {
     this.#touched.add(mapId as string);
   }
 
-  /** Adds or replaces a policy. `ownMap` is the map that it would have alone, whose networks its rows name. */
+  /**
+   * Adds or replaces a policy. `ownMap` is the map that it would have alone; the policy's rows name
+   * that map's networks.
+   */
   put(id: string, policy: Row, ownMap: WrittenMap): void {
     this.remove(id);
     const { networks, ...base } = ownMap;
     if (networks === undefined) {
-      this.#plain.set(nameMap(base), base);
+      this.#mapsWithoutSubnets.set(nameMap(base), base);
       this.#policies.set(id, { ...policy, map: nameMap(base) });
       return;
     }
@@ -121,14 +136,17 @@ export class SharedMaps {
       prefixes.map((text) => ({ prefix: readPrefix(text), pools: matchOf(policy)[`net/${name}`] })),
     );
     const mapId = this.#chooseMap(base, subnets, this.#givenPolicies.get(id)?.["map"]);
-    join(this.#shared.get(mapId)!, id, subnets);
+    addToSharedMap(this.#shared.get(mapId)!, id, subnets);
     this.#policies.set(id, { ...policy, map: mapId });
     this.#touched.add(mapId);
   }
 
-  /** Maps that have lost their last policy, and removed policies, are not among the result. */
+  /**
+   * Returns the maps and the changed policies. Removed policies, and maps that have lost their last
+   * policy, are not included.
+   */
   finish(): ChangedRows {
-    const maps = new Map(this.#plain);
+    const maps = new Map(this.#mapsWithoutSubnets);
     const policies = new Map(this.#policies);
     for (const mapId of this.#touched) {
       const map = this.#shared.get(mapId)!;
@@ -144,16 +162,16 @@ export class SharedMaps {
     return { maps, policies: new Map([...policies].filter(isChanged)) };
   }
 
-  /** The map that the record had, or else the first with room for it, or else a new one. */
+  /** Chooses the record's previous map, or else the first with room for it, or else a new one. */
   #chooseMap(base: Row, subnets: readonly Subnet[], formerId: unknown): string {
     const isPrivate = subnets.some(({ prefix }) => touchesPrivate(prefix));
     const isSuitable = (map: SharedMap | undefined): boolean =>
       map?.isPrivate === isPrivate && sameValue(map.base, base) && hasRoom(map, subnets);
-    if (typeof formerId === "string" && isSuitable(this.#open(formerId))) return formerId;
+    if (typeof formerId === "string" && isSuitable(this.#loadMap(formerId))) return formerId;
 
     for (let number = 0; ; number += 1) {
       const id = nameMap({ base, isPrivate, number });
-      if (isSuitable(this.#open(id))) return id;
+      if (isSuitable(this.#loadMap(id))) return id;
       if (this.#shared.has(id) || this.#givenMaps.has(id)) continue;
 
       this.#shared.set(id, { base, isPrivate, networks: new Map(), policies: new Set() });
@@ -161,8 +179,8 @@ export class SharedMaps {
     }
   }
 
-  /** Undefined if there is no such map, or if it is not a shared one. */
-  #open(id: string): SharedMap | undefined {
+  /** Parses a map on first use. Undefined if there is no such map, or if it is not a shared one. */
+  #loadMap(id: string): SharedMap | undefined {
     const given = this.#givenMaps.get(id);
     if (!this.#shared.has(id) && given !== undefined && isSharedMap(given)) {
       const users = [...this.#policies].filter(([, policy]) => policy["map"] === id);
@@ -185,13 +203,16 @@ export function hasPrivateSubnet({ networks = {} }: WrittenMap): boolean {
   return texts.some((text) => touchesPrivate(readPrefix(text)));
 }
 
-/** False after an operator has added a network, which `writeMap` would drop. */
+/**
+ * Whether all networks of the map were written by this file. False after an operator has added one,
+ * which `writeMap` would drop.
+ */
 function isSharedMap({ networks = {} }: WrittenMap): boolean {
-  const own = Object.entries(networks).filter(([name]) => name !== PRIVATE_NETWORK);
-  const isWrittenHere = ([name, network]: (typeof own)[number]): boolean =>
+  const recordNetworks = Object.entries(networks).filter(([name]) => name !== PRIVATE_NETWORK);
+  const isWrittenHere = ([name, network]: (typeof recordNetworks)[number]): boolean =>
     sameValue(network, { prefixes: [network.prefixes[0]] }) &&
     name === nameRecordNetwork(network.prefixes[0]!);
-  return own.length > 0 && own.every(isWrittenHere);
+  return recordNetworks.length > 0 && recordNetworks.every(isWrittenHere);
 }
 
 function readMap(written: WrittenMap, users: readonly (readonly [string, Row])[]): SharedMap {
@@ -214,7 +235,10 @@ function createNetwork(prefix: Prefix, rows: Network["rows"] = new Map()): Netwo
   return { prefix, regions: estimateRegions(prefix), rows };
 }
 
-/** A guess that errs upwards: 1 for a /24 or /48, 16 for a /16 or /32, all countries for a /8 or /16. */
+/**
+ * A generous estimate: 1 for a /24 (IPv6: /48), 16 for a /16 (/32), and all countries for a /8
+ * (/16).
+ */
 function estimateRegions(prefix: Prefix): number {
   if (PRIVATE_BLOCKS.some((block) => covers(block, prefix))) return 1;
   const doublings = prefix.family === 4 ? (24 - prefix.length) / 2 : (48 - prefix.length) / 4;
@@ -226,12 +250,12 @@ function findEnclosing<T extends { readonly prefix: Prefix }>(
   candidates: Iterable<T>,
   prefix: Prefix,
 ): T | undefined {
-  let found: T | undefined;
+  let narrowest: T | undefined;
   for (const candidate of candidates) {
-    const isNarrower = candidate.prefix.length > (found?.prefix.length ?? -1);
-    if (isNarrower && covers(candidate.prefix, prefix)) found = candidate;
+    const isNarrower = candidate.prefix.length > (narrowest?.prefix.length ?? -1);
+    if (isNarrower && covers(candidate.prefix, prefix)) narrowest = candidate;
   }
-  return found;
+  return narrowest;
 }
 
 function hasRoom({ networks, policies }: SharedMap, subnets: readonly Subnet[]): boolean {
@@ -250,8 +274,15 @@ function hasRoom({ networks, policies }: SharedMap, subnets: readonly Subnet[]):
   return borrowed <= BORROWED_ROWS_MAX;
 }
 
-/** own-rules-only: a new network starts with the rows of the network around it. */
-function join({ networks, policies }: SharedMap, id: string, subnets: readonly Subnet[]): void {
+/**
+ * Adds a policy and its subnets to the map. A new network starts with the rows of the network
+ * around it, so that other records keep their answers (own-rules-only).
+ */
+function addToSharedMap(
+  { networks, policies }: SharedMap,
+  id: string,
+  subnets: readonly Subnet[],
+): void {
   for (const { prefix } of subnets) {
     const name = nameNetwork(prefix);
     if (networks.has(name)) continue;
@@ -269,16 +300,17 @@ function join({ networks, policies }: SharedMap, id: string, subnets: readonly S
 /** Drops each network that all policies treat like the addresses around it. */
 function dropNeedlessNetworks({ networks }: SharedMap): void {
   const sorted = [...networks].map(([name, network]) => ({ name, ...network, value: 0 }));
-  const around: Network[] = [];
+  const enclosing: Network[] = [];
   for (const network of sorted.sort(comparePrefixes)) {
-    while (around.length > 0 && !covers(around.at(-1)!.prefix, network.prefix)) around.pop();
+    while (enclosing.length > 0 && !covers(enclosing.at(-1)!.prefix, network.prefix))
+      enclosing.pop();
 
-    const outer = around.at(-1)?.rows ?? new Map();
+    const outer = enclosing.at(-1)?.rows ?? new Map();
     const isNeedless =
       network.rows.size === outer.size &&
       network.rows.entries().every(([id, pools]) => sameValue(pools, outer.get(id)));
     if (isNeedless) networks.delete(network.name);
-    else around.push(network);
+    else enclosing.push(network);
   }
 }
 
