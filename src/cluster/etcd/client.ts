@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A client of etcd v3, as far as the cluster needs it: transactions, watches and leases.
+ * A small client for etcd v3, with only the features that the cluster needs: transactions, watches
+ * and leases.
  *
  * It uses the JSON gateway, which every etcd since 3.4 has on its client port: keys and values are
  * base64, and a watch is a response that does not end. So no gRPC library is needed.
@@ -9,7 +10,7 @@
  *   E1  Every request ends, after REQUEST_MS for each endpoint at most: a frozen etcd keeps its
  *       connections open.
  *   E2  A request is repeated at the next endpoint even if the first one may have carried it out.
- *       Callers make transactions that compare what they change.
+ *       Callers must therefore use transactions that compare the keys they change.
  *   E3  No error contains a password.
  *   E4  A watch ends when its endpoint has not answered another request.
  *   E5  Only status 200 without an error is a success. The form of errors differs between versions.
@@ -36,13 +37,13 @@ export interface EtcdSettings {
 export interface EtcdKey {
   readonly key: string;
   readonly value: Uint8Array;
-  /** Revision of etcd that changed it last. */
+  /** The revision of etcd at which the key was last modified. */
   readonly modified: number;
 }
 
 export interface EtcdRange {
   readonly keys: readonly EtcdKey[];
-  /** Revision of etcd at that time. */
+  /** The revision of etcd at the time of the read. */
   readonly revision: number;
 }
 
@@ -52,7 +53,10 @@ export interface EtcdPut {
   readonly lease?: string;
 }
 
-/** The key was modified last at this revision (0: it does not exist), or has this value. */
+/**
+ * A condition of a transaction: the key was last modified at this revision (0: it does not exist),
+ * or it has this value.
+ */
 export type EtcdComparison =
   | { readonly key: string; readonly modified: number }
   | { readonly key: string; readonly value: Uint8Array };
@@ -62,9 +66,9 @@ export interface EtcdChange {
   readonly compare?: EtcdComparison;
   readonly alsoCompare?: readonly EtcdComparison[];
   readonly puts: readonly EtcdPut[];
-  /** Removes all keys that begin so. */
+  /** Removes all keys that have one of these prefixes. */
   readonly removedPrefixes?: readonly string[];
-  /** Removes the keys from the first one to before the second one. */
+  /** Removes the keys from `from` (inclusive) to `to` (exclusive). */
   readonly removedRanges?: readonly (readonly [from: string, to: string])[];
 }
 
@@ -74,36 +78,42 @@ export interface EtcdEvent extends EtcdKey {
 
 export interface EtcdClient {
   get(key: string): Promise<EtcdRange>;
-  /** All keys that begin so; without their values if only the names are wanted. */
+  /** Lists all keys with this prefix. `namesOnly` leaves out their values. */
   list(prefix: string, namesOnly?: boolean): Promise<EtcdRange>;
-  /** The first keys from `from` to before `to`. */
+  /** Lists up to `limit` keys from `from` (inclusive) to `to` (exclusive). */
   range(from: string, to: string, limit: number): Promise<readonly EtcdKey[]>;
-  /** False if the comparison fails. */
+  /** Runs a transaction. Returns false if a comparison fails. */
   change(change: EtcdChange): Promise<boolean>;
-  /** Gives the lease. */
+  /** Creates a lease and returns its id. */
   grant(seconds: number): Promise<string>;
-  /** False if it has ended. */
+  /** Renews a lease. Returns false if it has expired. */
   keepAlive(lease: string): Promise<boolean>;
   revoke(lease: string): Promise<void>;
-  /** Reports changes of keys that begin so, from `revision` on. Rejects when that ends. */
+  /** Reports changes of keys with this prefix, from `revision` on. Rejects when the watch ends. */
   watch(
     prefix: string,
     revision: number,
     onEvents: (events: readonly EtcdEvent[]) => void,
     signal: AbortSignal,
   ): Promise<never>;
-  /** The time at etcd by its latest prompt response, to the second. UNIX time in milliseconds. */
+  /**
+   * The current time at etcd, from the Date header of its latest fast response. UNIX time in
+   * milliseconds, accurate to a second.
+   */
   time(): number | null;
   close(): void;
 }
 
-/** Milliseconds. */
+/** Timeout of a request to one endpoint. */
 const REQUEST_MS = 4000;
 /** A slower response is too imprecise as a source of time. */
 const PROMPT_MS = 1000;
-/** Keys of one response. */
+/** The most keys in one response. */
 const LIST_MAX = 5000;
-/** Codes of gRPC for requests that may have been carried out: cancelled, too late, unavailable. */
+/**
+ * gRPC codes after which a request may still have been carried out: cancelled, deadline exceeded,
+ * unavailable.
+ */
 const UNDECIDED: ReadonlySet<number> = new Set([1, 4, 14]);
 const UNAUTHENTICATED = 16;
 const PASSWORD_SIZE_MAX = 4096;
@@ -117,26 +127,29 @@ export class EtcdError extends Error {
   }
 }
 
-/** JSON of etcd: numbers are texts, and those that are 0 or "" are missing. */
-interface Answer extends JsonError {
+/** A response of the JSON gateway. Numbers are strings, and fields that are 0 or "" are omitted. */
+interface JsonResponse extends JsonError {
   readonly header?: { readonly revision?: string };
   readonly kvs?: readonly JsonKey[];
   readonly more?: boolean;
   readonly succeeded?: boolean;
   readonly ID?: string;
   readonly token?: string;
-  readonly result?: Answer & { readonly TTL?: string } & WatchAnswer;
+  readonly result?: JsonResponse & { readonly TTL?: string } & WatchResponse;
   readonly error?: string | JsonError;
 }
 
-/** At the top of a response, or in `error` of a stream, where versions before 3.6 have `grpc_code`. */
+/**
+ * An error, at the top level of a response or in the field `error` of a stream. In a stream,
+ * versions before 3.6 use `grpc_code`.
+ */
 interface JsonError {
   readonly message?: string;
   readonly code?: number;
   readonly grpc_code?: number;
 }
 
-interface WatchAnswer {
+interface WatchResponse {
   readonly events?: readonly { readonly type?: "DELETE"; readonly kv: JsonKey }[];
   readonly canceled?: boolean;
   readonly compact_revision?: string;
@@ -151,25 +164,31 @@ interface JsonKey {
 
 export function createEtcdClient(settings: EtcdSettings): EtcdClient {
   const { call, open, time, close } = createCaller(settings);
-  const range = async (body: object): Promise<Answer> => call("kv/range", body);
+  const requestRange = async (body: object): Promise<JsonResponse> => call("kv/range", body);
+
   return {
     async get(key) {
-      return rangeOf(await range({ key: base64(key) }));
+      return rangeFromJson(await requestRange({ key: base64(key) }));
     },
     async list(prefix, namesOnly = false) {
       const keys: EtcdKey[] = [];
       let from = base64(prefix);
       for (;;) {
-        const to = { range_end: endOf(prefix), limit: LIST_MAX, keys_only: namesOnly };
-        const answer = await range({ key: from, ...to });
-        const found = rangeOf(answer);
-        for (const key of found.keys) keys.push(key);
-        if (!answer.more) return { keys, revision: found.revision };
-        from = base64(`${found.keys.at(-1)!.key}\0`);
+        const bounds = {
+          range_end: encodePrefixEnd(prefix),
+          limit: LIST_MAX,
+          keys_only: namesOnly,
+        };
+        const response = await requestRange({ key: from, ...bounds });
+        const page = rangeFromJson(response);
+        for (const key of page.keys) keys.push(key);
+
+        if (!response.more) return { keys, revision: page.revision };
+        from = base64(`${page.keys.at(-1)!.key}\0`);
       }
     },
     async change(change) {
-      return (await call("kv/txn", transactionOf(change))).succeeded === true;
+      return (await call("kv/txn", changeToTransaction(change))).succeeded === true;
     },
     async grant(seconds) {
       return (await call("lease/grant", { TTL: String(seconds) })).ID!;
@@ -181,26 +200,31 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
       await call("lease/revoke", { ID: lease });
     },
     async range(from, to, limit) {
-      return rangeOf(await range({ key: base64(from), range_end: base64(to), limit })).keys;
+      return rangeFromJson(await requestRange({ key: base64(from), range_end: base64(to), limit }))
+        .keys;
     },
     async watch(prefix, revision, onEvents, signal) {
       const range = {
         key: base64(prefix),
-        range_end: endOf(prefix),
+        range_end: encodePrefixEnd(prefix),
         start_revision: `${revision}`,
       };
+
       try {
         const response = await open("watch", { create_request: range }, signal);
-        for await (const line of linesOf(response)) {
-          const { result = {} } = answerOf(line, response.statusCode);
-          if (result.canceled) throw new Error(endReason(result));
+        for await (const line of readLines(response)) {
+          const { result = {} } = parseResponse(line, response.statusCode);
+          if (result.canceled) throw new Error(describeWatchEnd(result));
           const { events = [] } = result;
-          onEvents(events.map(({ type, kv }) => ({ ...keyOf(kv), isRemoved: type === "DELETE" })));
+          onEvents(
+            events.map(({ type, kv }) => ({ ...keyFromJson(kv), isRemoved: type === "DELETE" })),
+          );
         }
       } catch (error) {
         const { name, code } = error as NodeJS.ErrnoException;
         if (name !== "AbortError" && code !== "ECONNRESET") throw error;
       }
+
       throw new Error("the connection to etcd has ended");
     },
     time,
@@ -208,35 +232,37 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
   };
 }
 
-function transactionOf(change: EtcdChange): object {
+function changeToTransaction(change: EtcdChange): object {
   const { compare, alsoCompare = [], puts, removedPrefixes = [], removedRanges = [] } = change;
   const success = [
     ...puts.map(({ key, value, lease }) => ({
       request_put: { key: base64(key), value: base64(value), ...(lease && { lease }) },
     })),
-    ...removedPrefixes.map((one) => ({
-      request_delete_range: { key: base64(one), range_end: endOf(one) },
+    ...removedPrefixes.map((prefix) => ({
+      request_delete_range: { key: base64(prefix), range_end: encodePrefixEnd(prefix) },
     })),
     ...removedRanges.map(([from, to]) => ({
       request_delete_range: { key: base64(from), range_end: base64(to) },
     })),
   ];
-  const compared = [...(compare ? [compare] : []), ...alsoCompare].map((one) =>
-    "value" in one
-      ? { key: base64(one.key), target: "VALUE", value: base64(one.value) }
-      : { key: base64(one.key), target: "MOD", mod_revision: String(one.modified) },
+
+  const compared = [...(compare ? [compare] : []), ...alsoCompare].map((comparison) =>
+    "value" in comparison
+      ? { key: base64(comparison.key), target: "VALUE", value: base64(comparison.value) }
+      : { key: base64(comparison.key), target: "MOD", mod_revision: String(comparison.modified) },
   );
+
   return { compare: compared, success };
 }
 
-/** Sends requests to the endpoint that answered last, or else to the next. */
+/** Sends each request to the endpoint that answered last, and fails over to the next one. */
 function createCaller(settings: EtcdSettings) {
   const { endpoints } = settings;
   const post = createPoster(settings);
   let current = 0;
-  /** Ends with the endpoint that its responses come from (E4). */
-  let staying = new AbortController();
-  /** From the monotonic clock to that of etcd. */
+  /** Aborted at a failover, which ends the watches on the old endpoint (E4). */
+  let endpointAbort = new AbortController();
+  /** Add this to the monotonic clock to get the time at etcd. */
   let timeOffsetMs: number | null = null;
 
   const ask: Ask = async (endpoint, path, body, token) => {
@@ -244,38 +270,45 @@ function createCaller(settings: EtcdSettings) {
     const response = await post(endpoint, path, body, token, AbortSignal.timeout(REQUEST_MS));
     const offsetMs = Date.parse(response.headers.date ?? "") - sentAt;
     if (performance.now() - sentAt < PROMPT_MS && !Number.isNaN(offsetMs)) timeOffsetMs = offsetMs;
-    return answerOf(String(await readBody(response)), response.statusCode);
+    return parseResponse(String(await readBody(response)), response.statusCode);
   };
   const login = createLogin(settings, ask);
-  /** E2. */
-  const call = async (path: string, body: object): Promise<Answer> => {
+
+  /** Tries each endpoint once, even if an earlier one may have carried out the request (E2). */
+  const call = async (path: string, body: object): Promise<JsonResponse> => {
     const reasons: string[] = [];
-    for (let at = current; ; at = (at + 1) % endpoints.length) {
+    for (let index = current; ; index = (index + 1) % endpoints.length) {
       try {
-        return await login.ask(endpoints[at]!, path, body);
+        return await login.ask(endpoints[index]!, path, body);
       } catch (error) {
         if (error instanceof EtcdError && !UNDECIDED.has(error.code)) {
-          throw new EtcdError(error.code, refusalText(error, settings));
+          throw new EtcdError(error.code, describeRefusal(error, settings));
         }
-        reasons.push(`${endpoints[at]} (${connectionText(error)})`);
-        // Of several requests that fail at one endpoint, the first one leaves it.
-        if (at === current) {
-          current = (at + 1) % endpoints.length;
+
+        reasons.push(`${endpoints[index]} (${describeConnectionError(error)})`);
+        // If several requests fail at the same endpoint, only the first one triggers the failover.
+        if (index === current) {
+          current = (index + 1) % endpoints.length;
           login.forget();
-          staying.abort();
-          staying = new AbortController();
+          endpointAbort.abort();
+          endpointAbort = new AbortController();
         }
+
         if (reasons.length < endpoints.length) continue;
         throw new Error(`etcd does not answer: ${reasons.join(", ")}`);
       }
     }
   };
+
   return {
     call,
-    /** A response that goes on. A watch comes after other calls, which have found the endpoint. */
+    /**
+     * Opens a streaming response. It needs no failover, because earlier calls have already found a
+     * working endpoint.
+     */
     async open(path: string, body: object, signal: AbortSignal): Promise<IncomingMessage> {
       const endpoint = endpoints[current]!;
-      const ended = AbortSignal.any([signal, staying.signal]);
+      const ended = AbortSignal.any([signal, endpointAbort.signal]);
       return post(endpoint, path, body, await login.token(endpoint), ended);
     },
     time: () => (timeOffsetMs === null ? null : performance.now() + timeOffsetMs),
@@ -283,53 +316,60 @@ function createCaller(settings: EtcdSettings) {
   };
 }
 
-type Ask = (endpoint: string, path: string, body: object, token: string) => Promise<Answer>;
+type Ask = (endpoint: string, path: string, body: object, token: string) => Promise<JsonResponse>;
 
 /** Sends requests as `user`, with one token for as long as etcd accepts it. */
 function createLogin({ user, passwordFile }: EtcdSettings, ask: Ask) {
-  let cached = "";
-  const token = async (endpoint: string): Promise<string> => {
-    if (user === "" || cached !== "") return cached;
-    const body = { name: user, password: passwordOf(passwordFile) };
+  let cachedToken = "";
+  const obtainToken = async (endpoint: string): Promise<string> => {
+    if (user === "" || cachedToken !== "") return cachedToken;
+
+    const body = { name: user, password: readPassword(passwordFile) };
     try {
-      cached = (await ask(endpoint, "auth/authenticate", body, "")).token ?? "";
+      cachedToken = (await ask(endpoint, "auth/authenticate", body, "")).token ?? "";
     } catch (error) {
-      // Authentication is not enabled: everybody may do everything.
+      // If etcd has authentication disabled, no token is needed.
       if (!/authentication is not enabled/.test((error as Error).message)) throw error;
     }
-    return cached;
+    return cachedToken;
   };
+
   return {
-    token,
-    /** E6. */
+    token: obtainToken,
+    /** Drops the token after a request that got no response (E6). */
     forget(): void {
-      cached = "";
+      cachedToken = "";
     },
-    async ask(endpoint: string, path: string, body: object): Promise<Answer> {
-      const used = await token(endpoint);
+    async ask(endpoint: string, path: string, body: object): Promise<JsonResponse> {
+      const usedToken = await obtainToken(endpoint);
       try {
-        return await ask(endpoint, path, body, used);
+        return await ask(endpoint, path, body, usedToken);
       } catch (error) {
-        if (!isAboutToken(error)) throw error;
-        if (cached === used) cached = "";
-        return ask(endpoint, path, body, await token(endpoint));
+        if (!isTokenError(error)) throw error;
+
+        if (cachedToken === usedToken) cachedToken = "";
+        return ask(endpoint, path, body, await obtainToken(endpoint));
       }
     },
   };
 }
 
-/** A JWT is outdated by each change of users or roles. */
-function isAboutToken(error: unknown): boolean {
+/** True if etcd has rejected the token. Each change of users or roles invalidates a JWT. */
+function isTokenError(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return false;
   return (
     error.code === UNAUTHENTICATED || /revision .* is old|invalid auth token/.test(error.message)
   );
 }
 
-/** One POST request; resolves with the beginning of the response. */
+/**
+ * Returns a function that sends one POST request and resolves as soon as the response headers
+ * arrive.
+ */
 function createPoster({ ca, certificate, key }: EtcdSettings) {
   const authorities = createAuthorities();
   const pool = createConnectionPool();
+
   const post = (
     endpoint: string,
     path: string,
@@ -341,14 +381,16 @@ function createPoster({ ca, certificate, key }: EtcdSettings) {
     const isSecure = url.protocol === "https:";
     const secureContext = isSecure ? authorities(ca, certificate, key) : undefined;
     if (typeof secureContext === "string") return Promise.reject(new Error(secureContext));
+
     const headers = { "content-type": "application/json", ...(token && { authorization: token }) };
     const text = JSON.stringify(body);
     return sendRequest({ url, method: "POST", headers, body: text, signal, pool, secureContext });
   };
+
   return Object.assign(post, { close: pool.close });
 }
 
-function passwordOf(file: string): string {
+function readPassword(file: string): string {
   const octets = readRegular(file, PASSWORD_SIZE_MAX);
   if (typeof octets === "string") throw new Error(`passwordFile ${file}: ${octets}`);
   return Buffer.from(octets)
@@ -356,21 +398,28 @@ function passwordOf(file: string): string {
     .replace(/\r?\n$/, "");
 }
 
-/** E5. Throws an EtcdError for what etcd refuses, and another one if something else has answered. */
-function answerOf(text: string, status = 0): Answer {
-  let answer: Answer | null = null;
+/**
+ * Parses a response, which is a success only with status 200 and no error (E5). Throws an
+ * `EtcdError` if etcd refuses the request, and a plain Error if the response does not come from
+ * etcd v3.
+ */
+function parseResponse(text: string, status = 0): JsonResponse {
+  let answer: JsonResponse | null = null;
   try {
     // A request with several answers, such as that for a lease, has one on each line.
     answer = JSON.parse(text.split("\n", 1)[0]!);
   } catch {
     // Reported below.
   }
-  const about: JsonError = typeof answer?.error === "object" ? answer.error : (answer ?? {});
-  const code = about?.grpc_code ?? about?.code;
+
+  const jsonError: JsonError = typeof answer?.error === "object" ? answer.error : (answer ?? {});
+  const code = jsonError?.grpc_code ?? jsonError?.code;
   if (typeof code === "number") {
-    throw new EtcdError(code, String(about.message ?? "").replace(/^etcdserver: /, ""));
+    throw new EtcdError(code, String(jsonError.message ?? "").replace(/^etcdserver: /, ""));
   }
+
   if (status === 200 && (answer?.header ?? answer?.result) !== undefined) return answer!;
+
   if (status === 400 && /CommonName/.test(text)) {
     throw new Error("etcd rejects a `certificate` with a common name (CN): use one without it");
   }
@@ -379,8 +428,8 @@ function answerOf(text: string, status = 0): Answer {
   throw new Error(`status ${status}, and no answer of etcd v3${hint}`);
 }
 
-/** Wrong credentials in words that name the setting. */
-function refusalText({ message }: EtcdError, { user, passwordFile }: EtcdSettings): string {
+/** Explains a refusal. For wrong credentials it names the setting to correct. */
+function describeRefusal({ message }: EtcdError, { user, passwordFile }: EtcdSettings): string {
   if (/authentication failed/.test(message)) {
     return `etcd refuses user ${user} with the password in ${passwordFile}`;
   }
@@ -391,7 +440,7 @@ function refusalText({ message }: EtcdError, { user, passwordFile }: EtcdSetting
   return `etcd refuses the request: ${message}`;
 }
 
-function connectionText(error: unknown): string {
+function describeConnectionError(error: unknown): string {
   const { name, code = "" } = error as NodeJS.ErrnoException;
   if (name === "TimeoutError" || name === "AbortError") return "no response";
   if (code === "ECONNREFUSED") return "connection refused";
@@ -402,13 +451,16 @@ function connectionText(error: unknown): string {
   return reasonOf(error);
 }
 
-function endReason({ compact_revision: compacted, cancel_reason: reason }: WatchAnswer): string {
+function describeWatchEnd({
+  compact_revision: compacted,
+  cancel_reason: reason,
+}: WatchResponse): string {
   return compacted === undefined
     ? `etcd has ended the watch: ${reason || "no reason given"}`
     : "etcd has compacted the revisions that were asked for";
 }
 
-async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
+async function* readLines(response: IncomingMessage): AsyncGenerator<string> {
   let rest = "";
   for await (const piece of response.setEncoding("utf8")) {
     const lines = `${rest}${piece}`.split("\n");
@@ -418,11 +470,11 @@ async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
   if (rest !== "") yield rest;
 }
 
-function rangeOf({ kvs = [], header }: Answer): EtcdRange {
-  return { keys: kvs.map(keyOf), revision: Number(header?.revision ?? 0) };
+function rangeFromJson({ kvs = [], header }: JsonResponse): EtcdRange {
+  return { keys: kvs.map(keyFromJson), revision: Number(header?.revision ?? 0) };
 }
 
-function keyOf({ key, value = "", mod_revision: modified = "0" }: JsonKey): EtcdKey {
+function keyFromJson({ key, value = "", mod_revision: modified = "0" }: JsonKey): EtcdKey {
   return {
     key: Buffer.from(key, "base64").toString(),
     value: Buffer.from(value, "base64"),
@@ -432,11 +484,14 @@ function keyOf({ key, value = "", mod_revision: modified = "0" }: JsonKey): Etcd
 
 const base64 = (data: string | Uint8Array): string => Buffer.from(data).toString("base64");
 
-/** The first key after all below this prefix, which ends with a slash. */
+/**
+ * Returns the first key that sorts after all keys with this prefix. The prefix must end with "/",
+ * which "0" follows in ASCII.
+ */
 export const keyAfter = (prefix: string): string => `${prefix.slice(0, -1)}0`;
 
-/** The first key after all that begin so. */
-function endOf(prefix: string): string {
+/** Returns the first key that sorts after all keys with this prefix, in base64. */
+function encodePrefixEnd(prefix: string): string {
   const octets = Buffer.from(prefix);
   octets[octets.length - 1]! += 1;
   return octets.toString("base64");

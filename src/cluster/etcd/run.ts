@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The backend of the cluster thread (../thread/run.ts) with `node.cluster.etcd`. */
+/**
+ * Runs the cluster thread (../thread/run.ts) on an external etcd (`node.cluster.etcd`) instead of
+ * the built-in Raft. It connects the services that both backends share to the state in etcd
+ * (state.ts) and to the session with etcd (session.ts). No server leads, so the first one by name
+ * performs the tasks that only one may do.
+ */
 
 import type { RaftData } from "../../runtime/threads/messages.ts";
 import type { EtcdCluster } from "../../state/config/node/cluster.ts";
@@ -41,25 +46,31 @@ import { createEtcdClient, type EtcdClient } from "./client.ts";
 import { type EtcdSession, openEtcdSession } from "./session.ts";
 import { createEtcdState, type EtcdState, isRemoved, removedText } from "./state.ts";
 
-/** How often the status of this server is compared with what the others have. Milliseconds. */
+/** How often this server checks whether its status has changed and must be published. */
 const POLL_MS = 500;
 
-type Data = RaftData & { readonly cluster: EtcdCluster };
+type EtcdThreadData = RaftData & { readonly cluster: EtcdCluster };
 
 /** Runs until the command `stop`. */
-export async function runEtcd(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
+export async function runEtcd(
+  data: EtcdThreadData,
+  post: Post,
+  onCommand: OnCommand,
+): Promise<void> {
   await runBackend(data, post, onCommand, (context) => openBackend(data, context));
 }
 
-async function openBackend(data: Data, context: ThreadContext): Promise<Backend> {
-  const parts = await assemble(data, context);
+async function openBackend(data: EtcdThreadData, context: ThreadContext): Promise<Backend> {
+  const parts = await assembleParts(data, context);
   const { services, session, state, vantages, publishing, replica, served, onServed } = parts;
   const { store } = context;
+
   const startedAtMs = Date.now();
   const signers = createEtcdSigners(data.name, data.cluster, () => session.statuses);
   const view = (): ClusterView => {
     return { name: data.name, store, state, session, served: served(), startedAtMs };
   };
+
   return {
     ...services,
     replica,
@@ -70,7 +81,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     others: parts.surveys.others,
     sendLoadNote: session.sendNote,
     onServed,
-    document: () => clusterOf(view()),
+    document: () => describeCluster(view()),
     trouble: () => session.trouble(),
     isConnected: () => session.trouble() === "",
     changeServer: (options) => changeServer(options, services.changes, view()),
@@ -81,7 +92,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     poll() {
       state.retry();
       session.publish();
-      return figuresOf(view());
+      return collectFigures(view());
     },
     async close() {
       signers.close();
@@ -90,7 +101,11 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
   };
 }
 
-async function assemble(data: Data, context: ThreadContext) {
+/**
+ * Creates the parts of the backend. They refer to each other, so some callbacks use parts that are
+ * created further down.
+ */
+async function assembleParts(data: EtcdThreadData, context: ThreadContext) {
   const { name, cluster } = data;
   const { store, storeFile, log, post } = context;
   const { prefix } = cluster.etcd;
@@ -98,14 +113,22 @@ async function assemble(data: Data, context: ThreadContext) {
   const vault = openEtcdVault(client, prefix);
   const isConnected = (): boolean => session.trouble() === "" && state.diskTrouble() === "";
   const clock = createClusterClock(client.time, post, log);
+
   const { publish } = cluster;
-  const others = async (): Promise<readonly FollowerLists[]> =>
+  const listOtherFollowers = async (): Promise<readonly FollowerLists[]> =>
     [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
-  const publishingParts = { ...context, stateFolder: data.stateFolder, name, clock, others };
-  const servers = asBulkPort(context.bulk, (one) => session.statuses.has(one));
+  const publishingParts = {
+    ...context,
+    stateFolder: data.stateFolder,
+    name,
+    clock,
+    others: listOtherFollowers,
+  };
+  const servers = asBulkPort(context.bulk, (server) => session.statuses.has(server));
   const publishing =
     publish && (await publishByEtcd(publishingParts, publish, isConnected, servers));
   const followers = publishing && createFollowersForEtcd(publishing);
+
   const awaitRows = async () => (storeFile.isShared() ? replica.confirm() : undefined);
   const notifier = createNotifier(store, publishing?.announce(post) ?? post, post, awaitRows);
   const inTurn = createTurns();
@@ -113,41 +136,46 @@ async function assemble(data: Data, context: ThreadContext) {
   const onFull = (error: Error): void => session.fail(error);
   const stateParts = { name, client, prefix, store, notifier, inTurn, log, statuses, onFull };
   const state = createEtcdState(stateParts);
+
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
-  const own = (): Served => ({
+  const ownStatus = (): Served => ({
     ...served,
     diskTrouble: state.diskTrouble() || replica.diskTrouble(),
     store: storeStanding(context.storeFile),
   });
+
   const vantages = createVantageBoard({
-    count: () => serversOf(session.servers, state).length,
+    count: () => listServers(session.servers, state).length,
     statuses,
-    // Written with the status.
+    // Probe results are written as part of the status, so nothing is sent here.
     sendAll: () => {},
     notify: (all) => post({ kind: "vantages", vantages: all }),
   });
+
   const services = createServices(data, context, state, {
     clock,
     notifier,
     view: () => ({ own: served, statuses: session.statuses }),
     decides: () => decidesRollouts(name, session, state),
   });
+
   const write = (octets: Uint8Array) => session.sendSurvey(octets);
   const surveys = createEtcdSurveys({ name, statuses, write, answer: context.surveys.branch });
+
   const session: EtcdSession = openEtcdSession({
     name,
     client,
     prefix,
     state,
     status: () => {
-      const measured = { vantage: vantages.own(), stage: services.rollout.own() };
+      const measurements = { vantage: vantages.own(), stage: services.rollout.own() };
       const subscribers = followers?.() ?? null;
       return {
-        ...own(),
+        ...ownStatus(),
         id: name,
         isMember: true,
         answersSurveys: true,
-        ...measured,
+        ...measurements,
         subscribers,
         listen: publish?.listen ?? null,
       };
@@ -156,17 +184,20 @@ async function assemble(data: Data, context: ThreadContext) {
     onSurvey: surveys.take,
     onTrouble: (text) => onTrouble(context, vault, text),
   });
+
   const replica: EtcdReplica = openReplica(data, context, { client, session, state });
   await inTurn(notifier.begin);
-  const onServed = (one: ServedReport): void => {
-    served = servedAfter(served, one);
-    if (one.kind === "loaded") void inTurn(() => notifier.loaded(one));
+
+  const onServed = (report: ServedReport): void => {
+    served = servedAfter(served, report);
+    if (report.kind === "loaded") void inTurn(() => notifier.loaded(report));
   };
+
   const parts = { services, state, session, vantages, publishing, replica, vault, surveys };
-  return { ...parts, onServed, served: own };
+  return { ...parts, onServed, served: ownStatus };
 }
 
-/** `text` is "" when a session has begun. */
+/** Logs that the session with etcd has failed, or that one has begun (`text` is ""). */
 function onTrouble({ store, log }: ThreadContext, vault: EtcdVault, text: string): void {
   if (text === "") {
     vault.connected();
@@ -175,11 +206,12 @@ function onTrouble({ store, log }: ThreadContext, vault: EtcdVault, text: string
 }
 
 function openReplica(
-  { name, stateFolder, cluster }: Data,
+  { name, stateFolder, cluster }: EtcdThreadData,
   { storeFile: file, log, onEarlier }: ThreadContext,
   { client, session, state }: Pick<ClusterView, "session" | "state"> & { client: EtcdClient },
 ): EtcdReplica {
-  const others = () => serversOf(session.servers, state).filter((one) => one !== name);
+  const listOtherServers = () =>
+    listServers(session.servers, state).filter((server) => server !== name);
   return createEtcdReplica({
     name,
     stateFolder,
@@ -188,21 +220,26 @@ function openReplica(
     file,
     log,
     onEarlier,
-    others: () => new Map(others().map((one) => [one, session.statuses.get(one)])),
+    others: () =>
+      new Map(listOtherServers().map((server) => [server, session.statuses.get(server)])),
     isConnected: () => session.trouble() === "",
-    removal: () => (isGone(state, name) ? removedText(name) : ""),
+    removal: () => (wasRemoved(state, name) ? removedText(name) : ""),
   });
 }
 
-/** No server leads, so the first by name of those that are there does it. */
+/**
+ * True if this server advances rollouts. There is no leader, so the first by name of the live
+ * servers that can save changes does it.
+ */
 function decidesRollouts(name: string, session: EtcdSession, state: EtcdState): boolean {
-  if (session.trouble() !== "" || state.diskTrouble() !== "" || isGone(state, name)) return false;
+  if (session.trouble() !== "" || state.diskTrouble() !== "" || wasRemoved(state, name))
+    return false;
   return [...ableToSave(session.statuses).keys()].every(
-    (other) => name < other || isGone(state, other),
+    (other) => name < other || wasRemoved(state, other),
   );
 }
 
-function isGone(state: EtcdState, name: string): boolean {
+function wasRemoved(state: EtcdState, name: string): boolean {
   const latest = state.latest();
   return latest !== null && isRemoved(latest, name);
 }
@@ -216,16 +253,17 @@ interface ClusterView {
   readonly startedAtMs: number;
 }
 
-function serversOf(seen: ReadonlySet<string>, state: EtcdState): readonly string[] {
-  return [...seen].filter((one) => !isGone(state, one)).sort();
+/** Lists the servers that have ever connected and have not been removed. */
+function listServers(seen: ReadonlySet<string>, state: EtcdState): readonly string[] {
+  return [...seen].filter((server) => !wasRemoved(state, server)).sort();
 }
 
 /** The number of the latest revision, also if this server cannot save it. */
-function latestOf(store: Store, state: EtcdState): number {
+function findLatestRevision(store: Store, state: EtcdState): number {
   return currentNumber((state.diskTrouble() !== "" && state.latest()) || store.state);
 }
 
-function clusterOf({
+function describeCluster({
   name,
   store,
   state,
@@ -233,26 +271,32 @@ function clusterOf({
   served,
   startedAtMs,
 }: ClusterView): ClusterDocument {
-  const revision = latestOf(store, state);
-  const full = state.diskTrouble() === "" ? "" : diskText(name, state.diskTrouble());
-  const reason = session.trouble() || full || (isGone(state, name) ? removedText(name) : "");
-  const members = serversOf(session.servers, state).map((one) => {
-    const status = one === name ? served : (session.statuses.get(one) ?? null);
-    const since = one === name ? startedAtMs : (session.since.get(one) ?? null);
-    return memberOf({ name: one, address: "" }, "member", status, since, revision);
+  const revision = findLatestRevision(store, state);
+  const diskFailure = state.diskTrouble() === "" ? "" : diskText(name, state.diskTrouble());
+  const reason =
+    session.trouble() || diskFailure || (wasRemoved(state, name) ? removedText(name) : "");
+
+  const members = listServers(session.servers, state).map((server) => {
+    const status = server === name ? served : (session.statuses.get(server) ?? null);
+    const since = server === name ? startedAtMs : (session.since.get(server) ?? null);
+    return memberOf({ name: server, address: "" }, "member", status, since, revision);
   });
+
   const trouble = reason === "" ? "" : `${reason}${staysText(store.state)}`;
   const rollout = rolloutOf(store.state);
   return { name, leader: "", term: 0, revision, trouble, members, rollout };
 }
 
-/** Servers add themselves, so only one that was removed can be added. */
+/**
+ * Removes a server, or adds it back. New servers register themselves, so only one that was removed
+ * can be added.
+ */
 async function changeServer(
   { name, removed, author }: ServerOptions,
   changes: ChangeService,
   { state, session }: ClusterView,
 ): Promise<{ readonly kind: "done" }> {
-  const servers = serversOf(session.servers, state);
+  const servers = listServers(session.servers, state);
   if (removed && !servers.includes(name)) {
     throw new Error(`there is no server ${name} in the cluster: it has ${servers.join(", ")}`);
   }
@@ -262,12 +306,13 @@ async function changeServer(
       `${name} cannot be added by command: it belongs to the cluster as soon as it starts with the same etcd`,
     );
   }
+
   await changes.changeServer({ name, address: "", removed, author, atMs: Date.now() });
   return { kind: "done" };
 }
 
-function figuresOf({ name, store, state, session, served }: ClusterView): Partial<Figures> {
-  // There is no leader, so the first by name acts, of those that can write.
+function collectFigures({ name, store, state, session, served }: ClusterView): Partial<Figures> {
+  // There is no leader, so the first by name of the servers that can write acts for all.
   const isBefore = ([other, { diskTrouble }]: [string, ServerStatus]) =>
     other < name && !diskTrouble;
   return {
@@ -278,9 +323,9 @@ function figuresOf({ name, store, state, session, served }: ClusterView): Partia
     hasLeader: session.trouble() === "" ? 1 : 0,
     commit: state.latest()?.index ?? 0,
     applied: store.state.index,
-    servers: serversOf(session.servers, state).length,
+    servers: listServers(session.servers, state).length,
     reachable: 1 + session.statuses.size,
-    revision: latestOf(store, state),
+    revision: findLatestRevision(store, state),
     inForce: served.revision,
   };
 }

@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The continuous exchange between a server and etcd: changes of the state by a watch, and which
- * servers there are by keys with a lease.
+ * Keeps this server connected to etcd. A session watches the shared keys to learn of changes to the
+ * cluster state, and keeps the status of this server in etcd under a lease, so that each server
+ * knows which others are alive.
  *
- *   PREFIX/shared/servers/NAME    a server has been here; stays
+ *   PREFIX/shared/servers/NAME    marks a server that has ever connected; it is never deleted
  *   PREFIX/shared/alive/NAME      its status (ServerStatus), as long as it renews its lease
- *   PREFIX/shared/load/NAME       its last note on load (../load/notes.ts), under the same lease
+ *   PREFIX/shared/load/NAME       its last load note (../load/notes.ts), under the same lease
  *   PREFIX/shared/survey/NAME     its last question or reply of a survey (../survey/etcd.ts), likewise
  *
  * Invariants
- *   T1  A session that fails in any part begins again as a whole: it reads all keys and watches from
- *       there. So nothing is missed after a restart, a freeze or a compaction of etcd.
- *   T2  Silence is no proof that nothing has changed: each renewal of the lease also compares the state
- *       with what the watch has reported.
+ *   T1  If any part of a session fails, the whole session restarts: it reads all keys and watches
+ *       from that revision. So no change is missed after a restart, a freeze or a compaction of
+ *       etcd.
+ *   T2  A silent watch does not prove that nothing has changed. Each renewal of the lease also
+ *       checks that the watch has reported the latest state.
  *   T3  An unchanged status is not written again: each write stays in the history of etcd until it is
  *       compacted.
  *   T4  A server that cannot write its status gives up its lease. Otherwise the others would go on
@@ -25,33 +27,36 @@ import type { ServerStatus } from "../thread/status.ts";
 import type { EtcdClient, EtcdEvent, EtcdKey } from "./client.ts";
 import { type EtcdState, stateKey } from "./state.ts";
 
-/** A server that is silent for so long is not there. Seconds. */
+/** A server that has not renewed its lease for this long counts as down. */
 const LEASE_S = 10;
-/** Milliseconds. */
-const BEAT_MS = 3000;
+/** How often the lease is renewed. */
+const RENEW_MS = 3000;
 const RETRY_MS = 1000;
-/** How often latencies are written that have changed, if nothing else has. Milliseconds. */
+/** How often the status is written if only its latencies have changed. */
 const LATENCIES_MS = 60_000;
-/** The same while a revision is rolled out, whose guards need new figures. */
+/** The same interval during a rollout, whose guards need fresh figures. */
 const STAGE_MS = 10_000;
-/** Notes that may be on their way to a slow etcd. */
+/** The most load notes in flight, in case etcd is slow. */
 const PUTS_MAX = 4;
 
 export interface EtcdSession {
-  /** Why nothing can be changed; "" if all is well. */
+  /** Why no change can be made at the moment; "" if the session works. */
   trouble(): string;
-  /** Names of all servers that have ever been here. */
+  /** Names of all servers that have ever connected. */
   readonly servers: ReadonlySet<string>;
-  /** Of the others that are there. */
+  /** Status of each other live server, by name. */
   readonly statuses: ReadonlyMap<string, ServerStatus>;
-  /** Since when each other one is there, or is not. Milliseconds of UNIX time. */
+  /** When each other server last came up or went down. UNIX time in milliseconds. */
   readonly since: ReadonlyMap<string, number>;
   /** Writes the status of this server if it has changed. */
   publish(): void;
-  /** A note that cannot be written is dropped: the next one comes in seconds. */
+  /**
+   * Publishes a load note. One that cannot be written is dropped, because the next follows within
+   * seconds.
+   */
   sendNote(note: LoadNote): void;
   sendSurvey(octets: Uint8Array): Promise<void>;
-  /** Begins again, and has this trouble until that succeeds. */
+  /** Restarts the session. `trouble` returns this error until the restart succeeds. */
   fail(error: Error): void;
   close(): Promise<void>;
 }
@@ -64,7 +69,7 @@ export interface EtcdSessionOptions {
   readonly status: () => ServerStatus;
   readonly onNote: (from: string, note: unknown) => void;
   readonly onSurvey: (from: string, octets: Uint8Array) => void;
-  /** It was lost, with the reason, or is there again (""). */
+  /** Called with the reason when the session fails, and with "" when it works again. */
   readonly onTrouble: (text: string) => void;
 }
 
@@ -75,18 +80,22 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
   let failed = new AbortController();
   const fail = (error: Error): void => failed.abort(error);
   const publisher = createPublisher(options, `${shared}alive/${name}`, fail);
+
   const stopped = new AbortController();
   const { signal } = stopped;
   let trouble = "waiting for the first reply from etcd";
   let lastGoodAt = performance.now();
-  const report = (text: string): void => {
+
+  const setTrouble = (text: string): void => {
     if (text !== trouble) onTrouble(text);
     trouble = text;
   };
+
   const onGood = (): void => {
     lastGoodAt = performance.now();
-    report("");
+    setTrouble("");
   };
+
   const run = async (): Promise<void> => {
     while (!signal.aborted) {
       failed = new AbortController();
@@ -95,13 +104,15 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
       } catch (error) {
         if (signal.aborted) break;
         publisher.end();
-        report(((failed.signal.reason ?? error) as Error).message);
+        setTrouble(((failed.signal.reason ?? error) as Error).message);
       }
-      // The earlier statuses of the others are outdated.
+
+      // The leases of the other servers may have expired by now, so their statuses are outdated.
       if (performance.now() - lastGoodAt > LEASE_S * 1000) board.clear();
       await pause(RETRY_MS, null, { signal }).catch(() => {});
     }
   };
+
   const running = run();
   return {
     ...board,
@@ -125,103 +136,121 @@ interface SessionParts {
   readonly signal: AbortSignal;
   /** Ends this session with a reason. */
   readonly failed: AbortController;
+  /** Called after each successful exchange with etcd. */
   readonly onGood: () => void;
 }
 
-/** Rejects when anything fails (T1). */
+/** Runs one session, and rejects as soon as any part of it fails (T1). */
 async function runSession(
   { name, client, prefix, state, onNote, onSurvey }: EtcdSessionOptions,
   { board, publisher, signal: stopped, failed, onGood }: SessionParts,
 ): Promise<never> {
   const shared = `${prefix}/shared/`;
-  // Before any write of its own: an etcd that is full can still be read.
+  // Read the state before writing anything, because an etcd that is full can still be read.
   await state.take((await client.get(stateKey(prefix))).keys[0]);
+
   const lease = await client.grant(LEASE_S);
-  const own = `${shared}servers/${name}`;
-  await client.change({ compare: { key: own, modified: 0 }, puts: [{ key: own, value: NOTHING }] });
+  const serverKey = `${shared}servers/${name}`;
+  await client.change({
+    compare: { key: serverKey, modified: 0 },
+    puts: [{ key: serverKey, value: NOTHING }],
+  });
   await publisher.begin(lease);
+
   const { keys, revision } = await client.list(shared);
   board.replace(keys);
-  const found = keys.find(({ key }) => key === stateKey(prefix));
-  await state.take(found);
+  const stateEntry = keys.find(({ key }) => key === stateKey(prefix));
+  await state.take(stateEntry);
   await state.repair();
   onGood();
+
   const ended = new AbortController();
   const signal = AbortSignal.any([stopped, failed.signal, ended.signal]);
-  const seen = { modified: found?.modified ?? 0 };
+  const watched = { modified: stateEntry?.modified ?? 0 };
   const onEvents = (events: readonly EtcdEvent[]): void => {
     for (const { isRemoved, ...key } of events) {
-      const [kind, of = ""] = key.key.slice(shared.length).split("/");
-      if (kind === "load" && !isRemoved && of !== name) onNote(of, decode(key.value));
-      else if (kind === "survey" && !isRemoved && of !== name) onSurvey(of, key.value);
+      const [kind, server = ""] = key.key.slice(shared.length).split("/");
+      if (kind === "load" && !isRemoved && server !== name) onNote(server, decode(key.value));
+      else if (kind === "survey" && !isRemoved && server !== name) onSurvey(server, key.value);
       else if (key.key !== stateKey(prefix)) board.take(key, isRemoved);
       else {
-        seen.modified = key.modified;
+        watched.modified = key.modified;
         state.take(isRemoved ? undefined : key).catch((error) => failed.abort(error));
       }
     }
   };
+
   const watching = client.watch(shared, revision + 1, onEvents, signal);
-  const beating = beat(client, lease, stateKey(prefix), seen, signal, onGood);
+  const renewing = keepRenewingLease(client, lease, stateKey(prefix), watched, signal, onGood);
   try {
-    return await Promise.race([watching, beating]);
+    return await Promise.race([watching, renewing]);
   } finally {
     ended.abort();
-    await Promise.allSettled([watching, beating]);
+    await Promise.allSettled([watching, renewing]);
   }
 }
 
 const NOTHING = new Uint8Array(0);
 
-/** Renews the lease; rejects when it has ended, or when the watch has missed something (T2). */
-async function beat(
+/**
+ * Renews the lease for ever. Rejects when the lease has expired, or when the watch lags behind the
+ * state key at two renewals in a row (T2).
+ */
+async function keepRenewingLease(
   client: EtcdClient,
   lease: string,
   key: string,
-  seen: { readonly modified: number },
+  watched: { readonly modified: number },
   signal: AbortSignal,
   onGood: () => void,
 ): Promise<never> {
-  let isLate = false;
+  let wasBehind = false;
   for (; ; onGood()) {
-    await pause(BEAT_MS, null, { signal });
+    await pause(RENEW_MS, null, { signal });
     if (!(await client.keepAlive(lease))) throw new Error("etcd was unreachable for too long");
-    const [found] = (await client.list(key, true)).keys;
-    const isBehind = (found?.modified ?? 0) !== seen.modified;
-    if (isBehind && isLate) throw new Error("etcd does not report changes");
-    isLate = isBehind;
+
+    const [stateEntry] = (await client.list(key, true)).keys;
+    const isBehind = (stateEntry?.modified ?? 0) !== watched.modified;
+    if (isBehind && wasBehind) throw new Error("etcd does not report changes");
+    wasBehind = isBehind;
   }
 }
 
-/** Which servers there are. */
+/** Tracks the known servers and the statuses of the live ones, from the keys in etcd. */
 function createBoard(name: string, shared: string) {
   const servers = new Set<string>([name]);
   const statuses = new Map<string, ServerStatus>();
   const since = new Map<string, number>();
-  const see = (of: string, status: ServerStatus | null): void => {
-    if (of === name) return;
-    if (statuses.has(of) !== (status !== null) || !since.has(of)) since.set(of, Date.now());
-    if (status === null) statuses.delete(of);
-    else statuses.set(of, status);
+
+  const setStatus = (server: string, status: ServerStatus | null): void => {
+    if (server === name) return;
+    if (statuses.has(server) !== (status !== null) || !since.has(server))
+      since.set(server, Date.now());
+    if (status === null) statuses.delete(server);
+    else statuses.set(server, status);
   };
-  const take = ({ key, value }: EtcdKey, isRemoved: boolean): void => {
-    const [kind, of = ""] = key.slice(shared.length).split("/");
-    if (kind === "servers") servers.add(of);
-    if (kind === "alive") see(of, isRemoved ? null : (decode(value) as ServerStatus));
+
+  const applyKey = ({ key, value }: EtcdKey, isRemoved: boolean): void => {
+    const [kind, server = ""] = key.slice(shared.length).split("/");
+    if (kind === "servers") servers.add(server);
+    if (kind === "alive") setStatus(server, isRemoved ? null : (decode(value) as ServerStatus));
   };
+
   const clear = (): void => {
-    for (const of of [...statuses.keys()]) see(of, null);
+    for (const server of [...statuses.keys()]) setStatus(server, null);
   };
+
   return {
     servers,
     statuses,
     since,
-    take,
+    take: applyKey,
     clear,
     replace(keys: readonly EtcdKey[]): void {
-      const alive = new Set(keys.map(({ key }) => key));
-      for (const of of [...statuses.keys()]) if (!alive.has(`${shared}alive/${of}`)) see(of, null);
-      for (const key of keys) take(key, false);
+      const presentKeys = new Set(keys.map(({ key }) => key));
+      for (const server of [...statuses.keys()])
+        if (!presentKeys.has(`${shared}alive/${server}`)) setStatus(server, null);
+      for (const key of keys) applyKey(key, false);
     },
   };
 }
@@ -233,29 +262,34 @@ function createPublisher(
   fail: (error: Error) => void,
 ) {
   let lease = "";
-  let last = "";
-  let lastFigures = "";
-  let figuresAt = 0;
+  let lastStateText = "";
+  let lastFiguresText = "";
+  let writtenAt = 0;
   let isWriting = false;
-  let puts = 0;
+  let notesInFlight = 0;
+
   const write = async (): Promise<void> => {
+    // A change of state is written at once. Figures change all the time, so they are only written
+    // at intervals.
     const { vantage, stage = null, ...rest } = status();
     const { latencies = null, atMs: _, ...beliefs } = vantage ?? { atMs: 0 };
-    const { figures = null, heldMs = 0, ...ofStage } = stage ?? {};
-    const text = JSON.stringify([lease, rest, beliefs, ofStage]);
-    const other = JSON.stringify([latencies, figures, heldMs]);
+    const { figures = null, heldMs = 0, ...stageState } = stage ?? {};
+    const stateText = JSON.stringify([lease, rest, beliefs, stageState]);
+    const figuresText = JSON.stringify([latencies, figures, heldMs]);
     const everyMs = stage === null ? LATENCIES_MS : STAGE_MS;
-    const isDue = other !== lastFigures && performance.now() - figuresAt > everyMs;
-    // T3.
-    if (text === last && !isDue) return;
+    const isDue = figuresText !== lastFiguresText && performance.now() - writtenAt > everyMs;
+    // An unchanged status is not written again (T3).
+    if (stateText === lastStateText && !isDue) return;
+
     await client.change({ puts: [{ key, value: encode({ ...rest, vantage, stage }), lease }] });
-    last = text;
-    lastFigures = other;
-    figuresAt = performance.now();
+    lastStateText = stateText;
+    lastFiguresText = figuresText;
+    writtenAt = performance.now();
   };
+
   return {
-    async begin(by: string): Promise<void> {
-      lease = by;
+    async begin(newLease: string): Promise<void> {
+      lease = newLease;
       await write();
     },
     end(): void {
@@ -263,30 +297,32 @@ function createPublisher(
     },
     poll(): void {
       if (lease === "" || isWriting) return;
+
       isWriting = true;
-      const used = lease;
+      const usedLease = lease;
       write()
-        // T4.
-        .catch((error) => used === lease && fail(error))
+        // A server that cannot write its status gives up its lease (T4).
+        .catch((error) => usedLease === lease && fail(error))
         .finally(() => {
           isWriting = false;
         });
     },
-    put(other: string, value: Uint8Array): void {
-      if (lease === "" || puts >= PUTS_MAX) return;
-      puts += 1;
+    put(noteKey: string, value: Uint8Array): void {
+      if (lease === "" || notesInFlight >= PUTS_MAX) return;
+
+      notesInFlight += 1;
       client
-        .change({ puts: [{ key: other, value, lease }] })
+        .change({ puts: [{ key: noteKey, value, lease }] })
         .catch(() => {})
         .finally(() => {
-          puts -= 1;
+          notesInFlight -= 1;
         });
     },
-    async putNow(other: string, value: Uint8Array): Promise<void> {
+    async putNow(otherKey: string, value: Uint8Array): Promise<void> {
       if (lease === "") throw new Error("etcd cannot be reached");
-      await client.change({ puts: [{ key: other, value, lease }] });
+      await client.change({ puts: [{ key: otherKey, value, lease }] });
     },
-    /** The others need not wait for the end of the lease. */
+    /** Revokes the lease, so that the other servers need not wait for it to expire. */
     async leave(): Promise<void> {
       if (lease !== "") await client.revoke(lease).catch(() => {});
     },
