@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The messages between followers and the servers that they follow. */
+/**
+ * The messages between a follower and the server that it follows. A follower receives the
+ * configuration, health and store of a cluster without being a member. The store holds the changes
+ * made at run time, and is sent in pages of rows.
+ */
 
 import type { SavedCluster } from "../../state/revision/changes.ts";
 import type { FollowerStatus } from "../../state/revision/followers.ts";
@@ -14,14 +18,14 @@ import type { BranchSurvey, SurveyReply, WholeSurvey } from "../survey/messages.
 import type { BulkQuestion } from "../thread/bulk.ts";
 import type { Passed } from "./passed.ts";
 
-/** The first frame of a follower: what it has already. */
+/** The first frame of a follower. It states which data the follower already has. */
 export interface FollowHello {
   readonly kind: "follow";
   readonly protocol: number;
   readonly name: string;
-  /** Of the state of the cluster; 0 for none. */
+  /** The index of the cluster state that it has; 0 for none. */
   readonly index: number;
-  /** It takes the rows of the store. Earlier versions would fail on those frames. */
+  /** Set if it accepts rows of the store. Earlier versions would fail on those frames. */
   readonly hasStore?: true;
 }
 
@@ -30,7 +34,7 @@ export type FollowerFrame =
   | FollowHello
   /** Its own status first, and then those of its own followers. */
   | { readonly kind: "report"; readonly statuses: readonly FollowerStatus[] }
-  /** Earlier versions ignore it. */
+  /** A load note (../load/notes.ts). Earlier versions ignore it. */
   | { readonly kind: "load"; readonly note: LoadNote }
   | ({ readonly kind: "progress" } & ProgressReport)
   | { readonly kind: "ask"; readonly id: number; readonly question: FollowerQuestion };
@@ -48,11 +52,11 @@ export interface ProgressReport {
   readonly progress: Progress;
   /** Why it cannot save changes; "" if it can. */
   readonly trouble: string;
-  /** Of its own followers. */
+  /** The progress of its own followers, if it is a relay. */
   readonly behind: FollowersProgress;
 }
 
-/** Is answered with a signed `PlacedPage`. */
+/** Requests the rows of the store after a cursor. The reply is a signed `PlacedPage`. */
 export interface PageQuestion {
   readonly kind: "page";
   readonly after: Cursor;
@@ -71,6 +75,7 @@ export interface PageUpdate {
   readonly signed: Signed;
 }
 
+/** Requests the piece of a revision's file that begins at the offset `at`. */
 export interface PieceQuestion {
   readonly kind: "piece";
   readonly digest: string;
@@ -84,7 +89,10 @@ export type PublisherFrame =
   | (BranchSurvey & { readonly id: number })
   /** The latest changes of the store: a `PlacedPage`. */
   | { readonly kind: "rows"; readonly signed: Signed }
-  /** Files that the next revision has and the last one had not: they need not be requested. */
+  /**
+   * The files that are new in the next revision. They are pushed so that they need not be
+   * requested.
+   */
   | { readonly kind: "files"; readonly files: readonly Uint8Array[] }
   | {
       readonly kind: "answer";
@@ -93,7 +101,7 @@ export type PublisherFrame =
       readonly error: string;
     };
 
-/** A message of a server of the cluster. Relays pass it on as it is. */
+/** A message that a server of the cluster has signed. Relays forward it unchanged. */
 export interface Signed {
   readonly kind: "signed";
   readonly author: string;
@@ -106,16 +114,17 @@ export interface Signed {
 
 export type Published =
   | ({ readonly kind: "table" } & StateTable)
-  /** `saved` has the latest revision alone. */
+  /** `saved` contains only the latest revision. */
   | { readonly kind: "revision"; readonly saved: SavedCluster };
 
+/** The cluster's view of the health of all endpoints. */
 export interface StateTable {
   readonly generation: Generation;
   readonly beliefs: Beliefs;
-  /** When it was published, by the clock of the cluster (clock.ts). Not given by earlier versions. */
+  /** When it was published, by the clock of the cluster (clock.ts). Earlier versions omit it. */
   readonly atMs?: number;
-  /** Of the store at that time. Not given by earlier versions. */
+  /** The version of the store at that time. Earlier versions omit it. */
   readonly storeVersion?: number;
-  /** See `LoadUpdate`; only in the first table after a new one. */
+  /** The load estimate (see `LoadUpdate`). Only the first table after a new estimate has it. */
   readonly estimate?: Uint8Array;
 }

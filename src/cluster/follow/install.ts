@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Takes over a revision that a server of the cluster has signed. Its files come from whoever is
- * connected, which need not be trusted: the digest of each one is in the signed list.
+ * Installs a revision on a follower, after a server of the cluster has signed it. The files come
+ * from the connected server or relay, which need not be trusted, because the digest of each file is
+ * in the signed list.
  */
 import type { SavedCluster } from "../../state/revision/changes.ts";
 import type { FileDigest } from "../../state/revision/revision.ts";
@@ -10,26 +11,31 @@ import { digestOf } from "../thread/files.ts";
 import { inTurn, type Store } from "../thread/store.ts";
 import type { PieceQuestion } from "./frames.ts";
 
-/** Files that are asked for at a time. */
+/** How many files are requested in parallel. */
 const AT_ONCE = 4;
 
-/** `given`: files that came without being asked for. Rejects if one is missing or wrong. */
+/**
+ * `pushedFiles` arrived without a request; the others are fetched. Rejects if a file is missing or
+ * wrong.
+ */
 export async function installSigned(
   saved: SavedCluster,
   store: Store,
-  given: readonly Uint8Array[],
+  pushedFiles: readonly Uint8Array[],
   ask: (question: PieceQuestion) => Promise<unknown>,
 ): Promise<void> {
-  const known = new Map(given.map((octets) => [digestOf(octets), octets]));
-  const fetch = async (digest: FileDigest): Promise<void> => {
+  const pushedByDigest = new Map(pushedFiles.map((octets) => [digestOf(octets), octets]));
+  const obtainFile = async (digest: FileDigest): Promise<void> => {
     if (store.has(digest)) return;
-    await store.keep(digest, known.get(digest) ?? (await fetchFile(digest, ask)));
+    await store.keep(digest, pushedByDigest.get(digest) ?? (await fetchFile(digest, ask)));
   };
+
   for (const revision of saved.revisions) {
-    await fetch(revision.tree);
+    await obtainFile(revision.tree);
     const files = new Set((await store.treeOf(revision)).values());
-    await inTurn([...files], fetch, AT_ONCE);
+    await inTurn([...files], obtainFile, AT_ONCE);
   }
+
   // A cluster that was rebuilt and has no revision yet must not take away the one that is served.
   const { revisions } = saved.revisions.length > 0 ? saved : store.state;
   await store.install({ ...saved, revisions });

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One connection of a follower to a server that it follows. It ends once, and is not opened again. */
+/**
+ * One TLS connection from a follower to a server or relay that it follows. It passes received
+ * frames to a callback, and matches replies to requests. It never reconnects: sources.ts opens a
+ * new link.
+ */
 import { connect, type SecureContext } from "node:tls";
 import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import { createPending } from "../../runtime/net/pending.ts";
@@ -22,16 +26,16 @@ export interface FollowLink {
 }
 
 export interface FollowLinkOptions {
-  /** Of this server. */
+  /** The name of this server. */
   readonly name: string;
-  /** Of the revision that it has. */
+  /** The index of the cluster state that this server has. */
   readonly index: number;
   readonly context: SecureContext;
   readonly roster?: Roster | undefined;
   readonly onFrame: (frame: Exclude<PublisherFrame, { kind: "answer" }>) => void;
-  /** The problem with the certificate of this server; "" for nothing. */
+  /** Returns what is wrong with the certificate of this server; "" if nothing is. */
   readonly ownTrouble: () => string;
-  /** With the reason, "" for none. */
+  /** Called when the connection has ended, with the reason or "". */
   readonly onEnd: (reason: string) => void;
 }
 
@@ -50,6 +54,7 @@ export function openFollowLink(
   let isOpen = false;
   let reason = "";
   let hasAnswered = false;
+
   const socket = connect({
     host: address.address,
     port: address.port,
@@ -58,18 +63,22 @@ export function openFollowLink(
     secureContext: context,
     minVersion: "TLSv1.3",
   });
+
   const send = (frame: FollowerFrame): void => {
-    // Earlier writes would arrive ahead of the greeting.
+    // A frame written before the handshake ends would arrive ahead of the `follow` frame.
     if (isOpen && socket.writable) sendFrame(socket, frame);
   };
+
   socket.setNoDelay(true);
   socket.setTimeout(SILENCE_MS, () => socket.destroy());
   socket.on("secureConnect", () => {
-    // A new follower knows only the voters. A relay cannot forge anything.
+    // Only listed servers are checked, because a new follower knows only the voters. An unchecked
+    // relay cannot forge signed messages.
     const key = keyIn(socket.getPeerX509Certificate());
     if (roster?.members.has(server) && !roster.accepts(server, key, false))
       return void socket.destroy(new Error(NOT_LISTED));
-    // From here on the silence of tables counts, and not that of the connection (sources.ts).
+
+    // From here on, sources.ts detects a dead server by the absence of health tables.
     socket.setTimeout(0);
     isOpen = true;
     send({ kind: "follow", protocol: PROTOCOL, name, index, hasStore: true });
@@ -77,6 +86,7 @@ export function openFollowLink(
   socket.on("error", (error) => {
     reason = certificateTrouble(error) || error.message;
   });
+
   socket.on("close", () => {
     // With TLS 1.3 a server refuses a certificate after the handshake, and gives no reason.
     if (isOpen && !hasAnswered) reason = ownTrouble() || (roster ? NOT_ACCEPTED : UNANSWERED);
@@ -84,16 +94,19 @@ export function openFollowLink(
     pending.settleAll({ value: null, error: unreachable });
     onEnd(reason);
   });
+
   receiveFrames(socket, FRAME_MAX, (value) => {
     hasAnswered = true;
     if (typeof value !== "object" || value === null) {
       socket.destroy(new Error("it sent a malformed message"));
       return;
     }
+
     const frame = value as PublisherFrame;
     if (frame.kind === "answer") pending.settle(frame);
     else onFrame(frame);
   });
+
   return {
     server,
     isOpen: () => isOpen,

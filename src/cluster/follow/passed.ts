@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Changes that a follower passes on to its cluster: requests to the API, and UPDATE (RFC 2136 §6).
+ * Forwards changes from a follower, which cannot make them itself, to its cluster: requests to the
+ * API, and DNS UPDATE (RFC 2136 §6). A `Line` carries each kind between the thread that handles it
+ * and the cluster thread.
  *
  * Invariants
- *   P1  The certificate of a follower allows none of them. The server of the cluster checks the token or
- *       the TSIG signature of the client, as if the request had come from the address of the connection.
- *   P2  A follower that cannot pass a change on refuses it as any other.
+ *   P1  The certificate of a follower authorizes no change. The server of the cluster checks the
+ *       client's token or TSIG signature, as if the request had come from the address of the
+ *       follower's connection.
+ *   P2  A follower that cannot forward a change refuses it like any other change.
  */
 import { type Line, openLine } from "../signed/line.ts";
 
@@ -20,12 +23,15 @@ export interface PassedRequest {
 
 export interface PassedUpdate {
   readonly kind: "update";
-  /** With its signature. The answer is the signed reply. */
+  /** The message with its TSIG signature. The result is the signed reply. */
   readonly octets: Uint8Array;
 }
 
 export type Passed = PassedRequest | PassedUpdate;
-/** `from` and `follower`: the address and the certificate's name of the follower, or of its relay. */
+/**
+ * A forwarded change as the cluster receives it. `from` is the address and `follower` the
+ * certificate name of the follower, or of its relay.
+ */
 export type Arrived<T extends Passed = Passed> = T & {
   readonly from: string;
   readonly follower: string;
@@ -36,7 +42,10 @@ export function isPassed(question: { readonly kind: string }): question is Passe
   return question.kind === "request" || question.kind === "update";
 }
 
-/** The end in the thread that handles this kind: it asks on a follower, and answers in the cluster. */
+/**
+ * Opens the end of the line in the thread that handles this kind of change. A follower sends
+ * changes over it, and a server of the cluster answers them.
+ */
 export function openPassedLine<T extends Passed>(
   stateFolder: string,
   kind: T["kind"],
@@ -45,7 +54,10 @@ export function openPassedLine<T extends Passed>(
   return openLine<T, Arrived<T>>(stateFolder, answer, `passed ${kind}s`);
 }
 
-/** The ends in the cluster thread. `upward`: of a follower. */
+/**
+ * Opens the ends of both lines in the cluster thread. On a follower, `upward` sends a change to the
+ * server that it follows.
+ */
 export function openPassing(
   stateFolder: string,
   upward: (change: Passed) => Promise<unknown> = () =>

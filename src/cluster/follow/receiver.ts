@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which messages of a cluster a follower accepts, and passes them on.
+ * Decides which messages from the cluster a follower accepts: health tables, revisions of the
+ * configuration, and pages of the store. It saves the accepted ones, announces them to the rest of
+ * this server, and forwards them to its own followers.
  *
  * Invariants
  *   R1  A message without a valid signature changes nothing (signatures.ts).
- *   R2  Neither does one that is older than what was accepted before, also before a restart. The
- *       same one again is ignored: relays and servers send it, too.
- *   R3  A table is announced as it came. Which of its statuses are believed is decided where the
- *       pools are known (src/steering/planning/following.ts).
- *   R4  A new message is saved before it is marked as accepted: by R2, a server that was killed in between
- *       would not take it again.
- *   R5  A server that passes on health but not the revision, as one with a full disk does, counts as
- *       silent. So the follower turns to another one.
+ *   R2  Neither does a message that is older than one accepted before, even before a restart. A
+ *       duplicate is ignored without an error, because relays and servers may both send it.
+ *   R3  A health table is announced unchanged. The code that knows the pools decides which of its
+ *       statuses to trust (src/steering/planning/following.ts).
+ *   R4  A new message is saved before it is marked as accepted. In the other order, a server that
+ *       was killed in between would reject it as a duplicate (R2).
+ *   R5  A server that forwards health but not the revision, as one with a full disk does, counts as
+ *       silent. So the follower switches to another one.
  */
 import { decode } from "@msgpack/msgpack";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -24,20 +26,29 @@ import type { Published, PublisherFrame, Signed, StateTable } from "./frames.ts"
 import type { SavedState } from "./saved.ts";
 import type { StoreFollower } from "./store-follower.ts";
 
-/** Before a revision is taken over again for which the disk had no room. Milliseconds. */
-const AGAIN_MS = 10_000;
-/** A relay may need this time to fetch a revision. Milliseconds. */
+/** The pause before a revision is installed again after a disk error. */
+const DISK_RETRY_MS = 10_000;
+/**
+ * How long a revision may be missing before its sender counts as silent (R5). A relay may need this
+ * time to fetch it.
+ */
 const LACK_MS = 5000;
 
 export interface Receiver {
   take(frame: Exclude<PublisherFrame, { kind: "answer" | "branch-survey" }>): void;
-  /** A page of the store was refused for this reason; "": one was accepted. */
+  /** Records why a page of the store was refused; "" means that one was accepted. */
   refusePage(reason: string): void;
-  /** Has what was kept of the last run announced. */
+  /** Announces the health table that was saved by the last run. */
   begin(): void;
-  /** Returns a check whether a message has newer health than this server has now. It changes nothing. */
+  /**
+   * Returns a predicate for frames that carry newer health than this server has at this moment. It
+   * accepts nothing.
+   */
   newerThanNow(): (frame: Exclude<PublisherFrame, { kind: "answer" }>) => boolean;
-  /** `revision`: the one that could not be written to the disk; 0 for none. */
+  /**
+   * The number of refusals and the current reason. `revision` is the one that could not be written
+   * to disk; 0 for none.
+   */
   readonly refused: () => {
     readonly count: number;
     readonly reason: string;
@@ -47,21 +58,26 @@ export interface Receiver {
 
 export interface ReceiverOptions {
   readonly saved: SavedState;
+  /** Returns why the signature is invalid; "" if it is valid. */
   readonly verify: (signed: Signed) => string;
-  /** Takes a revision over; rejects if that fails. */
+  /** Installs a revision; rejects if that fails. */
   readonly install: (update: RevisionMessage) => Promise<void>;
   readonly announce: (report: FollowedReport | LoadNews) => void;
-  /** For the followers of this server. */
+  /** Sends a health table to the followers of this server. */
   readonly forward: (table: Signed) => void;
+  /** Reports that the followed server is delivering updates. */
   readonly alive: () => void;
-  /** The number of the revision that is here. */
+  /** The number of the revision that this server has. */
   readonly revision?: () => number;
   /** Takes the pages of the store. */
   readonly rows?: Pick<StoreFollower, "take" | "isWithheld">;
-  /** A new table was published at this time of the cluster. */
+  /** Called with the cluster's time at which a new table was published. */
   readonly onTime?: (atMs: number) => void;
   readonly onRefused: (reason: string) => void;
-  /** Everything is to be sent again: what was refused is accepted now. */
+  /**
+   * Called when the operator has removed the marks. Messages that were refused are acceptable
+   * again, so everything must be resent.
+   */
   readonly onReset: () => void;
 }
 
@@ -74,34 +90,41 @@ export interface RevisionMessage {
 export function createReceiver(options: ReceiverOptions): Receiver {
   const { saved, announce } = options;
   const refusals = createRefusals(options.onRefused);
-  const isNewer = createOrder(options, refusals);
-  let files: readonly Uint8Array[] = [];
-  let last: StateTable["beliefs"] | null = null;
-  /** The revision that was sent last: if the cluster is further, its sender was only behind. */
-  let offered = 0;
+  const isNewer = createOrderCheck(options, refusals);
+  let pushedFiles: readonly Uint8Array[] = [];
+  let lastBeliefs: StateTable["beliefs"] | null = null;
+  /**
+   * The revision that was sent last. If the cluster has a later one, its sender was merely behind.
+   */
+  let offeredRevision = 0;
   const isWithheld = createLackTimer(options);
 
   const takeTable = (signed: Signed, table: StateTable): void => {
     const { generation, beliefs, atMs, storeVersion = 0 } = table;
     const mark = saved.marks().generation;
-    const [what, than] = [generation, mark].map(generationText) as [string, string];
+    const [received, accepted] = [generation, mark].map(generationText) as [string, string];
     const compare = (): number => compareGenerations(generation, saved.marks().generation);
-    if (!isNewer("health", what, than, compare)) return;
+    if (!isNewer("health", received, accepted, compare)) return;
+
     if (atMs !== undefined) options.onTime?.(atMs);
     const unixMs = Date.now();
     saved.keep({ table: signed, tableMs: unixMs });
-    // R4. Loads are never still, and may be a minute old.
-    if (!sameValue(beliefs, last, "loads")) saved.save();
-    last = beliefs;
+    // Save before marking (R4). A change of loads alone is not saved: they change all the time, and
+    // may be a minute old on disk.
+    if (!sameValue(beliefs, lastBeliefs, "loads")) saved.save();
+    lastBeliefs = beliefs;
     saved.mark({ generation });
+
     const lacksRows = options.rows?.isWithheld(storeVersion) ?? false;
-    if (!isWithheld(generation.revision, offered) && !lacksRows) options.alive();
+    if (!isWithheld(generation.revision, offeredRevision) && !lacksRows) options.alive();
+
     options.forward(signed);
     const { revision } = generation;
     announce({ kind: "followed", revision, beliefs, unixMs, own: saved.content.own });
     if (table.estimate !== undefined) announce({ kind: "load-news", estimate: table.estimate });
+
     refusals.clear("health", "signature");
-    if (revision > offered) refusals.clear("older");
+    if (revision > offeredRevision) refusals.clear("older");
   };
   const takeRevision = createRevisionTaker(options, refusals, isNewer);
 
@@ -115,22 +138,25 @@ export function createReceiver(options: ReceiverOptions): Receiver {
         options.rows?.take({ ...frame.signed });
         return;
       }
+
       if (frame.kind === "files") {
-        ({ files } = frame);
+        ({ files: pushedFiles } = frame);
         return;
       }
-      const wrong = options.verify(frame);
-      if (wrong !== "") {
-        refusals.add("signature", wrong);
+
+      const signatureFault = options.verify(frame);
+      if (signatureFault !== "") {
+        refusals.add("signature", signatureFault);
         return;
       }
+
       const published = decode(frame.payload) as Published;
       if (published.kind === "table") takeTable(frame, published);
       else {
-        offered = currentNumber(published.saved);
-        void takeRevision({ published, signed: frame, files });
+        offeredRevision = currentNumber(published.saved);
+        void takeRevision({ published, signed: frame, files: pushedFiles });
       }
-      files = [];
+      pushedFiles = [];
     },
     newerThanNow: () => isNewerThan(saved.marks().generation, options),
     begin: () => announceSaved(options),
@@ -140,8 +166,10 @@ export function createReceiver(options: ReceiverOptions): Receiver {
 function announceSaved({ saved, announce, forward }: ReceiverOptions): void {
   const { table, tableMs: unixMs, own } = saved.content;
   if (table === null) return;
-  // It was verified when it came; its certificate may have expired since then.
+  // It was verified on arrival, and is not verified again because its certificate may have expired
+  // since.
   const { generation, beliefs } = decode(table.payload) as StateTable;
+
   announce({ kind: "followed", revision: generation.revision, beliefs, unixMs, own });
   forward(table);
 }
@@ -156,52 +184,57 @@ function isNewerThan(
     if (frame.kind !== "signed" || verify(frame) !== "") return false;
     const published = decode(frame.payload) as Published;
     if (published.kind !== "table") return false;
-    // A relay of an earlier version passes on no rows, and would be left again.
+
+    // A relay of an earlier version forwards no rows, so the follower would leave it again.
     const isComplete = hasRows || !published.storeVersion;
     return isComplete && compareGenerations(published.generation, generation) > 0;
   };
 }
 
-/** R5: checks whether tables have been of a revision that has not arrived, for too long. */
+/** Returns a check whether health tables have referred to a missing revision for too long (R5). */
 function createLackTimer({ revision }: ReceiverOptions) {
   let since: number | null = null;
-  return (ofTable: number, offered: number): boolean => {
-    const isLacking = ofTable > Math.max(offered, revision?.() ?? ofTable);
+  return (tableRevision: number, offered: number): boolean => {
+    const isLacking = tableRevision > Math.max(offered, revision?.() ?? tableRevision);
     since = isLacking ? (since ?? performance.now()) : null;
     return since !== null && performance.now() - since >= LACK_MS;
   };
 }
 
-/** The system has refused something, most likely to write to the disk. */
+/** True for an error of a system call, most likely a failed write to disk. */
 export function isOfSystem(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).errno !== undefined;
 }
 
-/** Takes revisions over one after the other; a failure is tried again. */
+/** Returns a function that installs a revision if it is newer, and retries after a failure. */
 function createRevisionTaker(
   options: ReceiverOptions,
   refusals: ReturnType<typeof createRefusals>,
-  isNewer: ReturnType<typeof createOrder>,
+  isNewer: ReturnType<typeof createOrderCheck>,
 ): (message: RevisionMessage) => Promise<void> {
   const { saved } = options;
-  /** Of the revision that is being taken over. */
-  let installing = 0;
-  /** The same from another server, for the case that the one before is gone. */
-  let same: RevisionMessage | null = null;
-  let again: NodeJS.Timeout | undefined;
+  /** The index of the revision being installed; 0 for none. */
+  let installingIndex = 0;
+  /** The same revision from another server, kept in case the first server goes away. */
+  let duplicate: RevisionMessage | null = null;
+  let retryTimer: NodeJS.Timeout | undefined;
+
   const takeRevision = async (message: RevisionMessage): Promise<void> => {
     const { index } = message.published.saved;
-    const last = (): number => Math.max(installing, saved.marks().index);
-    if (index === installing) {
-      same = message;
+    const latestIndex = (): number => Math.max(installingIndex, saved.marks().index);
+    if (index === installingIndex) {
+      duplicate = message;
       return;
     }
-    const than = `change ${last()}`;
-    if (!isNewer("configuration", `change ${index}`, than, () => index - last())) return;
-    clearTimeout(again);
-    installing = index;
-    same = null;
+
+    const accepted = `change ${latestIndex()}`;
+    if (!isNewer("configuration", `change ${index}`, accepted, () => index - latestIndex())) return;
+
+    clearTimeout(retryTimer);
+    installingIndex = index;
+    duplicate = null;
     options.alive();
+
     let failure: unknown = null;
     try {
       await options.install(message);
@@ -215,52 +248,62 @@ function createRevisionTaker(
       refusals.add("configuration", reasonOf(error));
       if (isOfSystem(error)) refusals.notWritten(currentNumber(message.published.saved));
     }
-    // A newer one has come.
-    if (installing !== index) return;
-    installing = 0;
+
+    // A newer revision has arrived meanwhile.
+    if (installingIndex !== index) return;
+    installingIndex = 0;
     if (failure === null) return;
-    // No other server can help if it is the disk.
-    if (isOfSystem(failure)) again = setTimeout(() => void takeRevision(message), AGAIN_MS).unref();
-    else if (same !== null) await takeRevision(same);
+
+    // Another server cannot help with a disk error, so only waiting is left.
+    if (isOfSystem(failure))
+      retryTimer = setTimeout(() => void takeRevision(message), DISK_RETRY_MS).unref();
+    else if (duplicate !== null) await takeRevision(duplicate);
   };
   return takeRevision;
 }
 
-type About = "health" | "configuration" | "changes" | "signature";
-/** The event that ends a refusal: that of an older revision also ends without a newer one. */
-type Kind = About | "older";
+type Subject = "health" | "configuration" | "changes" | "signature";
+/**
+ * The key under which a refusal is kept until it is cleared. An outdated revision has its own key,
+ * because that refusal also ends without a newer revision.
+ */
+type RefusalKey = Subject | "older";
 
-/** R2: whether a message is newer than what is here; `compare` is below 0 if it is older. */
-function createOrder(
+/**
+ * Returns a check whether a message is newer than the last accepted one, which records an older one
+ * as refused (R2). `compare` returns less than 0 for an older message.
+ */
+function createOrderCheck(
   { saved, onReset }: ReceiverOptions,
   refusals: ReturnType<typeof createRefusals>,
 ) {
-  return (about: About, what: string, than: string, compare: () => number): boolean => {
-    // Before anything is accepted, which would write the file again.
+  return (subject: Subject, received: string, accepted: string, compare: () => number): boolean => {
+    // Check for a reset first, because accepting a message would write the file of marks again.
     if (saved.checkReset()) onReset();
+
     const order = compare();
-    const wayOut = `A server that is behind catches up automatically. Only if the cluster was rebuilt or restored from a backup, remove ${saved.marksFile}`;
-    const kind = about === "configuration" ? "older" : about;
-    if (order < 0) refusals.add(about, `${what} ${IS_OLDER} ${than}. ${wayOut}`, kind);
+    const advice = `A server that is behind catches up automatically. Only if the cluster was rebuilt or restored from a backup, remove ${saved.marksFile}`;
+    const kind = subject === "configuration" ? "older" : subject;
+    if (order < 0) refusals.add(subject, `${received} ${IS_OLDER} ${accepted}. ${advice}`, kind);
     else if (kind === "older") refusals.clear(kind);
     return order > 0;
   };
 }
 
-/** Counts what is refused, and has the reason of the last refusal while that goes on. */
+/** Counts refused messages, and keeps the reason of each kind of refusal until it is cleared. */
 function createRefusals(onRefused: (reason: string) => void) {
   let count = 0;
   let revision = 0;
-  const reasons = new Map<Kind, string>();
+  const reasons = new Map<RefusalKey, string>();
   return {
-    add(about: About, why: string, kind: Kind = about): void {
+    add(subject: Subject, detail: string, kind: RefusalKey = subject): void {
       count += 1;
-      const reason = `${about}: ${why}`;
-      // Such messages may come every second, and are worth one line.
+      const reason = `${subject}: ${detail}`;
+      // Such messages may come every second, so only the first of a kind is logged.
       if (!reasons.delete(kind)) onRefused(reason);
       reasons.set(kind, reason);
     },
-    clear(...kinds: readonly Kind[]): void {
+    clear(...kinds: readonly RefusalKey[]): void {
       for (const kind of kinds) reasons.delete(kind);
     },
     notWritten(number: number): void {

@@ -1,88 +1,104 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds out whether a relay works, for a follower that had to leave its relays for the cluster.
+ * Checks periodically whether a relay works again, for a follower that had to fall back from its
+ * relays to a server of the cluster.
  *
- * It uses a second connection, so the follower misses nothing while a relay is still out of order. A
- * relay that has just started sends what it has kept. So it works only when something comes that is newer than
- * what was here when the connection was opened.
+ * It uses a second connection, so the follower misses nothing while the relay is still broken. A
+ * relay that has just started sends the messages from its disk. So a relay only counts as working
+ * when it sends newer health than this server had when the connection was opened.
  */
 import type { NamedAddress } from "../../state/config/listen.ts";
 import type { FollowLink, FollowLinkOptions } from "./link.ts";
 
 /**
- * Between two checks; each time twice as long, and up to a half more or less. So the followers of a relay
- * that was restarted come back one after the other. Milliseconds.
+ * The pause between two checks. It doubles each time and varies by up to 50 %, so that the
+ * followers of a restarted relay do not all return at once.
  */
 const PAUSE_MS = { min: 4000, max: 40_000 } as const;
-/** The cluster publishes every second. Milliseconds. */
+/** Timeout of a check. The cluster publishes every second. */
 const CHECK_MS = 4000;
 
 export interface RelayCheck {
-  /** To be called often; `isAway`: the follower is connected to no relay, and wants one. */
+  /**
+   * Call this often. `isAway` is true if the follower has relays but is connected to none of them.
+   */
   poll(isAway: boolean): void;
   close(): void;
 }
 
 export interface RelayCheckOptions {
   readonly relays: readonly NamedAddress[];
-  /** Throws what is wrong with the certificate of this server. */
+  /** Opens a connection. Throws if the certificate of this server is unusable. */
   readonly open: (
     relay: NamedAddress,
     handlers: Pick<FollowLinkOptions, "onFrame" | "onEnd">,
   ) => FollowLink;
-  /** Gives what recognises messages that are newer than what is here now. */
+  /** Returns a predicate for frames with newer health than this server has at this moment. */
   readonly newerThanNow: () => (frame: Parameters<FollowLinkOptions["onFrame"]>[0]) => boolean;
-  /** The relay with this index works. */
-  readonly onFound: (at: number) => void;
+  /** Called with the index of a relay that works. */
+  readonly onFound: (relayIndex: number) => void;
 }
 
 export function createRelayCheck(options: RelayCheckOptions): RelayCheck {
   const { relays, newerThanNow, onFound } = options;
   let link: FollowLink | null = null;
-  let at = 0;
+  let relayIndex = 0;
   let pauseMs: number = PAUSE_MS.min;
-  /** When the next check begins, or the present one has failed; null while there is nothing to check. */
+  /**
+   * When the next check begins, or the running one times out; null while there is nothing to check.
+   */
   let dueAt: number | null = null;
-  const end = (): void => {
+
+  const disconnect = (): void => {
     const last = link;
     link = null;
     last?.close();
   };
-  const wait = (): void => {
-    end();
+
+  const scheduleNextCheck = (): void => {
+    disconnect();
     dueAt = performance.now() + pauseMs * (0.5 + Math.random());
     pauseMs = Math.min(pauseMs * 2, PAUSE_MS.max);
   };
-  const check = (): void => {
-    at = (at + 1) % relays.length;
+
+  const startCheck = (): void => {
+    relayIndex = (relayIndex + 1) % relays.length;
     dueAt = performance.now() + CHECK_MS;
     const isNewer = newerThanNow();
-    const own: FollowLink = options.open(relays[at]!, {
+
+    const opened: FollowLink = options.open(relays[relayIndex]!, {
       onFrame(frame) {
-        if (link !== own || !isNewer(frame)) return;
-        end();
-        onFound(at);
+        if (link !== opened || !isNewer(frame)) return;
+        disconnect();
+        onFound(relayIndex);
       },
-      onEnd: () => void (link === own && wait()),
+      onEnd: () => void (link === opened && scheduleNextCheck()),
     });
-    link = own;
+    link = opened;
   };
+
   return {
     poll(isAway) {
       if (!isAway) {
-        end();
+        disconnect();
         dueAt = null;
         pauseMs = PAUSE_MS.min;
-      } else if (dueAt === null || (link !== null && performance.now() > dueAt)) wait();
-      else if (link === null && performance.now() > dueAt) {
-        try {
-          check();
-        } catch {
-          // The connection to the cluster reports what is wrong with the certificate.
-          wait();
-        }
+        return;
+      }
+
+      if (dueAt === null) return scheduleNextCheck();
+      if (performance.now() <= dueAt) return;
+
+      // The running check has timed out.
+      if (link !== null) return scheduleNextCheck();
+
+      try {
+        startCheck();
+      } catch {
+        // The connection to the cluster reports what is wrong with the certificate.
+        scheduleNextCheck();
       }
     },
-    close: end,
+    close: disconnect,
   };
 }

@@ -1,24 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when a relay passes on the revision from its disk. After a start that may be an old one, and a
- * follower that is further behind would serve it on its way to the latest.
+ * Decides when a relay offers the revision from its disk to its followers. After a start, that
+ * revision may be outdated, and a follower that is even further behind would serve it for a moment
+ * on its way to the latest. So it is held back until a health table shows that it is current, a
+ * newer revision replaces it, or the cluster proves unreachable.
  */
 
 import type { FollowerBoard } from "../publish/followers.ts";
 import type { SavedState } from "./saved.ts";
 
 export interface RelayOffer extends Pick<FollowerBoard, "revision" | "table"> {
-  /** Tables that come from now on are from the cluster, and not from the disk. */
+  /**
+   * Starts holding back the revision. Tables after this call come from the cluster, not from the
+   * disk.
+   */
   begin(): void;
-  /** The cluster cannot be reached: the revision on disk is the best there is. */
+  /** Offers the held revision. If the cluster cannot be reached, it is the best available. */
   release(): void;
 }
 
-/** `present` gives the number of the revision on disk. */
+/** `revisionOnDisk` returns the number of the revision on disk. */
 export function createRelayOffer(
   board: Pick<FollowerBoard, "revision" | "table">,
   saved: Pick<SavedState, "content" | "marks">,
-  present: () => number,
+  revisionOnDisk: () => number,
 ): RelayOffer {
   let isHeld = false;
   const release = (): void => {
@@ -27,6 +32,7 @@ export function createRelayOffer(
       board.revision({ index: saved.marks().index, signed, files: [] });
     isHeld = false;
   };
+
   return {
     release,
     begin() {
@@ -37,7 +43,7 @@ export function createRelayOffer(
       board.revision(update);
     },
     table(signed) {
-      if (saved.marks().generation.revision <= present()) release();
+      if (saved.marks().generation.revision <= revisionOnDisk()) release();
       board.table(signed);
     },
   };

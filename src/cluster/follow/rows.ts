@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The store in the thread of a follower: connects it with the server above and the followers below. */
+/**
+ * Wires up the replication of the store (the changes made at run time) in a follower's cluster
+ * thread. Pages of rows come from the followed server and go on to this server's own followers.
+ * Reports of progress travel the other way.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
 import type { StoreStanding } from "../../state/revision/served.ts";
@@ -20,11 +24,11 @@ import {
 } from "./store-follower.ts";
 
 export interface Rows extends StoreFollower {
-  /** What the board of a relay needs to pass pages and progress on. */
+  /** The options with which a relay's board forwards pages and progress. */
   readonly relaying: BoardOptions;
   standing(): StoreStanding;
   figures(): Partial<Figures>;
-  /** What this server serves now. */
+  /** Records how much of the store this server serves. */
   progressed(progress: Progress): void;
   /** Reports the progress, if it has changed or the connection is a new one. */
   report(): void;
@@ -38,16 +42,20 @@ export interface RowsOptions extends Omit<StoreFollowerOptions, "ask" | "forward
 export function createRows({ link, board, ...options }: RowsOptions): Rows {
   let progress = NO_PROGRESS;
   let reported: { readonly link: FollowLink; readonly text: string } | null = null;
+
   const report = paced(() => {
-    const to = link();
-    if (to === null) return;
-    const next = { progress, trouble: follower.trouble(), behind: board().progress() };
-    const text = JSON.stringify(next);
-    if (to !== reported?.link || text !== reported.text) to.progress(next);
-    reported = { link: to, text };
+    const upstream = link();
+    if (upstream === null) return;
+
+    const current = { progress, trouble: follower.trouble(), behind: board().progress() };
+    const text = JSON.stringify(current);
+    if (upstream !== reported?.link || text !== reported.text) upstream.progress(current);
+    reported = { link: upstream, text };
   });
+
   const ask = (question: PageQuestion): Promise<unknown> =>
     link()?.ask(question) ?? Promise.reject(new Error("the cluster cannot be reached"));
+
   const follower = createStoreFollower({
     ...options,
     ask,
@@ -57,11 +65,13 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
       report();
     },
   });
+
   // A relay cannot sign the rows of its own file. Its followers verify what it fetches for them.
   const page = createPageCache(async (question) => {
     const signed = (await ask(question)) as Signed;
     return { signed, version: (decode(signed.payload) as PlacedPage).head.version };
   });
+
   return {
     ...follower,
     report,
@@ -89,12 +99,13 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
   };
 }
 
-/** A stuck disk must not hold up a revision for longer, nor the drains behind it. Milliseconds. */
+/** The longest that a stuck disk may delay a revision, and the drains queued behind it. */
 const ROWS_MS_MAX = 5000;
 
 /**
- * Resolves when the revision `next` may be installed. The serial of a changed zone file follows from the
- * rows that came before it. A drain has the number of the revision in force, and needs none.
+ * Resolves when the revision `next` may be installed. It waits for the rows that were sent before
+ * it, because the serial of a changed zone file depends on them. A drain keeps the number of the
+ * revision in force, and does not wait.
  */
 export async function afterRows(
   rows: Pick<Rows, "settled">,

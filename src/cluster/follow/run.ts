@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The cluster thread with `node.cluster.follow`: this server takes over the configuration, the store
- * and the health of endpoints, and has no vote. It starts from its disk, and keeps its configuration while nobody
- * can be reached.
+ * Runs the cluster thread of a follower (`node.cluster.follow`). A follower receives the
+ * configuration, the store and the health of endpoints from a cluster, and has no vote. It starts
+ * from the state on its disk, and keeps serving it while no server can be reached.
  *
- * With `listen` it is a relay: it passes on what it gets, with the signatures of the cluster.
+ * With `listen` it is also a relay: it forwards these messages, with the cluster's signatures, to
+ * followers of its own.
  */
 
 import { join } from "node:path";
@@ -68,11 +69,17 @@ import { afterRows, createRows, type Rows, type RowsOptions } from "./rows.ts";
 import { openSavedState, type SavedState } from "./saved.ts";
 import { openSources, type Sources, type SourcesOptions } from "./sources.ts";
 
-/** How often this server reports itself: a server ends connections that are silent for 5 s. Milliseconds. */
+/**
+ * How often this server reports its status. The followed server closes a connection after 5 s of
+ * silence.
+ */
 const REPORT_MS = 2000;
-/** A relay passes on reports of its followers after this time: `azimuth apply` waits for them. */
+/**
+ * How long a relay collects the reports of its followers before it forwards them. It is short
+ * because `azimuth apply` waits for them.
+ */
 const GATHER_MS = 100;
-/** Health that has not changed is written so rarely: with the loads there is always something new. */
+/** How often health is saved if only its loads have changed, which they do all the time. */
 const SAVE_MS = 60_000;
 
 /** Runs until the command `stop`. */
@@ -84,25 +91,29 @@ export async function runFollow(
   const { stateFolder } = data;
   const log = createLog({ thread: "raft", level: data.logLevel });
   const store = await openFollowedStore(stateFolder, log);
-  // It may become a voter.
+
+  // Also done on a follower, because it may later become a voter.
   markUpgraded(stateFolder);
   const saved = openSavedState(stateFolder, store.state.index, (text) => log.error(text));
   const figures = createFigureBoard();
-  const parts = await assemble(data, store, saved, post, log);
+
+  const parts = await assembleParts(data, store, saved, post, log);
   const closeOperators = await listenToOperators(
     join(stateFolder, CLUSTER_SOCKET_NAME),
-    createAnswers(data, store, () => clusterOf(data.name, store, saved, parts)),
+    createRequestHandler(data, store, () => describeCluster(data.name, store, saved, parts)),
   );
+
   let savedAt = performance.now();
   const pollTimer = setInterval(() => {
     parts.report();
     parts.rows.poll();
     parts.load.poll();
-    figures.write(figuresOf(store, saved, parts));
+    figures.write(collectFigures(store, saved, parts));
     if (performance.now() - savedAt < SAVE_MS) return;
     saved.save();
     savedAt = performance.now();
   }, REPORT_MS);
+
   post({ kind: "ready", figures: figures.shared });
   await new Promise<void>((resolve) => {
     onCommand((command) => {
@@ -113,13 +124,14 @@ export async function runFollow(
       else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
     });
   });
+
   clearInterval(pollTimer);
   saved.save();
   await closeOperators();
   await parts.close();
 }
 
-/** Damaged revisions are fetched again. */
+/** Opens the revisions on disk. Damaged ones are deleted, so that they are fetched again. */
 async function openFollowedStore(stateFolder: string, log: Log): Promise<Store> {
   try {
     return await openStore(stateFolder);
@@ -141,7 +153,9 @@ interface Parts {
   readonly load: LoadRelay;
   readonly trouble: () => string;
   readonly served: () => Served;
-  /** Failures that are not believed yet. */
+  /**
+   * The number of endpoint failures that the cluster reports and this server has not confirmed yet.
+   */
   readonly doubted: () => number;
   report(): void;
   onBeliefs(report: BeliefsReport): void;
@@ -149,7 +163,11 @@ interface Parts {
   close(): Promise<void>;
 }
 
-async function assemble(
+/**
+ * Creates the parts of a follower. They refer to each other, so some callbacks use parts that are
+ * created further down.
+ */
+async function assembleParts(
   data: Parameters<typeof runFollow>[0],
   store: Store,
   saved: SavedState,
@@ -158,23 +176,28 @@ async function assemble(
 ): Promise<Parts> {
   const notifier = createNotifier(store, post);
   const inTurn = createTurns();
+
   const report = (): void => {
-    const own = statusOf(served, receiver.refused(), doubted, saved, rows);
-    link()?.report([own, ...board.statuses()]);
+    const ownStatus = buildStatus(served, receiver.refused(), doubted, saved, rows);
+    link()?.report([ownStatus, ...board.statuses()]);
     rows.report();
   };
   const link = (): FollowLink | null => sources.link();
+
   const onRefused = (reason: string): void => receiver.refusePage(reason);
   const rows: Rows = openRows(data, { post, log }, { saved, link, onRefused, board: () => board });
+
   const { bulk, passOn, passing } = openUpward(data, link);
   const load = createLoadRelay((note) => link()?.load(note));
-  const relaying = { ...rows.relaying, bulk: bulk.answer, onReport: gathered(report) };
+  const relaying = { ...rows.relaying, bulk: bulk.answer, onReport: coalesce(report) };
   const surveys = openFollowerSurveys(data, (survey) => board.survey(survey), passOn);
   const upward = { onLoad: load.followed, passOn, survey: surveys.whole };
   const board: FollowerBoard = createFollowerBoard(data.name, store, { ...relaying, ...upward });
   const offer = createRelayOffer(board, saved, () => currentNumber(store.state));
+
   let [trouble, doubted] = ["", 0];
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
+
   const install = (message: RevisionMessage): Promise<void> =>
     inTurn(async () => {
       const { published, signed, files } = message;
@@ -182,6 +205,7 @@ async function assemble(
       await installAndAnnounce(sources, store, message, notifier, post);
       offer.revision({ index: published.saved.index, signed, files });
     });
+
   // A follower soon leaves a server whose messages it refuses, maybe before its next regular report.
   const onRefusal = (reason: string): void => {
     log.error(`refused: ${reason}`);
@@ -189,16 +213,19 @@ async function assemble(
   };
   const intake = { saved, install, rows, forward: offer.table, onRefused: onRefusal };
   const receiver = openReceiver(data.cluster, { store, post, log }, intake, () => sources);
+
   const context = createIdentity(data.cluster.files);
   await inTurn(notifier.begin);
   receiver.begin();
   offer.begin();
   const closeRelay = await listenToFollowers(data.name, data.cluster, context, board.add);
+
   const sources = connect(data, { saved, receiver, surveys, context }, (text) => {
     trouble = text;
     if (text !== "") offer.release();
     logTrouble(log, store, text);
   });
+
   return {
     receiver,
     sources,
@@ -209,14 +236,14 @@ async function assemble(
     trouble: () => trouble,
     served: () => served,
     doubted: () => doubted,
-    onBeliefs(own) {
-      ({ doubted } = own);
-      keepBeliefs(saved, own);
+    onBeliefs(beliefsReport) {
+      ({ doubted } = beliefsReport);
+      keepBeliefs(saved, beliefsReport);
     },
-    onServed(one) {
-      served = servedAfter(served, one);
+    onServed(servedReport) {
+      served = servedAfter(served, servedReport);
       report();
-      if (one.kind === "loaded") void inTurn(() => notifier.loaded(one));
+      if (servedReport.kind === "loaded") void inTurn(() => notifier.loaded(servedReport));
     },
     async close() {
       sources.close();
@@ -229,16 +256,22 @@ async function assemble(
   };
 }
 
-/** For its own questions and the changes of its clients, and for those of its followers. */
+/**
+ * Opens the routes to the followed server. They carry requests and forwarded changes, both of this
+ * server and of its followers.
+ */
 function openUpward(data: Parameters<typeof runFollow>[0], link: () => FollowLink | null) {
   const { stateFolder } = data;
   const ask: FollowLink["ask"] = (question) =>
     link()?.ask(question) ?? Promise.reject(new Error("the cluster cannot be reached"));
+
   const copies = openFollowerCopies(stateFolder, data.cluster, ask);
   const bulk = openBulkPost(stateFolder, openFollowerPost(data, link), copies, (question) =>
     ask(question).catch((error: Error) => {
-      const isEarlier = isUnknownQuestion(error);
-      throw isEarlier ? new Error("the server that it follows runs an earlier version") : error;
+      const isEarlierVersion = isUnknownQuestion(error);
+      throw isEarlierVersion
+        ? new Error("the server that it follows runs an earlier version")
+        : error;
     }),
   );
   return { bulk, passOn: ask, passing: openPassing(stateFolder, ask) };
@@ -280,10 +313,12 @@ function openRows(
   { post, log }: Pick<ThreadContext, "post" | "log">,
   parts: Pick<RowsOptions, "saved" | "link" | "board" | "onRefused">,
 ): Rows {
-  const authors = cluster.follow.map((one) => one.name);
+  const authors = cluster.follow.map((server) => server.name);
   const { roster } = cluster;
+
   const file = openStoreFile({ stateFolder, storeEntry, post, log });
-  if (roster) file.onChange(gathered(() => roster.read(file.reader)));
+  if (roster) file.onChange(coalesce(() => roster.read(file.reader)));
+
   return createRows({
     ...parts,
     file,
@@ -301,7 +336,7 @@ function openReceiver(
   return createReceiver({
     ...intake,
     announce: post,
-    verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca, roster }),
+    verify: createVerifier({ authors: follow.map((server) => server.name), ca: files.ca, roster }),
     alive: () => sources().alive(),
     revision: () => currentNumber(store.state),
     onTime: followClock(post, log),
@@ -315,29 +350,31 @@ function logTrouble(log: Log, store: Store, text: string): void {
 }
 
 function keepBeliefs(saved: SavedState, { revision, beliefs }: BeliefsReport): void {
-  // Before it has taken anything over, it believes nothing.
+  // Before the first revision, the server has no view of health that is worth saving.
   if (revision === 0) return;
   saved.keep({ own: { revision, digest: beliefs.digest, statuses: beliefs.statuses } });
   saved.save();
 }
 
-/** Calls `act` once for all calls within GATHER_MS. */
-function gathered(act: () => void): () => void {
-  let isDue = false;
+/** Returns a function that calls `act` once, GATHER_MS after the first of a burst of calls. */
+function coalesce(act: () => void): () => void {
+  let isScheduled = false;
   return () => {
-    if (isDue) return;
-    isDue = true;
+    if (isScheduled) return;
+    isScheduled = true;
     setTimeout(() => {
-      isDue = false;
+      isScheduled = false;
       act();
     }, GATHER_MS).unref();
   };
 }
 
-/** The status of this server. The server that gets it adds both names. */
-function statusOf(
+/**
+ * Builds the status that this follower reports. The receiving server fills in `name` and `follows`.
+ */
+function buildStatus(
   served: Served,
-  { reason: refusal, revision: notTaken }: ReturnType<Receiver["refused"]>,
+  { reason: refusal, revision: unsavedRevision }: ReturnType<Receiver["refused"]>,
   doubted: number,
   saved: SavedState,
   rows: Rows,
@@ -349,15 +386,25 @@ function statusOf(
     ...(rows.trouble() === "" ? [] : [rows.trouble()]),
     ...(doubted === 0 ? [] : [doubts]),
   ];
+
   const generation = generationText(saved.marks().generation);
   const { revision, sinceMs } = served;
-  const standing = standingOf(served, 0);
-  const refused = Math.max(standing.refused ?? 0, notTaken);
-  const own = { refused, revision, sinceMs, generation, reasons, store: rows.standing() };
-  return { ...standing, ...own, name: "", follows: "", answersSurveys: true };
+  const servedStatus = standingOf(served, 0);
+  const refused = Math.max(servedStatus.refused ?? 0, unsavedRevision);
+  const followerFields = {
+    refused,
+    revision,
+    sinceMs,
+    generation,
+    reasons,
+    store: rows.standing(),
+  };
+  return { ...servedStatus, ...followerFields, name: "", follows: "", answersSurveys: true };
 }
 
-/** If the disk refuses, what is urgent is announced all the same. */
+/**
+ * Installs a revision and announces it. After a disk error, its urgent parts are still announced.
+ */
 async function installAndAnnounce(
   sources: Sources,
   store: Store,
@@ -366,7 +413,7 @@ async function installAndAnnounce(
   post: (report: RaftReport) => void,
 ): Promise<void> {
   try {
-    await installBy(sources, store, message);
+    await installFromSource(sources, store, message);
     await notifier.all();
   } catch (error) {
     if (isOfSystem(error)) announceUrgent(message.published.saved, store.state, post);
@@ -374,7 +421,7 @@ async function installAndAnnounce(
   }
 }
 
-async function installBy(
+async function installFromSource(
   sources: Sources,
   store: Store,
   { published, files }: RevisionMessage,
@@ -383,49 +430,59 @@ async function installBy(
   const ask = async (question: PieceQuestion): Promise<unknown> => {
     if (link === null) throw new Error("the connection has ended");
     const piece = await link.ask(question);
-    // A large file may take longer than a server may be silent.
+    // Each piece counts as an update, because a large file may take longer than a server may stay
+    // silent.
     sources.alive();
     return piece;
   };
+
   try {
     await installSigned(published.saved, store, files, ask);
   } catch (error) {
-    // The next server gets the index of this one, and sends the rest again.
+    // Switch servers. The next one gets this follower's index, and sends the missing revision
+    // again.
     if (!isOfSystem(error)) link?.close();
     throw error;
   }
 }
 
-/** Operators can read everything here, and change nothing. */
-function createAnswers(
+/**
+ * Returns the handler for the requests of operators. A follower answers reads and refuses changes.
+ */
+function createRequestHandler(
   { name, cluster }: Parameters<typeof runFollow>[0],
   store: Store,
   document: () => ClusterDocument,
 ): (question: unknown) => Promise<unknown> {
-  const names = (): string[] => cluster.follow.map((one) => one.name);
+  const names = (): string[] => cluster.follow.map((server) => server.name);
   const servers = (): string => names().join(" or ");
   const refuse = (): Promise<never> =>
     Promise.reject(new Error(`${name} only follows the cluster: run this on ${servers()}`));
   const agreement: Agreement = { confirmed: refuse, submit: refuse };
   const changes = createChangeService(store, agreement, null);
+
   return async (question) => {
-    const asked = question as ClusterQuestion | ReplicaQuestion;
-    if (asked.kind === "store") {
+    const request = question as ClusterQuestion | ReplicaQuestion;
+    if (request.kind === "store") {
       throw new Error(`${name} only follows the cluster: send changes to ${servers()}`);
     }
-    if (asked.kind === "fleet") {
-      const own = document();
-      return { ...own, following: { ...own.following, servers: names() } };
+
+    if (request.kind === "fleet") {
+      const description = document();
+      return { ...description, following: { ...description.following, servers: names() } };
     }
+
     const isKept = (revision: number | null): boolean => revision === currentNumber(store.state);
-    if (asked.kind === "files") return isKept(asked.revision) ? changes.answer(asked) : refuse();
-    const { kind } = asked;
-    const isHere = kind === "history" || kind === "content" || kind === "piece";
-    return isHere ? changes.answer(asked) : refuse();
+    if (request.kind === "files")
+      return isKept(request.revision) ? changes.answer(request) : refuse();
+
+    const { kind } = request;
+    const isAnsweredLocally = kind === "history" || kind === "content" || kind === "piece";
+    return isAnsweredLocally ? changes.answer(request) : refuse();
   };
 }
 
-function clusterOf(
+function describeCluster(
   name: string,
   store: Store,
   saved: SavedState,
@@ -435,10 +492,11 @@ function clusterOf(
   const { table, tableMs } = saved.content;
   const { count: refused, reason: refusal } = receiver.refused();
   const refuses = refusal === "" ? "" : `${name} refuses ${refusal}`;
-  // A server that sends what is refused is no silent one, whatever was wrong with the others.
   const revision = Math.max(currentNumber(store.state), generation.revision);
   const { reasons, report = NO_REPORT } = standingOf(served(), currentNumber(store.state));
+  // If the connected server sends messages that are refused, that explains more than why the others were left.
   const reason = (sources.link() !== null && refuses) || trouble() || refuses || rows.trouble();
+
   return {
     name,
     leader: "",
@@ -462,7 +520,7 @@ function clusterOf(
   };
 }
 
-function figuresOf(
+function collectFigures(
   store: Store,
   saved: SavedState,
   { receiver, sources, board, rows, trouble, served }: Parts,

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The state that a follower saves beside the configuration, to start without a cluster.
+ * The state that a follower saves beside the configuration, so that it can start while its cluster
+ * is unreachable. The "marks" are the positions of the newest accepted messages; older messages are
+ * refused as replays.
  *
- *   cluster/generation   the newest revision, table and store that it has accepted, as numbers
- *   cluster/followed     the last messages with their signatures, and what the server believed
+ *   cluster/generation   the marks: newest accepted revision, health table and store, as numbers
+ *   cluster/followed     the last messages with their signatures, and this server's view of health
  *
  * Invariants
- *   Z1  The numbers are written with each message, in place and without waiting for the disk: a process
- *       that is killed loses none. After a power cut they may be a minute old.
- *   Z2  An operator who removes the file with the numbers has older messages accepted again, without a
- *       restart: that is the way out after a cluster was set up anew.
- *   Z3  A full or broken disk stops nothing: all of this is also in memory.
+ *   Z1  The marks are written with each message, in place and without fsync, so a killed process
+ *       loses none. After a power cut they may be a minute old.
+ *   Z2  If an operator removes the file of marks, older messages are accepted again, without a
+ *       restart. That is the remedy after a cluster was rebuilt.
+ *   Z3  A full or broken disk stops nothing, because all of this is also in memory.
  */
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +25,7 @@ import type { Signed } from "./frames.ts";
 
 /** The newest accepted positions; older messages are refused. */
 export interface Marks {
-  /** Of the state of the cluster: revisions and forced states. */
+  /** The index of the cluster state, which covers revisions and forced states. */
   readonly index: number;
   readonly generation: Generation;
   /** Version of the store. */
@@ -35,18 +37,20 @@ export interface SavedContent {
   readonly table: Signed | null;
   /** When the table came: UNIX time in milliseconds. */
   readonly tableMs: number;
+  /** The health of endpoints as this server last judged it. */
   readonly own: OwnBeliefs | null;
 }
 
 export interface SavedState {
-  /** Where the marks are, for people. */
+  /** The path of the file of marks, for messages to the operator. */
   readonly marksFile: string;
   marks(): Marks;
-  /** Z1. */
+  /** Updates the marks and writes them at once (Z1). */
   mark(next: Partial<Marks>): void;
-  /** Z2: forgets the marks and returns true if their file is gone. */
+  /** If the operator has removed their file, forgets the marks and returns true (Z2). */
   checkReset(): boolean;
   readonly content: SavedContent;
+  /** Updates the content in memory; `save` writes it. */
   keep(next: Partial<SavedContent>): void;
   /** Writes the content if it has changed. */
   save(): void;
@@ -54,10 +58,10 @@ export interface SavedState {
 
 const NO_MARKS: Marks = { index: 0, generation: NO_GENERATION, store: 0 };
 const NO_CONTENT: SavedContent = { revision: null, table: null, tableMs: 0, own: null };
-/** So long that a shorter text always covers the longer one before it. */
+/** The text is padded to this length, so that writing in place always covers the previous text. */
 const MARKS_LENGTH = 80;
 
-/** `index`: of the state of the cluster that is on disk. */
+/** `index` is that of the cluster state on disk. */
 export function openSavedState(
   stateFolder: string,
   index: number,
@@ -65,14 +69,18 @@ export function openSavedState(
 ): SavedState {
   const marksFile = join(stateFolder, "cluster/generation");
   const savedFile = join(stateFolder, "cluster/followed");
+
   let marks = readMarks(marksFile);
-  // Its files were lost: the same revision is to come again, and still no older one.
+  // The files of the last accepted revision were lost. Accept that revision again, but still no
+  // older one.
   if (index < marks.index) marks = { ...marks, index: marks.index - 1 };
+
   let content = readSaved(savedFile);
   let isSaved = true;
-  /** Only a file that was there can have been removed. */
+  /** Whether the file was ever written. Only then does its absence mean that it was removed. */
   let hasMarks = existsSync(marksFile);
   const write = createWriter(onTrouble);
+
   return {
     marksFile,
     marks: () => marks,
@@ -103,7 +111,10 @@ export function openSavedState(
   };
 }
 
-/** Z3. Returns whether it was written, and reports each file's error once. */
+/**
+ * Returns a function that runs a write and returns whether it succeeded. An error is reported once
+ * for each file, and never thrown (Z3).
+ */
 function createWriter(onTrouble: (text: string) => void) {
   const failed = new Set<string>();
   return (file: string, act: () => void): boolean => {
@@ -130,18 +141,20 @@ function writeInPlace(file: string, text: string): void {
 
 function readMarks(file: string): Marks {
   if (!existsSync(file)) return NO_MARKS;
+
   const numbers = readFileSync(file, "utf8").trim().split(" ").map(Number);
   const [index = Number.NaN, revision = 0, term = 0, tick = 0, store = 0] = numbers;
   if (![index, revision, term, tick, store].every(Number.isSafeInteger)) return NO_MARKS;
   return { index, generation: { revision, term, tick }, store };
 }
 
-/** A damaged file is worth nothing: the cluster sends everything again. */
+/** A damaged file is ignored, because the cluster sends everything again. */
 function readSaved(file: string): SavedContent {
   if (!existsSync(file)) return NO_CONTENT;
   try {
     const content = { ...NO_CONTENT, ...(decode(readFileSync(file)) as SavedContent) };
-    for (const one of [content.table, content.revision]) if (one !== null) decode(one.payload);
+    for (const signed of [content.table, content.revision])
+      if (signed !== null) decode(signed.payload);
     return content;
   } catch {
     return NO_CONTENT;

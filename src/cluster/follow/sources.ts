@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps a follower connected to one of the servers that it may follow: first the relays nearby, then
- * the servers of the cluster. Each follower begins with another one, so that they share the work.
+ * Keeps a follower connected to one of its sources: first the nearby relays, then the servers of
+ * the cluster. Each follower starts at a random one, which spreads the load.
  *
- * A server that publishes nothing new for SILENT_MS is left for the next one, even if its connection
- * works: it may be cut off from the cluster itself. While all of them are silent, the cluster has no
- * leader, and the follower waits longer with each round.
+ * If a server publishes nothing new for SILENT_MS, the follower switches to the next one even
+ * though the connection works, because that server may itself be cut off from the cluster. If all
+ * are silent, the cluster has no leader, and the follower waits longer in each round.
  */
 import type { SecureContext } from "node:tls";
 import type { NamedAddress } from "../../state/config/listen.ts";
 import { type FollowLink, type FollowLinkOptions, openFollowLink } from "./link.ts";
 import { createRelayCheck, type RelayCheckOptions } from "./relay-check.ts";
 
-/** Milliseconds. */
+/** How long a server may send no updates. It doubles with each round through all servers. */
 const SILENT_MS = { min: 3000, max: 48_000 } as const;
-/** Before the next server is called after one has refused the connection. */
-const AGAIN_MS = { min: 100, max: 3200 } as const;
+/** The pause before the next server is tried after a failed connection. It doubles each time. */
+const RECONNECT_MS = { min: 100, max: 3200 } as const;
 const POLL_MS = 250;
 /** A longer gap between two polls means that this thread has stalled. It then gets as long to read what has arrived. */
 const STALL_MS = 1000;
@@ -23,7 +23,7 @@ const STALL_MS = 1000;
 export interface Sources {
   /** The connection in use; null if there is none at the moment. */
   link(): FollowLink | null;
-  /** Something new has come from it. */
+  /** Reports that the current server has delivered something new. */
   alive(): void;
   close(): void;
 }
@@ -34,79 +34,93 @@ export interface SourcesOptions
   readonly relays: readonly NamedAddress[];
   /** Read again for each connection: voters join and leave. */
   readonly follow: readonly NamedAddress[];
-  /** Of the revision that is here. */
+  /** The index of the cluster state that this server has. */
   readonly index: () => number;
-  /** Throws what is wrong with the certificate. */
+  /** Throws if the certificate of this server is unusable. */
   readonly context: () => SecureContext;
-  /** Nothing new comes, for that reason; "": something has come again. */
+  /** Called with the reason when no server sends updates, and with "" when they resume. */
   readonly onTrouble: (text: string) => void;
 }
 
 export function openSources(options: SourcesOptions): Sources {
   let { follow } = options;
-  let order = [...turned(options.relays), ...turned(follow)];
-  let at = 0;
+  let candidates = [...rotateRandomly(options.relays), ...rotateRandomly(follow)];
+  let current = 0;
   let link: FollowLink | null = null;
   let timer: NodeJS.Timeout | null = null;
   let updatedAt = performance.now();
   let waits = shortestWaits();
-  const notify = onChange(options.onTrouble);
-  /** By server: why it was left, since something new came last. */
+  const reportTrouble = skipRepeats(options.onTrouble);
+  /** Why each server was left since the last update, by name. */
   const reasons = new Map<string, string>();
+
   const disconnect = (): void => {
     const last = link;
     link = null;
     last?.close();
     if (timer !== null) clearTimeout(timer);
   };
-  const turnTo = (next: number, afterMs: number): void => {
+
+  const switchTo = (next: number, afterMs: number): void => {
     disconnect();
-    at = next;
+    current = next;
     timer = setTimeout(open, afterMs);
   };
-  /** Goes on with the next server; `why` the last one was left. */
-  const leave = (why: string, afterMs: number): void => {
-    const next = (at + 1) % order.length;
-    reasons.set(order[at]!.name, why);
-    if (next === 0) notify(troubleText(order, reasons));
-    turnTo(next, afterMs);
+
+  /**
+   * Records why the current server is left, and switches to the next. After a full round it reports
+   * the trouble.
+   */
+  const leave = (reason: string, afterMs: number): void => {
+    const next = (current + 1) % candidates.length;
+    reasons.set(candidates[current]!.name, reason);
+    if (next === 0) reportTrouble(describeTrouble(candidates, reasons));
+    switchTo(next, afterMs);
   };
-  const fail = (why: string): void => {
-    leave(why, waits.againMs * (0.5 + Math.random()));
-    waits.againMs = Math.min(waits.againMs * 2, AGAIN_MS.max);
+
+  const fail = (reason: string): void => {
+    leave(reason, waits.againMs * (0.5 + Math.random()));
+    waits.againMs = Math.min(waits.againMs * 2, RECONNECT_MS.max);
   };
-  const call = callerFor(options);
+
+  const openLink = createLinkOpener(options);
   const open = (): void => {
     if (options.follow !== follow) {
       ({ follow } = options);
-      order = [...order.slice(0, options.relays.length), ...turned(follow)];
-      at %= order.length;
+      candidates = [...candidates.slice(0, options.relays.length), ...rotateRandomly(follow)];
+      current %= candidates.length;
     }
+
     updatedAt = performance.now();
     try {
-      const own: FollowLink = call(order[at]!, {
-        onFrame: (frame) => void (link === own && options.onFrame(frame)),
-        onEnd: (reason) => void (link === own && fail(reason || "it has ended the connection")),
+      const opened: FollowLink = openLink(candidates[current]!, {
+        onFrame: (frame) => void (link === opened && options.onFrame(frame)),
+        onEnd: (reason) => void (link === opened && fail(reason || "it has ended the connection")),
       });
-      link = own;
+      link = opened;
     } catch (error) {
       fail((error as Error).message);
     }
   };
+
   const relayCheck = createRelayCheck({
-    relays: order.slice(0, options.relays.length),
-    open: call,
+    relays: candidates.slice(0, options.relays.length),
+    open: openLink,
     newerThanNow: options.newerThanNow,
-    onFound: (relay) => turnTo(relay, 0),
+    onFound: (relay) => switchTo(relay, 0),
   });
+
   const isCatchingUp = watchStalls();
   const pollTimer = setInterval(() => {
-    relayCheck.poll(options.relays.length > 0 && at >= options.relays.length);
+    relayCheck.poll(options.relays.length > 0 && current >= options.relays.length);
     if (isCatchingUp(updatedAt)) return;
     if (link === null || performance.now() - updatedAt <= waits.silentMs) return;
-    if (at === order.length - 1) waits.silentMs = Math.min(waits.silentMs * 2, SILENT_MS.max);
+
+    if (current === candidates.length - 1)
+      waits.silentMs = Math.min(waits.silentMs * 2, SILENT_MS.max);
     leave("it sends no updates", 0);
   }, POLL_MS);
+
   open();
   return {
     link: () => (link?.isOpen() ? link : null),
@@ -114,7 +128,7 @@ export function openSources(options: SourcesOptions): Sources {
       updatedAt = performance.now();
       waits = shortestWaits();
       reasons.clear();
-      notify("");
+      reportTrouble("");
     },
     close() {
       clearInterval(pollTimer);
@@ -140,19 +154,25 @@ function watchStalls(): (updatedAt: number) => boolean {
   };
 }
 
-/** With the reason of each server: one that was removed itself is only silent, while the others refuse. */
-function troubleText(order: readonly NamedAddress[], reasons: ReadonlyMap<string, string>): string {
-  const names = order.map(({ name }) => name).filter((name) => reasons.has(name));
+/**
+ * Lists the reason for each server, because they may differ: a server that was itself removed is
+ * merely silent, while the others refuse.
+ */
+function describeTrouble(
+  candidates: readonly NamedAddress[],
+  reasons: ReadonlyMap<string, string>,
+): string {
+  const names = candidates.map(({ name }) => name).filter((name) => reasons.has(name));
   const byReason = Map.groupBy(names.sort(), (name) => reasons.get(name));
-  const parts = Array.from(byReason, ([why, servers]) => `${servers.join(", ")}: ${why}`);
+  const parts = Array.from(byReason, ([reason, servers]) => `${servers.join(", ")}: ${reason}`);
   return `no server of the cluster sends updates; ${parts.join("; ")}`;
 }
 
 function shortestWaits(): { silentMs: number; againMs: number } {
-  return { silentMs: SILENT_MS.min, againMs: AGAIN_MS.min };
+  return { silentMs: SILENT_MS.min, againMs: RECONNECT_MS.min };
 }
 
-function callerFor({
+function createLinkOpener({
   name,
   ownTrouble,
   index,
@@ -160,13 +180,13 @@ function callerFor({
   roster,
 }: SourcesOptions): RelayCheckOptions["open"] {
   return (server, handlers) => {
-    const own = { name, index: index(), context: context(), ownTrouble, roster };
-    return openFollowLink(server, { ...own, ...handlers });
+    const linkOptions = { name, index: index(), context: context(), ownTrouble, roster };
+    return openFollowLink(server, { ...linkOptions, ...handlers });
   };
 }
 
-/** Calls `act` only for another text than the last one. */
-function onChange(act: (text: string) => void): (text: string) => void {
+/** Wraps `act`, so that it is called only when the text differs from the last one. */
+function skipRepeats(act: (text: string) => void): (text: string) => void {
   let last = "";
   return (text) => {
     if (text !== last) act(text);
@@ -174,8 +194,8 @@ function onChange(act: (text: string) => void): (text: string) => void {
   };
 }
 
-/** The same list, beginning somewhere else. */
-function turned(list: readonly NamedAddress[]): readonly NamedAddress[] {
+/** Returns the list rotated to a random starting point. */
+function rotateRandomly(list: readonly NamedAddress[]): readonly NamedAddress[] {
   const first = Math.floor(Math.random() * list.length);
   return [...list.slice(first), ...list.slice(0, first)];
 }

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the store of a follower equal to that of the cluster. It takes the pages that are sent to all
- * followers, and asks for others if it has missed some.
+ * Keeps the store of a follower (the changes made at run time) equal to that of the cluster. It
+ * applies the pages of rows that are pushed to all followers, and requests other pages if it has
+ * missed some.
  *
- * A relay may withhold, repeat and reorder pages. The digest of a store would not show a deliberate
- * choice among them, so each page names its place, under the signature.
+ * A relay may withhold, repeat and reorder pages. The digest of a store would not reveal a
+ * deliberate selection of them, so the signature of each page also covers its position.
  *
  * Invariants
  *   F1  Only pages that a server of the cluster has signed are used.
- *   F2  A page is used only at its own place, and never after a page of a later version. So the store
- *       is always one that the cluster has had, and never an earlier one than before.
+ *   F2  A page is used only at its signed position, and never after a page of a later version. So
+ *       the store is always one that the cluster has had, and never goes back.
  *   F3  A server that withholds rows, as one of an earlier release does, counts as silent. So the
- *       follower turns to another one.
+ *       follower switches to another one.
  */
 import { decode } from "@msgpack/msgpack";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -22,21 +23,24 @@ import type { StoreFile } from "../store/file.ts";
 import type { PageQuestion, PageUpdate, PlacedPage, Signed } from "./frames.ts";
 import type { SavedState } from "./saved.ts";
 
-/** Before the next try, after the server or the own disk has failed. Milliseconds. */
-const AGAIN_MS = { server: 500, disk: 3000 } as const;
-/** F3. */
+/** The pause before a retry, after a failure of the followed server or of the local disk. */
+const RETRY_MS = { server: 500, disk: 3000 } as const;
+/** How long rows may be missing before their sender counts as silent (F3). */
 const LACK_MS = 5000;
 /** Pages that are kept while earlier ones are fetched. */
 const WAITING_MAX = 64;
 
 export interface StoreFollower {
-  /** A page that was sent to all followers. */
+  /** Accepts a page that was pushed to all followers. */
   take(signed: Signed): void;
-  /** Resolves when the pages that have come so far were tried. */
+  /** Resolves when all pages received so far have been applied or have failed. */
   settled(): Promise<void>;
-  /** F3. To be called with the version that each table of health names. */
+  /**
+   * True if rows have been missing for too long (F3). Call it with the store version of each health
+   * table.
+   */
   isWithheld(version: number): boolean;
-  /** Fetches the store again if its file was lost. To be called now and then. */
+  /** Fetches the store again if its file was lost. Call it periodically. */
   poll(): void;
   /** The last version that the cluster has sent. */
   latest(): number;
@@ -48,84 +52,94 @@ export interface StoreFollower {
 export interface StoreFollowerOptions {
   readonly file: Pick<StoreFile, "head" | "check" | "copy" | "markComplete" | "close">;
   readonly saved: Pick<SavedState, "marks" | "mark">;
-  /** Gives why a page does not count; "" if it does. */
+  /** Returns why the signature of a page is invalid; "" if it is valid. */
   readonly verify: (signed: Signed) => string;
   readonly ask: (question: PageQuestion) => Promise<unknown>;
-  /** For the followers of this server. */
+  /** Sends a page to the followers of this server. */
   readonly forward: (update: PageUpdate) => void;
   /** `trouble()` has changed. */
   readonly onTrouble: (text: string) => void;
-  /** "": a good page has come. */
+  /** Called with the reason when a page is refused, and with "" when a valid one arrives. */
   readonly onRefused: (reason: string) => void;
 }
 
-/** A failure of the other side, and not of the own file. */
-class NoPage extends Error {}
+/** The followed server did not deliver a usable page. Any other error comes from the local file. */
+class PageUnavailable extends Error {}
 
 export function createStoreFollower(options: StoreFollowerOptions): StoreFollower {
   const { file } = options;
   const { floor, reach, trouble } = createUpdater(options);
-  const lack = createLackTimer();
+  const lackTimer = createLackTimer();
   let waiting: PlacedPage[] = [];
   let latest: PlacedPage | null = null;
   let isRunning = false;
-  let current: Promise<void> = Promise.resolve();
-  let again: NodeJS.Timeout | null = null;
+  let currentUpdate: Promise<void> = Promise.resolve();
+  let retryTimer: NodeJS.Timeout | null = null;
   let isClosed = false;
+
   const fetch = async (question: PageQuestion): Promise<Page> => {
     const page = await fetchPage(question, options);
     if (page.next === null) latest = page;
-    lack.reset();
+    lackTimer.reset();
     return page;
   };
-  const run = async (): Promise<void> => {
-    if (isRunning || again !== null) return;
+
+  const applyWaitingPages = async (): Promise<void> => {
+    if (isRunning || retryTimer !== null) return;
+
     isRunning = true;
-    while (waiting.length > 0 && again === null && !isClosed) {
+    while (waiting.length > 0 && retryTimer === null && !isClosed) {
       const page = waiting.shift()!;
-      current = reach(page, fetch).catch((error) => {
+      currentUpdate = reach(page, fetch).catch((error) => {
+        // The newest page suffices for the retry, because missing rows are fetched.
         waiting = [waiting.at(-1) ?? page];
         const retry = (): void => {
-          again = null;
-          void run();
+          retryTimer = null;
+          void applyWaitingPages();
         };
-        again = setTimeout(retry, AGAIN_MS[error instanceof NoPage ? "server" : "disk"]).unref();
+        retryTimer = setTimeout(
+          retry,
+          RETRY_MS[error instanceof PageUnavailable ? "server" : "disk"],
+        ).unref();
       });
-      await current;
+      await currentUpdate;
     }
     isRunning = false;
   };
+
   return {
     take(signed) {
       const page = openPage(signed, options);
       if (page === null || page.head.version < floor()) return;
+
       options.forward({ version: page.head.version, signed });
       latest = page;
       waiting = [...waiting.slice(1 - WAITING_MAX), page];
-      void run();
+      void applyWaitingPages();
     },
     async settled() {
       const last = waiting.at(-1);
-      do await current;
+      do await currentUpdate;
       while (isRunning && last !== undefined && waiting.includes(last));
-      await current;
+      await currentUpdate;
     },
-    isWithheld: (version) => trouble() === "" && lack.isOver(file.head().version, version),
+    isWithheld: (version) => trouble() === "" && lackTimer.isOver(file.head().version, version),
     poll() {
       if (isRunning || latest === null || waiting.length > 0) return;
       waiting = [latest];
-      void run();
+      void applyWaitingPages();
     },
     trouble,
     latest: () => latest?.head.version ?? 0,
     async close() {
       isClosed = true;
-      await current;
+      await currentUpdate;
       await file.close();
     },
   };
 }
 
+/** Writes pages to the file of the store, and remembers why that last failed. */
 function createUpdater({ file, saved, onTrouble }: StoreFollowerOptions) {
   let trouble = "";
   const setTrouble = (error: unknown): void => {
@@ -133,50 +147,63 @@ function createUpdater({ file, saved, onTrouble }: StoreFollowerOptions) {
     trouble = error === null ? "" : `it cannot save changes: ${reasonOf(error)}`;
     if (trouble !== before) onTrouble(trouble);
   };
-  /** F2. Without a mark the file is not known to be this cluster's. */
+
+  /**
+   * The lowest version that is still accepted (F2). Without a mark, the file may belong to another
+   * cluster, so any version is accepted.
+   */
   const floor = (): number => {
     const { store } = saved.marks();
     return store === 0 ? 0 : Math.max(store, file.head().version);
   };
+
   return {
     floor,
     trouble: () => trouble,
-    /** Brings the file to the version of `sent` at least. */
-    async reach(sent: PlacedPage, fetch: (question: PageQuestion) => Promise<Page>) {
-      let atLeast = sent.head.version;
+    /**
+     * Brings the file up to at least the version of `pushed`, and fetches the rows that this page
+     * lacks.
+     */
+    async reach(pushed: PlacedPage, fetch: (question: PageQuestion) => Promise<Page>) {
+      let atLeast = pushed.head.version;
       const source = async (after: Cursor): Promise<Page> => {
-        const isCovered = typeof after === "number" && covers(sent, after, atLeast);
-        const page = isCovered ? sent : await fetch({ kind: "page", after, atLeast });
+        const isCovered = typeof after === "number" && covers(pushed, after, atLeast);
+        const page = isCovered ? pushed : await fetch({ kind: "page", after, atLeast });
         atLeast = page.head.version;
         // Position 0 would mark the file as that of a single server.
         return { ...page, head: { ...page.head, position: page.head.position || 1 } };
       };
+
       try {
         await file.check();
         if (atLeast < floor()) return;
+
         const { version, digest } = file.head();
-        if (version !== atLeast || digest !== sent.head.digest) await file.copy(source);
+        if (version !== atLeast || digest !== pushed.head.digest) await file.copy(source);
         if (saved.marks().store !== atLeast) saved.mark({ store: atLeast });
         file.markComplete();
         setTrouble(null);
       } catch (error) {
-        if (!(error instanceof NoPage)) setTrouble(error);
+        if (!(error instanceof PageUnavailable)) setTrouble(error);
         throw error;
       }
     },
   };
 }
 
-/** Rows that are here already do no harm: the page has each in its latest version. */
+/**
+ * True if this page alone brings a store of `version` up to `atLeast`. It may repeat rows that are
+ * already here, because it has each in its latest version.
+ */
 function covers({ after, next, head }: PlacedPage, version: number, atLeast: number): boolean {
   return typeof after === "number" && after <= version && next === null && head.version >= atLeast;
 }
 
-/** F1. Null if it is refused. */
+/** Verifies and decodes a page (F1). Returns null if it is refused. */
 function openPage(signed: Signed, { verify, onRefused }: StoreFollowerOptions): PlacedPage | null {
-  const wrong = verify(signed);
-  onRefused(wrong);
-  return wrong === "" ? (decode(signed.payload) as PlacedPage) : null;
+  const signatureFault = verify(signed);
+  onRefused(signatureFault);
+  return signatureFault === "" ? (decode(signed.payload) as PlacedPage) : null;
 }
 
 async function fetchPage(
@@ -184,26 +211,31 @@ async function fetchPage(
   options: StoreFollowerOptions,
 ): Promise<PlacedPage> {
   const answer = await options.ask(question).catch((error) => {
-    throw new NoPage(reasonOf(error));
+    throw new PageUnavailable(reasonOf(error));
   });
+
   const page = openPage({ ...(answer as Signed) }, options);
-  if (page === null) throw new NoPage();
+  if (page === null) throw new PageUnavailable();
   if (sameValue(page.after, question.after) && page.head.version >= question.atLeast) return page;
+
   options.onRefused("it received a different page of the store than it requested");
-  throw new NoPage();
+  throw new PageUnavailable();
 }
 
-/** F3. Each page that was asked for gives more time: a large store takes long. */
+/**
+ * Measures how long the store has lagged behind the published version (F3). Each fetched page
+ * resets it, because a large store takes long to copy.
+ */
 function createLackTimer() {
   let wanted: { readonly version: number; readonly since: number } | null = null;
   return {
     reset(): void {
       wanted = null;
     },
-    isOver(own: number, published: number): boolean {
-      if (wanted !== null && own >= wanted.version) wanted = null;
-      if (own >= published) return false;
-      wanted ??= { version: published, since: performance.now() };
+    isOver(localVersion: number, publishedVersion: number): boolean {
+      if (wanted !== null && localVersion >= wanted.version) wanted = null;
+      if (localVersion >= publishedVersion) return false;
+      wanted ??= { version: publishedVersion, since: performance.now() };
       return performance.now() - wanted.since >= LACK_MS;
     },
   };
