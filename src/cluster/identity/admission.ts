@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the roster and the servers of Raft in step. A voter with a listed key is added when it first calls, so a
- * join that is interrupted changes no majority. One that Raft has let go is struck off.
+ * Keeps the roster (the list of servers with their public keys, in the store) in step with the
+ * members of Raft. A listed voter is added to Raft only when it first connects, so an interrupted
+ * join does not change the quorum. A voter that Raft has removed is marked as removed in the
+ * roster.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { listenText } from "../../state/config/listen.ts";
@@ -20,91 +22,108 @@ export interface Admission {
   invite(question: InviteQuestion): Promise<unknown>;
   /** `fleet add` and `fleet remove`. */
   changeServer(options: ServerOptions): Promise<unknown>;
-  /** A voter of the roster has called, which Raft does not know. */
+  /** Called when a voter connects that the roster lists but Raft does not know. */
   called(name: string): void;
   poll(peers: Pick<Peers, "ask">): void;
 }
 
 export function createAdmission(
-  e: Enrolling,
+  context: Enrolling,
   change: (options: ServerOptions) => Promise<unknown>,
 ): Admission {
-  const { roster, view, log } = e;
-  const isServer = (name: string): boolean => view().servers.some((one) => one.name === name);
+  const { roster, view, log } = context;
+  const isServer = (name: string): boolean => view().servers.some((server) => server.name === name);
   let isBusy = false;
-  /** Whatever fails is tried again, at the next call or poll. */
-  const alone = (work: () => Promise<unknown>): void => {
+
+  /**
+   * Runs `work` unless other work is running. A failure is retried at the next connection or poll.
+   */
+  const runIfIdle = (work: () => Promise<unknown>): void => {
     if (isBusy) return;
     isBusy = true;
     work()
       .catch((error) => log.debug({ reason: reasonOf(error) }, "the members were not changed"))
       .finally(() => void (isBusy = false));
   };
-  let checked = "";
+
+  let checkedState = "";
   return {
-    invite: (question) => answerInvite(e, question),
+    invite: (question) => answerInvite(context, question),
     async changeServer(options) {
       const { name, removed } = options;
-      roster.read(e.reader());
+      roster.read(context.reader());
       const member = roster.members.get(name);
       if (isServer(name) || (removed && (!member || member.isRemoved))) return change(options);
       if (!removed)
         throw new Error(`run \`azimuth invite\` here, and then \`azimuth join\` on ${name}`);
-      await writeRows(e, () => [putMember(struckOff(roster.members.get(name)!))]);
+
+      await writeRows(context, () => [putMember(markRemoved(roster.members.get(name)!))]);
       return { kind: "done" };
     },
     called: (name) =>
-      alone(async () => {
-        await e.replica.confirm();
-        roster.read(e.reader());
+      runIfIdle(async () => {
+        await context.replica.confirm();
+        roster.read(context.reader());
         const member = roster.members.get(name)!;
-        if (member.isRemoved || isServer(name) || wasRemoved(e, member)) return;
+        if (member.isRemoved || isServer(name) || wasRemoved(context, member)) return;
+
         await change({ name, address: member.address, removed: false, author: "azimuth join" });
       }),
     poll(peers) {
-      roster.read(e.reader());
+      roster.read(context.reader());
       const { raft, statuses, state } = view();
-      // The leader may have joined while this server was away.
+
+      // Without a leader, ask the others for their rosters: the leader may have joined while this
+      // server was away.
       for (const name of raft.leader === "" ? statuses.keys() : [])
         peers
           .ask(name, MEMBERS_QUESTION)
-          .then((all) => roster.merge(all as Member[]))
+          .then((members) => roster.merge(members as Member[]))
           .catch(() => {});
-      const now = `${raft.term} ${raft.commit} ${state.index} ${roster.members.size}`;
-      if (raft.role !== "leader" || now === checked) return;
-      if (outdated(e).length === 0) checked = now;
-      else alone(() => writeRows(e, () => outdated(e).map(putMember)));
+
+      // The leader corrects the rows. It checks them again only when one of these numbers has
+      // changed.
+      const currentState = `${raft.term} ${raft.commit} ${state.index} ${roster.members.size}`;
+      if (raft.role !== "leader" || currentState === checkedState) return;
+      if (listRowsToWrite(context).length === 0) checkedState = currentState;
+      else runIfIdle(() => writeRows(context, () => listRowsToWrite(context).map(putMember)));
     },
   };
 }
 
-const struckOff = (member: Member): Member => {
+const markRemoved = (member: Member): Member => {
   return { ...member, generation: member.generation + 1, isRemoved: true };
 };
 
-/** The rows that the store should have, and has not. */
-function outdated(e: Enrolling): Member[] {
-  const { servers, raft } = e.view();
+/** Lists the rows of the roster that must be written to the store, with their new content. */
+function listRowsToWrite(context: Enrolling): Member[] {
+  const { servers, raft } = context.view();
   const { voters, learners } = membersOf(raft.log);
   const inRaft = new Set([...voters, ...learners].map(serverOf));
-  const rows = e
+
+  const rows = context
     .reader()
     .list(MEMBERS_SCOPE)
     .map(({ value }) => decodeRow<Member>(value));
-  const stored = new Map(rows.map(({ name, generation }) => [name, generation]));
-  return [...e.roster.members.values()].flatMap((member) => {
+  const storedGenerations = new Map(rows.map(({ name, generation }) => [name, generation]));
+
+  return [...context.roster.members.values()].flatMap((member) => {
     const { name, role, isRemoved, generation } = member;
     const { isPending, ...admitted } = member;
-    const server = servers.find((one) => one.name === name);
-    // Until Raft has let it go, its vote may be needed.
-    if (role === "voter" && !isRemoved && !inRaft.has(name) && wasRemoved(e, member))
-      return struckOff(member);
+    const server = servers.find((candidate) => candidate.name === name);
+
+    // A voter stays listed until Raft has removed it, because its vote may be needed for that.
+    if (role === "voter" && !isRemoved && !inRaft.has(name) && wasRemoved(context, member))
+      return markRemoved(member);
+
     if (server && listenText(server.address) !== member.address) {
-      // By the clock: after a restore, followers may have a later generation than the backup.
+      // The generation is taken from the clock, because after a restore, followers may have a later
+      // one than the backup.
       const next = Math.max(generation + 1, Math.floor(Date.now() / 1000));
       return { ...admitted, address: listenText(server.address), generation: next };
     }
+
     if (server && isPending) return { ...admitted, generation: generation + 1 };
-    return (stored.get(name) ?? 0) < generation ? member : [];
+    return (storedGenerations.get(name) ?? 0) < generation ? member : [];
   });
 }

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks a voter a question of messages.ts. */
+/**
+ * The client side of enrolment: sends one request (messages.ts) to a voter of the cluster, over TLS
+ * without a client certificate. A server uses it to join a cluster or to get a new certificate.
+ */
 import { X509Certificate } from "node:crypto";
 import { connect, type PeerCertificate } from "node:tls";
 import { receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
 import type { EnrolAnswers, EnrolQuestion } from "./messages.ts";
 import { keyIn } from "./roster.ts";
 
-/** The voter may have to wait for a leader. Milliseconds. */
+/** Timeout of the reply. It is long because the voter may have to wait for a leader. */
 const WAIT_MS = 30_000;
 const CONNECT_MS = 5000;
 const ANSWER_SIZE_MAX = 1024 * 1024;
@@ -14,13 +17,19 @@ const ANSWER_SIZE_MAX = 1024 * 1024;
 export interface Voter {
   readonly host: string;
   readonly port: number;
-  /** PEM. Not given: anybody may answer, so nothing secret must be sent. */
+  /**
+   * The certificate of the cluster's authority, as PEM. Without it the peer is not verified, so the
+   * request must contain no secret.
+   */
   readonly ca?: string;
-  /** Its public key. Not given: a removed voter may answer, since it still has the key of the authority. */
+  /**
+   * The expected public key of the voter. Without it a removed voter may answer, since it still has
+   * the key of the authority.
+   */
   readonly key?: string;
 }
 
-/** The voter has answered, with this reason. */
+/** The voter has refused the request, or the peer is not a voter. */
 export class Refused extends Error {}
 
 export const NO_VOTER = "that server is not a voter of the cluster";
@@ -38,13 +47,16 @@ export function askVoter<Kind extends EnrolQuestion["kind"]>(
   { host, port, ca, key }: Voter,
   question: EnrolQuestion & { readonly kind: Kind },
 ): Promise<Answered<EnrolAnswers[Kind]>> {
-  let found = "";
+  let peerKey = "";
   // A follower has a certificate of the same authority, and must not collect tokens.
   const checkServerIdentity = (_: string, { subject, raw }: PeerCertificate) => {
-    found = keyIn(new X509Certificate(raw));
-    return subject.OU === "voter" && found === (key ?? found) ? undefined : new Refused(NO_VOTER);
+    peerKey = keyIn(new X509Certificate(raw));
+    return subject.OU === "voter" && peerKey === (key ?? peerKey)
+      ? undefined
+      : new Refused(NO_VOTER);
   };
   const trust = ca ? { ca, checkServerIdentity } : { rejectUnauthorized: false };
+
   return new Promise((resolve, reject) => {
     // The listener gives no certificate to a client that names no server.
     const socket = connect({ host, port, servername: "voter", minVersion: "TLSv1.3", ...trust });
@@ -55,9 +67,10 @@ export function askVoter<Kind extends EnrolQuestion["kind"]>(
       socket.setTimeout(WAIT_MS);
       sendFrame(socket, question);
     });
+
     receiveFrames(socket, ANSWER_SIZE_MAX, (reply) => {
       const { value, error } = (reply ?? {}) as { value: EnrolAnswers[Kind]; error?: string };
-      if (error === "") resolve({ value, ownHost: socket.localAddress ?? "", key: found });
+      if (error === "") resolve({ value, ownHost: socket.localAddress ?? "", key: peerKey });
       else reject(new Refused(String(error)));
       socket.destroy();
     });

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Issues the certificates of a cluster. The library is large, so import this module when it is needed. */
+/**
+ * Creates the certificate authority of a cluster, and issues the certificates of its servers. The
+ * X.509 library is large, so import this module only when it is needed.
+ */
 import "reflect-metadata";
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes } from "node:crypto";
 import * as x509 from "@peculiar/x509";
@@ -8,27 +11,27 @@ import type { Member } from "../../state/store/member-rows.ts";
 const DAY_MS = 86_400_000;
 const SERVER_LIFETIME_MS = 365 * DAY_MS;
 const AUTHORITY_LIFETIME_MS = 50 * 365 * DAY_MS;
-/** The clocks of other servers may be behind. */
+/** Certificates are valid from a day earlier, because the clocks of other servers may be behind. */
 const BACKDATED_MS = DAY_MS;
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
-/** Both are PEM. */
+/** The certificate and the private key of the authority, both as PEM. */
 export interface Authority {
   readonly ca: string;
   readonly caKey: string;
 }
 
-/** PEM. */
+/** Generates a private key, as PEM. */
 export function makeKey(): string {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: ALGORITHM.namedCurve });
   return String(privateKey.export({ type: "pkcs8", format: "pem" }));
 }
 
-/** As in a `Member`. */
+/** Returns the public key of a private PEM key as `Member` has it: SPKI in base64. */
 export const publicKeyOf = (key: string): string =>
   createPublicKey(key).export({ type: "spki", format: "der" }).toString("base64");
 
-function signingKeyOf(key: string) {
+function importSigningKey(key: string) {
   const der = createPrivateKey(key).export({ type: "pkcs8", format: "der" });
   return crypto.subtle.importKey("pkcs8", der, ALGORITHM, false, ["sign"]);
 }
@@ -42,7 +45,7 @@ export async function makeAuthority(): Promise<Authority> {
     notBefore: new Date(Date.now() - BACKDATED_MS),
     notAfter: new Date(Date.now() + AUTHORITY_LIFETIME_MS),
     publicKey: new x509.PublicKey(Buffer.from(publicKeyOf(caKey), "base64")),
-    signingKey: await signingKeyOf(caKey),
+    signingKey: await importSigningKey(caKey),
     signingAlgorithm: ALGORITHM,
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
@@ -52,7 +55,10 @@ export async function makeAuthority(): Promise<Authority> {
   return { ca: `${certificate.toString("pem")}\n`, caKey };
 }
 
-/** PEM. The role is its organizational unit. `nowMs`: UNIX time. */
+/**
+ * Issues a server's certificate, as PEM. The role becomes its organizational unit. `nowMs` is UNIX
+ * time.
+ */
 export async function issue(
   { ca, caKey }: Authority,
   { name, role, key }: Pick<Member, "name" | "role" | "key">,
@@ -65,7 +71,7 @@ export async function issue(
     notBefore: new Date(nowMs - BACKDATED_MS),
     notAfter: new Date(nowMs + SERVER_LIFETIME_MS),
     publicKey: new x509.PublicKey(Buffer.from(key, "base64")),
-    signingKey: await signingKeyOf(caKey),
+    signingKey: await importSigningKey(caKey),
     signingAlgorithm: ALGORITHM,
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The side of a voter: gives certificates to servers that have a join token. */
+/**
+ * The voter's side of enrolment. It answers servers that have no valid certificate: it checks a
+ * join token, adds the new server to the roster (the list of servers and their keys) and issues its
+ * certificate. It also renews the certificates of listed servers. caller.ts is the client.
+ */
 import { createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { TLSSocket } from "node:tls";
@@ -34,58 +38,75 @@ export interface Enrolling extends Voting {
 
 type Join = Extract<EnrolQuestion, { readonly kind: "join" }>;
 
-/** The longest that a caller without a certificate stays connected. Milliseconds. */
+/** How long a caller without a certificate may stay connected. */
 const CALL_MS = 30_000;
+/** Timeout of the test connection to a joining voter. */
 const CALL_BACK_MS = 3000;
-/** The refusals of one token get one entry of the audit log in this time, so that they cannot fill it. Milliseconds. */
+/**
+ * Each token gets at most one refusal in the audit log in this time, so that refusals cannot fill
+ * the log.
+ */
 const REFUSALS_MS = 60_000;
 const REMEDY = "run `azimuth invite` on a voter for a new one";
-const WRONG = `the token is wrong, or was revoked: ${REMEDY}`;
+const WRONG_TOKEN = `the token is wrong, or was revoked: ${REMEDY}`;
 
 /** Answers one question of a caller without a valid certificate. */
-export async function receiveEnrolment(e: Enrolling, socket: TLSSocket): Promise<void> {
+export async function receiveEnrolment(context: Enrolling, socket: TLSSocket): Promise<void> {
   const timer = setTimeout(() => socket.destroy(), CALL_MS).unref();
   socket.on("close", () => clearTimeout(timer));
+
   const { enrolQuestion, QUESTION_SIZE_MAX } = await import("./messages.ts");
-  let isAsked = false;
+  let hasQuestion = false;
   const respond = (reply: { value: unknown; error: string }): void => {
     if (!socket.writable) return;
     sendFrame(socket, reply);
     socket.end();
   };
+
   receiveFrames(socket, QUESTION_SIZE_MAX, (frame) => {
     const { data } = enrolQuestion.safeParse(frame);
-    if (isAsked || data === undefined) socket.destroy();
+    if (hasQuestion || data === undefined) socket.destroy();
     else
-      answer(e, data, socket.remoteAddress ?? "").then(
+      answerEnrolment(context, data, socket.remoteAddress ?? "").then(
         (value) => respond({ value, error: "" }),
         (error) => respond({ value: null, error: reasonOf(error) }),
       );
-    isAsked = true;
+    hasQuestion = true;
   });
 }
 
-async function answer(e: Enrolling, question: EnrolQuestion, from: string): Promise<unknown> {
-  if (question.kind === "authority") return readIdentity(e.stateFolder, "ca");
-  if (question.kind === "proof") return prove(e, question.invitation);
-  if (question.kind === "join") return welcomeAndAudit(e, question, from);
-  if (!e.roster.accepts(question.name, question.key, false))
+async function answerEnrolment(
+  context: Enrolling,
+  question: EnrolQuestion,
+  from: string,
+): Promise<unknown> {
+  if (question.kind === "authority") return readIdentity(context.stateFolder, "ca");
+  if (question.kind === "proof") return proveInvitation(context, question.invitation);
+  if (question.kind === "join") return welcomeAndAudit(context, question, from);
+
+  // The remaining kind is a renewal.
+  if (!context.roster.accepts(question.name, question.key, false))
     throw new Error("this server does not belong to the cluster: run `azimuth join` again");
-  return certify(e.stateFolder, e.roster.members.get(question.name)!);
+  return certify(context.stateFolder, context.roster.members.get(question.name)!);
 }
 
-async function prove({ name, replica, reader, roster }: Enrolling, id: string): Promise<string> {
+/** Proves to a new server that this voter knows its token, before that server sends the secret. */
+async function proveInvitation(
+  { name, replica, reader, roster }: Enrolling,
+  id: string,
+): Promise<string> {
   await replica.confirm().catch((error) => {
     throw new Error(`use another voter, because ${name} cannot answer: ${reasonOf(error)}`);
   });
+
   const row = reader()
     .list(INVITATIONS_SCOPE)
     .find(({ key }) => invitationId(key) === id);
-  if (!row) throw new Error(WRONG);
+  if (!row) throw new Error(WRONG_TOKEN);
   return proofOf(row.key, roster.members.get(name)!.key);
 }
 
-/** With the authority that this server has. */
+/** Issues a member's certificate with the authority in this server's state folder. */
 export async function certify(stateFolder: string, member: Member): Promise<string> {
   const { issue } = await import("./certificates.ts");
   const [ca, caKey] = [readIdentity(stateFolder, "ca"), readIdentity(stateFolder, "caKey")];
@@ -94,14 +115,17 @@ export async function certify(stateFolder: string, member: Member): Promise<stri
 
 function readInvitation({ reader }: Enrolling, { secret }: Join): Invitation {
   const row = reader().get({ scope: INVITATIONS_SCOPE, key: secretHash(secret) })?.value;
-  if (!row) throw new Error(WRONG);
+  if (!row) throw new Error(WRONG_TOKEN);
   return decodeRow<Invitation>(row);
 }
 
-/** A wrong token leaves no entry, since anybody can send one. */
-async function welcomeAndAudit(e: Enrolling, join: Join, from: string): Promise<Welcome> {
-  await e.replica.confirm();
-  const { role, author } = readInvitation(e, join);
+/**
+ * Admits a server and records the result in the audit log. A wrong token leaves no entry, since
+ * anybody can send one.
+ */
+async function welcomeAndAudit(context: Enrolling, join: Join, from: string): Promise<Welcome> {
+  await context.replica.confirm();
+  const { role, author } = readInvitation(context, join);
   const id = shortInvitationId(secretHash(join.secret));
   const entry = {
     at: new Date().toISOString(),
@@ -112,88 +136,97 @@ async function welcomeAndAudit(e: Enrolling, join: Join, from: string): Promise<
   };
 
   try {
-    const welcomed = await welcome(e, join);
-    e.audit({ ...entry, status: 200, detail: "" });
+    const welcomed = await admitServer(context, join);
+    context.audit({ ...entry, status: 200, detail: "" });
     return welcomed;
   } catch (error) {
     const nowMs = performance.now();
-    for (const [refused, atMs] of e.refusedAtMs)
-      if (nowMs - atMs > REFUSALS_MS) e.refusedAtMs.delete(refused);
+    for (const [refused, atMs] of context.refusedAtMs)
+      if (nowMs - atMs > REFUSALS_MS) context.refusedAtMs.delete(refused);
 
-    if (!e.refusedAtMs.has(id)) {
-      e.refusedAtMs.set(id, nowMs);
-      e.audit({ ...entry, status: 403, detail: reasonOf(error) });
+    if (!context.refusedAtMs.has(id)) {
+      context.refusedAtMs.set(id, nowMs);
+      context.audit({ ...entry, status: 403, detail: reasonOf(error) });
     }
     throw error;
   }
 }
 
 /** The write that uses up a token for one server. It conflicts with that of a simultaneous join. */
-function markUsed(e: Enrolling, join: Join): Write[] {
-  const invitation = readInvitation(e, join);
+function markUsed(context: Enrolling, join: Join): Write[] {
+  const invitation = readInvitation(context, join);
   if (invitation.singleUse === undefined) return [];
 
   const singleUse = { ...invitation.singleUse, usedBy: { name: join.name, key: join.key } };
   return [putInvitation(secretHash(join.secret), { ...invitation, singleUse })];
 }
 
-/** All that can fail comes before the row is written. */
-async function welcome(e: Enrolling, join: Join): Promise<Welcome> {
-  e.roster.read(e.reader());
-  let member = memberFor(e, join);
+/** Admits a server. Every step that can fail comes before its row is written. */
+async function admitServer(context: Enrolling, join: Join): Promise<Welcome> {
+  context.roster.read(context.reader());
+  let member = buildMember(context, join);
+  // Throws if the key is malformed.
   createPublicKey({ key: Buffer.from(join.key, "base64"), type: "spki", format: "der" });
-  if (member.role === "voter") await callBack(e, member);
-  const secrets = member.role === "voter" ? secretsOf(e) : {};
-  const certificate = await certify(e.stateFolder, member);
-  await writeRows(e, () => {
-    member = memberFor(e, join);
-    return [putMember(member), ...markUsed(e, join)];
+  if (member.role === "voter") await checkReachable(context, member);
+
+  const secrets = member.role === "voter" ? readVoterSecrets(context) : {};
+  const certificate = await certify(context.stateFolder, member);
+
+  await writeRows(context, () => {
+    member = buildMember(context, join);
+    return [putMember(member), ...markUsed(context, join)];
   });
-  e.log.info({ server: member.name, role: member.role }, "a server has used a join token");
+  context.log.info({ server: member.name, role: member.role }, "a server has used a join token");
+
   const isNeeded = ({ name, role }: Member): boolean => role === "voter" || name === member.name;
-  const members = [...e.roster.members.values()].filter(isNeeded);
-  return { certificate, members, storeVersion: e.reader().head().version, ...secrets };
+  const members = [...context.roster.members.values()].filter(isNeeded);
+  return { certificate, members, storeVersion: context.reader().head().version, ...secrets };
 }
 
-function secretsOf({ name, stateFolder, signingSecretFile }: Enrolling) {
+function readVoterSecrets({ name, stateFolder, signingSecretFile }: Enrolling) {
   try {
     const caKey = readIdentity(stateFolder, "caKey");
     return { caKey, signingSecret: readFileSync(signingSecretFile, "utf8") };
   } catch (error) {
-    const why = signingSecretFile === "" ? "it has no node.signing.secretFile" : reasonOf(error);
-    throw new Error(`${name} cannot read its secrets (${why}): repair that, or use another voter`);
+    const reason = signingSecretFile === "" ? "it has no node.signing.secretFile" : reasonOf(error);
+    throw new Error(
+      `${name} cannot read its secrets (${reason}): repair that, or use another voter`,
+    );
   }
 }
 
-/** Throws why that server may not join. */
-function memberFor(e: Enrolling, join: Join): Member {
-  const { roster, view } = e;
+/** Builds the roster entry of a joining server. Throws the reason if it may not join. */
+function buildMember(context: Enrolling, join: Join): Member {
+  const { roster, view } = context;
   const { name, key, secret } = join;
   const invitation = secretHash(secret);
-  const row = readInvitation(e, join);
-  const { role, singleUse } = row;
-  if (findExpiry(row) <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
-  const usedBy = singleUse?.usedBy;
-  const isRepeated = usedBy?.name === name && usedBy.key === key;
-  if (usedBy && !(isRepeated && isJoinSigned(secret, key, join.signature ?? "")))
-    throw new Error(`the token is for one server, and ${usedBy.name} has used it: ${REMEDY}`);
-  if ((role === "voter") !== (join.address !== ""))
-    throw new Error(`the token is for a ${role}, and was altered: ${REMEDY}`);
+  const row = readInvitation(context, join);
+  const { role } = row;
+  checkToken(row, join);
+
   const { servers, state } = view();
   const known = roster.members.get(name);
-  const isOther = known !== undefined && (known.key !== key || known.role !== role);
-  const voter = servers.find((one) => one.name === name);
-  if (known?.isRemoved || (known?.isPending && isOther) ? voter !== undefined : isOther)
+  const isOtherServer = known !== undefined && (known.key !== key || known.role !== role);
+  const voter = servers.find((server) => server.name === name);
+  // A removed or pending entry may be replaced, unless Raft has a server of that name.
+  const isReplaceable = known?.isRemoved || (known?.isPending && isOtherServer);
+  const isNameTaken = isReplaceable ? voter !== undefined : isOtherServer;
+  if (isNameTaken)
     throw new Error(
       `the cluster already has a server named ${name}: use --name, or \`azimuth fleet remove ${name}\``,
     );
-  const rival = servers.find((one) => one !== voter && listenText(one.address) === join.address);
+
+  const rival = servers.find(
+    (server) => server !== voter && listenText(server.address) === join.address,
+  );
   if (rival)
     throw new Error(
       `${rival.name} has the address ${join.address} already: give another one with --address`,
     );
-  const removal = state.servers.find((one) => one.name === name && one.removed);
-  if (known && !voter && (known.isRemoved || wasRemoved(e, known))) {
+
+  const removal = state.servers.find((server) => server.name === name && server.removed);
+  const isRejoining = known && !voter && (known.isRemoved || wasRemoved(context, known));
+  if (isRejoining) {
     if (known.key === key && known.invitation === invitation)
       throw new Error(`${name} was removed after it had used this token: ${REMEDY}`);
     if (join.hasLog && state.recoveredTerm)
@@ -201,6 +234,7 @@ function memberFor(e: Enrolling, join: Join): Member {
         `the cluster was recovered without ${name}: stop it, move the folder \`cluster\` out of its state folder, and repeat this command`,
       );
   }
+
   const generation = (known?.generation ?? 0) + 1;
   const address = voter ? listenText(voter.address) : join.address;
   const pending = role === "voter" && !voter ? ({ isPending: true } as const) : {};
@@ -216,10 +250,34 @@ function memberFor(e: Enrolling, join: Join): Member {
   };
 }
 
-/** A voter that the others cannot reach would never get a vote. It listens there while it asks. */
-async function callBack({ name }: Enrolling, { address: text, isPending }: Member): Promise<void> {
+/** Throws if the token has expired, is used up, or is for another role. */
+function checkToken(invitation: Invitation, join: Join): void {
+  const { name, key, secret } = join;
+  const { role, singleUse } = invitation;
+  if (findExpiry(invitation) <= Date.now()) throw new Error(`the token has expired: ${REMEDY}`);
+
+  // The server that has used a single-use token may repeat its join, if it proves that it has the key.
+  const usedBy = singleUse?.usedBy;
+  const isRepeated = usedBy?.name === name && usedBy.key === key;
+  if (usedBy && !(isRepeated && isJoinSigned(secret, key, join.signature ?? "")))
+    throw new Error(`the token is for one server, and ${usedBy.name} has used it: ${REMEDY}`);
+
+  // Only a joining voter sends an address.
+  if ((role === "voter") !== (join.address !== ""))
+    throw new Error(`the token is for a ${role}, and was altered: ${REMEDY}`);
+}
+
+/**
+ * Checks that a joining voter can be reached at its address, where it listens during the join.
+ * Otherwise it could never take part in Raft.
+ */
+async function checkReachable(
+  { name }: Enrolling,
+  { address: text, isPending }: Member,
+): Promise<void> {
   const { address: host = "", port = 0, every = true } = lastAddress(text) ?? {};
   if (every || port === 0) throw new Error(`${text} is not an address that others can reach`);
+
   if (!(await acceptsTcp(host, port, CALL_BACK_MS))) {
     throw new Error(
       `${name} cannot reach this server at ${text}: open that TCP port, or give another address with ${isPending ? "--address" : "`azimuth move`"}`,

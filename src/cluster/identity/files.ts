@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The files with which a server proves that it belongs to its cluster. Only their owner can read them. */
+/**
+ * Reads and writes the identity of a server: the certificate, keys and roster with which it proves
+ * that it belongs to its cluster. Only their owner can read these files.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { writePieces } from "../../state/files/write-file.ts";
 
-/** Below the state folder. */
+/** Relative to the state folder. */
 export const IDENTITY_FOLDER = "identity";
 
 const NAMES = {
@@ -12,7 +15,7 @@ const NAMES = {
   key: "server.key",
   ca: "ca.pem",
   members: "members.json",
-  /** This and the next are on voters only. */
+  /** Only voters have `caKey` and `signingSecret`. */
   caKey: "ca.key",
   signingSecret: "signing.secret",
 } as const;
@@ -33,6 +36,6 @@ export function writeIdentity(
     if (text) writePieces(identityPath(stateFolder, file as IdentityFile), [Buffer.from(text)]);
 }
 
-/** False for certificates of the operator. */
+/** True if the cluster has issued the certificate, false if the operator has provided it. */
 export const isIssued = (stateFolder: string, files: { readonly certificate: string }): boolean =>
   files.certificate === identityPath(stateFolder, "certificate");

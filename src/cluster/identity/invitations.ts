@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes, lists and revokes join tokens, on a voter. */
+/**
+ * Creates, lists and revokes join tokens, on a voter. The store keeps an "invitation" for each
+ * token, under the hash of its secret.
+ */
 import { listenText } from "../../state/config/listen.ts";
 import {
   decodeRow,
@@ -22,7 +25,7 @@ interface NewInvitation {
   readonly isSingleUse?: boolean;
 }
 
-/** Over the socket of the cluster. Commands of version 0.4.0 give no author. */
+/** A request on the socket of the cluster thread. Commands of version 0.4.0 send no author. */
 export type InviteQuestion = { readonly author?: string } & (
   | NewInvitation
   | { readonly kind: "invitations" }
@@ -44,11 +47,11 @@ export interface ListedInvitation {
   readonly isSingleUse: boolean;
   /** "" if it is not known. */
   readonly author: string;
-  /** The servers whose last join was with it. */
+  /** The servers that used this token for their latest join. */
   readonly usedBy: readonly string[];
 }
 
-/** For this long an expired token is told from a wrong one. Milliseconds. */
+/** How long an expired token is kept, so that it is reported as expired instead of wrong. */
 const KEPT_MS = 7 * 86_400_000;
 
 export const isAboutInvitations = (question: {
@@ -56,7 +59,7 @@ export const isAboutInvitations = (question: {
 }): question is InviteQuestion =>
   ["invite", "invitations", "revoke-invitation", "revoke-invitations"].includes(question.kind);
 
-/** A revocation gives the number of tokens that were valid. */
+/** For a revocation, the result is the number of revoked tokens that were still valid. */
 export function answerInvite(
   voter: Voting,
   question: InviteQuestion,
@@ -95,6 +98,7 @@ async function createInvitation(
   const key = secretHash(token.secret);
   const nowMs = Date.now();
   const expiresMs = nowMs + lifetimeMs;
+  // Version 0.4.0 reads only `expiresMs`, so it treats a single-use token as expired.
   const validity = isSingleUse ? { expiresMs: nowMs, singleUse: { expiresMs } } : { expiresMs };
 
   await writeRows(voter, () => [
@@ -109,7 +113,7 @@ async function createInvitation(
   return { id, token: tokenText(token), address: listenText(address), expiresMs };
 }
 
-/** Those that can still be used, by their expiry. */
+/** Lists the tokens that can still be used, sorted by expiry. */
 async function listInvitations(voter: Voting): Promise<ListedInvitation[]> {
   await voter.replica.confirm();
   voter.roster.read(voter.reader());
@@ -131,12 +135,12 @@ async function listInvitations(voter: Voting): Promise<ListedInvitation[]> {
 async function revokeInvitation(voter: Voting, id: string): Promise<number> {
   let count = 0;
   await writeRows(voter, () => {
-    const found = readInvitations(voter).filter(({ key }) => shortInvitationId(key) === id);
-    if (found.length === 0)
+    const matches = readInvitations(voter).filter(({ key }) => shortInvitationId(key) === id);
+    if (matches.length === 0)
       throw new Error(`there is no join token ${id}: see \`azimuth invite --list\``);
 
-    count = found.filter(({ invitation }) => isUsable(invitation, Date.now())).length;
-    return found.map(({ key }) => putInvitation(key, null));
+    count = matches.filter(({ invitation }) => isUsable(invitation, Date.now())).length;
+    return matches.map(({ key }) => putInvitation(key, null));
   });
   return count;
 }
@@ -144,8 +148,8 @@ async function revokeInvitation(voter: Voting, id: string): Promise<number> {
 async function revokeAllInvitations(voter: Voting): Promise<number> {
   let count = 0;
   await writeRows(voter, () => {
-    const all = readInvitations(voter);
-    count = all.filter(({ invitation }) => isUsable(invitation, Date.now())).length;
+    const invitations = readInvitations(voter);
+    count = invitations.filter(({ invitation }) => isUsable(invitation, Date.now())).length;
     return [{ kind: "clear", scope: INVITATIONS_SCOPE }];
   });
   return count;

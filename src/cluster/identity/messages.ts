@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a server without a valid certificate may ask a voter. One question on each connection. */
+/**
+ * The messages of enrolment: the requests that a server without a valid certificate may send to a
+ * voter, and their replies. Each connection carries one request.
+ */
 import * as z from "zod";
 import type { Member } from "../../state/store/member-rows.ts";
 import { SERVER_NAME } from "./token.ts";
@@ -17,9 +20,9 @@ export const enrolQuestion = z.discriminatedUnion("kind", [
     ...server,
     secret: z.string(),
     address: z.string(),
-    /** A voter has been in the cluster with this state folder. */
+    /** True if this state folder has belonged to a voter before. */
     hasLog: z.boolean().optional(),
-    /** By `key`. A token for one server can be used again only with it. */
+    /** Made with the private key of `key`. It is required to use a single-use token again. */
     signature: z.base64().max(256).optional(),
   }),
   // A certificate is of no use without its private key, so this needs no proof.
@@ -28,13 +31,14 @@ export const enrolQuestion = z.discriminatedUnion("kind", [
 
 export type EnrolQuestion = z.infer<typeof enrolQuestion>;
 
+/** The reply to a successful join. */
 export interface Welcome {
   readonly certificate: string;
   /** The voters, and the new server. */
   readonly members: readonly Member[];
-  /** With the row of the new server. */
+  /** A version of the store that contains the row of the new server. */
   readonly storeVersion: number;
-  /** These two are for voters only. */
+  /** Only a voter gets `caKey` and `signingSecret`. */
   readonly caKey?: string;
   readonly signingSecret?: string;
 }

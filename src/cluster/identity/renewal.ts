@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Replaces the certificate of this server after half of its lifetime, or if it is not valid. The key stays, since the
- * roster has it. A follower can renew an expired certificate too.
+ * Renews the certificate of this server after half of its lifetime, or if it is not valid. The key
+ * stays the same, since the roster lists it. A voter issues its own certificate. A follower
+ * requests one from the voters, which also works after the old one has expired.
  */
 import { X509Certificate } from "node:crypto";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -12,46 +13,48 @@ import { certify } from "./enrolment.ts";
 import { readIdentity, writeIdentity } from "./files.ts";
 import { keyIn, type Roster } from "./roster.ts";
 
-/** Milliseconds. */
 const CHECK_MS = 10_000;
 
-interface Renewing {
+interface RenewalContext {
   readonly name: string;
   readonly stateFolder: string;
   readonly roster: Roster;
   readonly log: Log;
 }
 
-/** Until the thread ends. */
-export function keepRenewed(renewing: Renewing): void {
-  const { name, stateFolder, roster, log } = renewing;
-  let logged = "";
+/** Checks the certificate periodically, until the thread ends. */
+export function keepRenewed(context: RenewalContext): void {
+  const { name, stateFolder, roster, log } = context;
+  let loggedReason = "";
   const check = async (): Promise<void> => {
     try {
       const member = roster.members.get(name);
-      if (member === undefined || member.isRemoved || !isDue(stateFolder)) return;
+      if (member === undefined || member.isRemoved || !isRenewalDue(stateFolder)) return;
+
       const certificate =
         member.role === "voter"
           ? await certify(stateFolder, member)
-          : await fetch(renewing, member);
+          : await requestCertificate(context, member);
       if (keyIn(new X509Certificate(certificate)) !== member.key)
         throw new Error("the new certificate is not for the key of this server");
+
       writeIdentity(stateFolder, { certificate });
       log.info("the certificate of this server was renewed");
-      logged = "";
+      loggedReason = "";
     } catch (error) {
       const reason = reasonOf(error);
-      if (reason !== logged)
+      if (reason !== loggedReason)
         log.warn({ reason }, "the certificate of this server cannot be renewed yet");
-      logged = reason;
+      loggedReason = reason;
     } finally {
       setTimeout(check, CHECK_MS).unref();
     }
   };
+
   void check();
 }
 
-function isDue(stateFolder: string): boolean {
+function isRenewalDue(stateFolder: string): boolean {
   try {
     const { validFrom, validTo } = new X509Certificate(readIdentity(stateFolder, "certificate"));
     const [from, to] = [Date.parse(validFrom), Date.parse(validTo)];
@@ -61,7 +64,11 @@ function isDue(stateFolder: string): boolean {
   }
 }
 
-async function fetch({ roster, stateFolder }: Renewing, { name, key }: Member): Promise<string> {
+/** Asks all voters for a new certificate, and returns the first that arrives. */
+async function requestCertificate(
+  { roster, stateFolder }: RenewalContext,
+  { name, key }: Member,
+): Promise<string> {
   const ca = readIdentity(stateFolder, "ca");
   const calls = roster
     .voters()
@@ -71,8 +78,9 @@ async function fetch({ roster, stateFolder }: Renewing, { name, key }: Member): 
         { kind: "renew", name, key },
       ),
     );
-  const { value } = await Promise.any(calls).catch((all: AggregateError) => {
-    throw all.errors[0] ?? all;
+
+  const { value } = await Promise.any(calls).catch((failures: AggregateError) => {
+    throw failures.errors[0] ?? failures;
   });
   return value;
 }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The servers that belong to the cluster, with their public keys. The store has the rows. A server needs them
- * before it has a store, so it keeps a copy that begins with what it got when it joined.
+ * The roster lists the servers that belong to the cluster, with their public keys. Its rows are in
+ * the store. A server needs them before it has a store, so it also keeps a copy in a file, which
+ * starts with the entries that it received when it joined.
  *
  * Invariant
- *   never-older   An entry gives way only to one of a higher generation. So a store that is catching up, or one
- *                 from a backup, does not let a removed server in again.
+ *   never-older   An entry is replaced only by one of a higher generation. So a store that is catching
+ *                 up, or one from a backup, does not readmit a removed server.
  */
 import type { X509Certificate } from "node:crypto";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -16,21 +17,25 @@ import type { StoreReader } from "../../state/store/reader.ts";
 import { identityPath, isIssued, readIdentity, writeIdentity } from "./files.ts";
 
 export interface Roster {
-  /** Also those that were removed. */
+  /** By name, including removed servers. */
   readonly members: ReadonlyMap<string, Member>;
   voters(): readonly NamedAddress[];
-  /** Whether that server has this key. Without `asVoter` any role will do. */
+  /** Whether that server is listed with this key. With `asVoter` it must also be a voter. */
   accepts(name: string, key: string, asVoter: boolean): boolean;
   merge(members: Iterable<Member>): void;
-  /** Takes the rows of the store. */
+  /** Merges the rows of the store. */
   read(reader: StoreReader): void;
 }
 
-/** A cluster as its thread has it. No roster: the certificates are the operator's. */
+/**
+ * The settings of a cluster plus its roster. There is no roster if the operator provides the
+ * certificates.
+ */
 export type WithRoster<Cluster> = Cluster & { readonly roster?: Roster | undefined };
 
 export const NOT_LISTED = "its key is not that of a server of this cluster";
 
+/** Returns the public key of a certificate as the roster lists it; "" without a certificate. */
 export const keyIn = (certificate: X509Certificate | undefined): string =>
   certificate?.publicKey.export({ type: "spki", format: "der" }).toString("base64") ?? "";
 
@@ -46,16 +51,18 @@ export function votersIn(members: Iterable<Member>): NamedAddress[] {
 
 /** Throws if the copy cannot be read. */
 export function openRoster(stateFolder: string): Roster {
-  const members = new Map(readCopy(stateFolder).map((one) => [one.name, one]));
+  const members = new Map(readCopy(stateFolder).map((member) => [member.name, member]));
   let voters = votersIn(members.values());
   let isSaved = true;
-  let digest: number | undefined;
+  let readDigest: number | undefined;
+
   const merge = (others: Iterable<Member>): void => {
-    for (const one of others) {
-      if (one.generation <= (members.get(one.name)?.generation ?? 0)) continue;
-      members.set(one.name, one);
+    for (const member of others) {
+      if (member.generation <= (members.get(member.name)?.generation ?? 0)) continue;
+      members.set(member.name, member);
       isSaved = false;
     }
+
     if (isSaved) return;
     voters = votersIn(members.values());
     try {
@@ -65,6 +72,7 @@ export function openRoster(stateFolder: string): Roster {
       // The next call tries again. The store reports a full disk.
     }
   };
+
   return {
     members,
     merge,
@@ -76,17 +84,17 @@ export function openRoster(stateFolder: string): Roster {
     read(reader) {
       try {
         const head = reader.head();
-        const rows = head.digest === digest ? [] : reader.list(MEMBERS_SCOPE);
+        const rows = head.digest === readDigest ? [] : reader.list(MEMBERS_SCOPE);
         merge(rows.map(({ value }) => decodeRow<Member>(value)));
-        ({ digest } = head);
+        ({ digest: readDigest } = head);
       } catch {
-        // A store that cannot be read is reported elsewhere, and the copy still holds.
+        // An unreadable store is reported elsewhere, and the copy remains valid.
       }
     },
   };
 }
 
-/** Tells whether a server was removed, by the latest rows. */
+/** Returns a check whether a server was removed, according to the latest rows. */
 export function removalsIn(roster: Roster | undefined, file: { readonly reader: StoreReader }) {
   return (name: string): boolean => {
     roster?.read(file.reader);
@@ -103,12 +111,16 @@ function readCopy(stateFolder: string): readonly Member[] {
   }
 }
 
-/** The voters of the roster replace those that the configuration got when this server joined. */
+/**
+ * Adds the roster to the settings of a cluster. Its voters override those that were written into
+ * the configuration when this server joined.
+ */
 export function withRoster(
   cluster: ClusterConfig,
   { name, stateFolder }: { readonly name: string; readonly stateFolder: string },
 ): WithRoster<ClusterConfig> {
   if ("etcd" in cluster || !isIssued(stateFolder, cluster.files)) return cluster;
+
   const roster = openRoster(stateFolder);
   if ("follow" in cluster)
     return {
@@ -118,8 +130,11 @@ export function withRoster(
         return roster.voters().length > 0 ? roster.voters() : cluster.follow;
       },
     };
+
   // A server that has lost its log must look for the others, or it would found a second cluster.
-  const known = roster.voters().filter((one) => one.name !== name);
-  const written = cluster.servers.filter((one) => !known.some((other) => other.name === one.name));
-  return { ...cluster, roster, servers: [...written, ...known] };
+  const otherVoters = roster.voters().filter((voter) => voter.name !== name);
+  const configured = cluster.servers.filter(
+    (server) => !otherVoters.some((voter) => voter.name === server.name),
+  );
+  return { ...cluster, roster, servers: [...configured, ...otherVoters] };
 }

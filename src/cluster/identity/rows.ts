@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Writes the rows of members and invitations, from the cluster thread of a voter. */
+/**
+ * Writes rows of the roster and of join tokens to the store, from the cluster thread of a voter.
+ */
 import { encodeRow, MEMBERS_SCOPE, type Member } from "../../state/store/member-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 import type { Write } from "../../state/store/transaction.ts";
@@ -8,6 +10,7 @@ import type { Replica } from "../store/replica.ts";
 import type { ClusterView } from "../thread/status.ts";
 import type { Roster } from "./roster.ts";
 
+/** The parts of a voter that are needed to change these rows. */
 export interface Voting {
   readonly name: string;
   readonly stateFolder: string;
@@ -23,14 +26,20 @@ export const putMember = (member: Member): Write => {
   return { kind: "put", scope: MEMBERS_SCOPE, key: member.name, value: encodeRow(member) };
 };
 
-/** By `fleet remove` or `fleet recover`, after it has joined. */
+/**
+ * True if `fleet remove` or `fleet recover` has removed the server since it joined. `afterMs`
+ * identifies an older removal, from before that join.
+ */
 export function wasRemoved({ view }: Voting, { name, afterMs }: Member): boolean {
   return view().state.servers.some(
-    (one) => one.name === name && one.removed && one.atMs !== afterMs,
+    (server) => server.name === name && server.removed && server.atMs !== afterMs,
   );
 }
 
-/** `prepare` sees all earlier changes, and is called again after a conflict. */
+/**
+ * Commits the writes that `prepare` returns. `prepare` sees all earlier changes, and is called
+ * again after a conflict.
+ */
 export async function writeRows(
   { replica, reader, roster }: Voting,
   prepare: () => readonly Write[],
@@ -39,10 +48,13 @@ export async function writeRows(
     await replica.confirm();
     const base = reader().head().version;
     roster.read(reader());
+
     const writes = prepare();
     if (writes.length === 0) return;
+
     const [result] = await replica.apply(await encodeBatch([{ base, reads: [], writes }]));
     if (result?.kind === "done") return roster.read(reader());
   }
+
   throw new Error("other servers are changing the same entries: try again");
 }

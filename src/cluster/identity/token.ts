@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A join token: `voter.CLUSTER.SECRET`. The new server checks the second part, and the cluster the third. */
+/**
+ * The format and the cryptography of join tokens. A token reads `ROLE.CLUSTER.SECRET`. The new
+ * server checks CLUSTER, a hash of the cluster's CA certificate, and the cluster checks SECRET. The
+ * store keeps only the hash of the secret, as the key of the token's row (`rowKey`).
+ */
 import { createHmac, hash, randomBytes, sign, verify, X509Certificate } from "node:crypto";
 import type { Role } from "../../state/store/member-rows.ts";
 
@@ -10,12 +14,15 @@ export interface JoinToken {
   readonly secret: string;
 }
 
-/** It has to be a host name in a certificate, and an id in the configuration. */
+/**
+ * The name of a server must be valid as a host name in a certificate, and as an id in the
+ * configuration.
+ */
 export const SERVER_NAME = /^[a-z\d][a-z\d_.-]{0,62}$/i;
 
 const TOKEN = /^(voter|follower)\.([\da-f]{32})\.([\da-f]{32})$/;
 
-/** `ca`: PEM. Throws if it is no certificate. */
+/** Derives the id of a cluster from its CA certificate (PEM). Throws if that is malformed. */
 export const clusterIdOf = (ca: string): string =>
   hash("sha256", new X509Certificate(ca).raw).slice(0, 32);
 
@@ -33,26 +40,33 @@ export function parseToken(text: string): JoinToken | null {
 
 export const secretHash = (secret: string): string => hash("sha256", secret);
 
-/** Names a row of invitations to a server that may not have it, and does not give its key away. */
+/**
+ * Identifies an invitation to a voter that is not trusted yet, without revealing the key of its
+ * row.
+ */
 export const invitationId = (rowKey: string): string => hash("sha256", `id ${rowKey}`);
 
-/** Names a token to people, in lists and in the audit log. */
+/** Identifies a token in lists and in the audit log. */
 export const shortInvitationId = (rowKey: string): string => invitationId(rowKey).slice(0, 8);
 
 /**
- * Shows that the voter with this public key has the row. A removed voter can still issue certificates, but gets no
- * rows, and the proof that it could fetch from a real voter is for another key.
+ * Proves that the voter with this public key has the token's row. A removed voter can still issue
+ * certificates, but receives no rows. It cannot reuse the proof of a real voter either, because
+ * that is bound to another key.
  */
 export const proofOf = (rowKey: string, voterKey: string): string =>
   createHmac("sha256", rowKey).update(voterKey).digest("hex");
 
 const encodeJoin = (secret: string): Buffer => Buffer.from(`azimuth join ${secret}`);
 
-/** Shows that a server has the private key. Its public key alone shows nothing: that is in its certificate. */
+/**
+ * Proves that a server has its private key. The public key alone proves nothing, because it is in
+ * the certificate.
+ */
 export const signJoin = (secret: string, privateKey: string): string =>
   sign("sha256", encodeJoin(secret), privateKey).toString("base64");
 
-/** `publicKey`: as in a `Member`. */
+/** `publicKey` is SPKI in base64, as in a `Member`. */
 export function isJoinSigned(secret: string, publicKey: string, signature: string): boolean {
   const key = { key: Buffer.from(publicKey, "base64"), type: "spki", format: "der" } as const;
   return verify("sha256", encodeJoin(secret), key, Buffer.from(signature, "base64"));
