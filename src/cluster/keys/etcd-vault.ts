@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The vault over etcd: `PREFIX/keys/SHELF/NAME`. Earlier versions read none of these keys. */
+/**
+ * Keeps the vault, the encrypted private keys of zones (vault.ts), in etcd under
+ * `PREFIX/keys/SHELF/NAME`. Earlier versions ignore these keys.
+ */
 import { randomUUID } from "node:crypto";
 import type { EtcdClient } from "../etcd/client.ts";
 import type { SealedKey, Vault } from "./vault.ts";
@@ -8,49 +11,53 @@ import type { SealedKey, Vault } from "./vault.ts";
 const KEYS_AT_ONCE = 100;
 
 export interface EtcdVault extends Vault {
-  /** A session has begun, perhaps with an etcd that is empty or was restored. */
+  /**
+   * Call this when a session begins. It changes the stamp, because etcd may be empty or restored.
+   */
   connected(): void;
 }
 
 export function openEtcdVault(client: EtcdClient, prefix: string): EtcdVault {
-  const top = `${prefix}/keys/`;
-  const keyOf = (shelf: string, name = ""): string => `${top}${shelf}/${name}`;
-  let session = randomUUID();
+  const root = `${prefix}/keys/`;
+  const etcdKey = (shelf: string, name = ""): string => `${root}${shelf}/${name}`;
+  let sessionId = randomUUID();
+
   return {
     async put(shelf, keys) {
-      const puts = keys.map(({ name, sealed }) => ({ key: keyOf(shelf, name), value: sealed }));
-      for (const part of partsOf(puts)) await client.change({ puts: part });
+      const puts = keys.map(({ name, sealed }) => ({ key: etcdKey(shelf, name), value: sealed }));
+      for (const batch of splitIntoBatches(puts)) await client.change({ puts: batch });
     },
     async get(shelf, names) {
-      const found: SealedKey[] = [];
+      const copies: SealedKey[] = [];
       for (const name of names) {
-        const [key] = (await client.get(keyOf(shelf, name))).keys;
-        if (key !== undefined) found.push({ name, sealed: key.value });
+        const [key] = (await client.get(etcdKey(shelf, name))).keys;
+        if (key !== undefined) copies.push({ name, sealed: key.value });
       }
-      return found;
+      return copies;
     },
     async held(shelf) {
-      const { keys } = await client.list(keyOf(shelf), true);
-      return keys.map(({ key }) => key.slice(keyOf(shelf).length));
+      const { keys } = await client.list(etcdKey(shelf), true);
+      return keys.map(({ key }) => key.slice(etcdKey(shelf).length));
     },
     async remove(shelf, names) {
-      for (const part of partsOf(names.map((name) => keyOf(shelf, name)))) {
-        await client.change({ puts: [], removedRanges: part.map((key) => [key, `${key}\0`]) });
+      for (const batch of splitIntoBatches(names.map((name) => etcdKey(shelf, name)))) {
+        await client.change({ puts: [], removedRanges: batch.map((key) => [key, `${key}\0`]) });
       }
     },
     async keepOnly(shelf) {
       // "0" is the character after "/".
-      const before = [top, keyOf(shelf)] as const;
-      const after = [`${top}${shelf}0`, `${prefix}/keys0`] as const;
+      const before = [root, etcdKey(shelf)] as const;
+      const after = [`${root}${shelf}0`, `${prefix}/keys0`] as const;
       await client.change({ puts: [], removedRanges: [before, after] });
     },
-    stamp: async () => session,
+    stamp: async () => sessionId,
     connected() {
-      session = randomUUID();
+      sessionId = randomUUID();
     },
   };
 }
 
-function* partsOf<T>(list: readonly T[]): Generator<readonly T[]> {
-  for (let at = 0; at < list.length; at += KEYS_AT_ONCE) yield list.slice(at, at + KEYS_AT_ONCE);
+function* splitIntoBatches<T>(list: readonly T[]): Generator<readonly T[]> {
+  for (let start = 0; start < list.length; start += KEYS_AT_ONCE)
+    yield list.slice(start, start + KEYS_AT_ONCE);
 }

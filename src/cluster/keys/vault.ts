@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The vault of a cluster: the private keys of zones, encrypted by its signers.
+ * The interface of a cluster's vault, which stores the private keys of zones. The signers encrypt
+ * ("seal") them with a shared secret. A "shelf" holds the keys that were sealed with one secret.
  *
- * It is no part of the log, the store or a revision, because followers get all of those, also from
- * servers of earlier versions. A name always stands for the same key, so no order has to be agreed on.
+ * The vault is not part of the log, the store or a revision, because followers receive all of
+ * those, also from servers of earlier versions. A name always refers to the same key, so the
+ * servers need not agree on an order of writes.
  */
 
 export interface SealedKey {
@@ -16,15 +18,21 @@ export interface SealedKey {
 export interface Vault {
   /** Resolves when a majority of the servers has them on disk, or etcd has them. */
   put(shelf: string, keys: readonly SealedKey[]): Promise<void>;
-  /** The copies that are found. Without `isThorough` the search ends with one copy of each. */
+  /**
+   * Returns the copies that are found. Without `isThorough`, the search may stop once it has one
+   * copy of each key.
+   */
   get(shelf: string, names: readonly string[], isThorough: boolean): Promise<readonly SealedKey[]>;
-  /** The keys that no server lacks, of those that can be reached. */
+  /** Lists the names of the keys that every reachable server has. */
   held(shelf: string): Promise<readonly string[]>;
   /** Servers that cannot be reached keep their copies. */
   remove(shelf: string, names: readonly string[]): Promise<void>;
   /** Removes all other shelves. */
   keepOnly(shelf: string): Promise<void>;
-  /** Changes when `held` may give less than before: a server has come, or etcd was away. */
+  /**
+   * Returns a value that changes whenever `held` may have shrunk: a server has connected, or the
+   * session with etcd has restarted.
+   */
   stamp(): Promise<string>;
 }
 
@@ -46,9 +54,9 @@ export function answerVault(vault: Vault, { method, args }: VaultQuestion): Prom
 
 /** A vault in another thread or on another server. */
 export function remoteVault(ask: (question: VaultQuestion) => Promise<unknown>): Vault {
-  const callOf = (method: string) => [
+  const createStub = (method: string) => [
     method,
     (...args: unknown[]) => ask({ kind: "vault", method, args } as VaultQuestion),
   ];
-  return Object.fromEntries(METHODS.map(callOf));
+  return Object.fromEntries(METHODS.map(createStub));
 }
