@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Exchanges notes on load between the servers of a cluster, and decides which of them estimates the
- * demand for all. That is not the leader: etcd has none, a leader may be of an earlier version, and an
- * election is no reason to change. Notes are not part of the log, because they are outdated in seconds.
+ * Exchanges load notes (notes.ts) between the servers of a cluster, and elects the estimator: the
+ * one server that estimates the demand for all. It is independent of the Raft leader, because etcd
+ * has none, a leader may run an earlier version, and a Raft election is no reason to change it.
+ * Notes are not part of the log, because they are outdated in seconds.
  *
  * Invariants
- *   E1  The server that estimates goes on as long as its estimates arrive. So one that starts takes over
- *       the present estimate before it can become that server.
- *   E2  When they end, the others take over in the order of their names, in the next term. A server
- *       without a leader, or without etcd, does not: its view is the poorer one when it returns.
- *   E3  Of two that estimate, the later term wins, and then the first name.
+ *   E1  The estimator keeps its role as long as its estimates arrive. So a server that starts
+ *       adopts the current estimate before it can become the estimator.
+ *   E2  When the estimates stop, the others take over in the order of their names, with the next
+ *       term. A server that has lost its leader or etcd does not, because its view would be the
+ *       worse one when it returns.
+ *   E3  If two servers estimate, the later term wins, and then the first name.
  */
 import type { LoadNews, LoadUpdate } from "../../runtime/threads/messages.ts";
 import {
@@ -21,17 +23,17 @@ import {
   writeNote,
 } from "./notes.ts";
 
-/** E2: from one server's turn to that of the next. Milliseconds. */
+/** The delay between the turns of two servers to take over (E2). */
 const TURN_MS = 2500;
 
 export interface LoadBoard {
-  /** Of the control thread of this server. */
+  /** Takes an update from the control thread of this server. */
   change(update: LoadUpdate): void;
-  /** Of another server of the cluster. */
+  /** Takes a note from another server of the cluster. */
   take(from: string, note: unknown): void;
-  /** Of a follower; null: it is gone. */
+  /** Takes a note from a follower; null means that it has disconnected. */
   followed(from: string, note: unknown): void;
-  /** To be called every second, or more often. */
+  /** Call this at least once a second. */
   poll(): void;
 }
 
@@ -42,65 +44,76 @@ export interface LoadBoardOptions {
   /** Other servers that can be reached. */
   readonly others: () => Iterable<string>;
   readonly sendAll: (note: LoadNote) => void;
-  /** For the followers of this server. */
+  /** Sends an estimate to the followers of this server. */
   readonly publish: (estimate: Uint8Array) => void;
   readonly notify: (news: LoadNews) => void;
 }
 
 export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
   const { name, now, notify } = options;
-  const own = createCollector(now);
+  const local = createCollector(now);
   const followers = createCollector(now);
   const servers = createCollector(now);
   const role = createRole(options);
-  let isCounted = false;
+  let hasNewCounts = false;
+
   const send = (estimate?: LoadNote["estimate"]): void => {
-    const behind = followers.takePushed();
-    if (behind.length > 0) notify({ kind: "load-news", pushed: behind });
-    const passed = followers.takeReports();
-    if (passed.length > 0) notify({ kind: "load-news", reports: passed });
-    // Failures are added up in the store, so one server counts them.
-    const reports = [...own.takeReports(), ...passed].map(({ failed: _, ...rest }) => rest);
-    const counted = isCounted ? sumAnswers([...own.counted(), ...followers.counted()]) : null;
-    const note = writeNote(counted, [...own.takePushed(), ...behind], estimate, reports);
-    isCounted = false;
+    const followerLoads = followers.takePushed();
+    if (followerLoads.length > 0) notify({ kind: "load-news", pushed: followerLoads });
+    const followerReports = followers.takeReports();
+    if (followerReports.length > 0) notify({ kind: "load-news", reports: followerReports });
+
+    // Failures are summed in the store, so they are removed here to be counted by only one server.
+    const reports = [...local.takeReports(), ...followerReports].map(
+      ({ failed: _, ...rest }) => rest,
+    );
+    const counted = hasNewCounts ? sumAnswers([...local.counted(), ...followers.counted()]) : null;
+    const note = writeNote(counted, [...local.takePushed(), ...followerLoads], estimate, reports);
+    hasNewCounts = false;
     if (note !== null) options.sendAll(note);
   };
-  let present: readonly string[] = [];
+
+  let previousOthers: readonly string[] = [];
   return {
     change(update) {
-      own.take(name, update);
-      isCounted ||= update.counted !== undefined;
+      local.take(name, update);
+      hasNewCounts ||= update.counted !== undefined;
+
       const octets = update.estimate;
       if (octets === undefined || !role.isOwn()) return;
       send({ term: role.term(), octets });
       options.publish(octets);
     },
-    take(from, sent) {
-      const { counted, pushed = [], reports, estimate } = readNote(sent);
+    take(from, rawNote) {
+      const { counted, pushed = [], reports, estimate } = readNote(rawNote);
       if (counted !== undefined) servers.take(from, { counted });
       if (pushed.length > 0) notify({ kind: "load-news", pushed });
       if (reports !== undefined) notify({ kind: "load-news", reports });
+
       if (estimate === undefined || !role.accepts(from, estimate.term)) return;
       notify({ kind: "load-news", estimate: estimate.octets });
       options.publish(estimate.octets);
     },
-    followed(from, sent) {
-      if (sent === null) return followers.take(from, null);
+    followed(from, rawNote) {
+      if (rawNote === null) return followers.take(from, null);
 
-      // Only the name of the connection is proven, so it replaces any in the note.
-      const note = readNote(sent);
+      // Only the name of the connection is authenticated, so it replaces any name in the note.
+      const note = readNote(rawNote);
       const pushed = (note.pushed ?? []).map((load) => ({ ...load, follower: from }));
       followers.take(from, { ...note, pushed });
     },
     poll() {
       send();
-      // With anycast the queries of a lost server come to the others, and would count twice.
+
+      // Drop the counts of a lost server. With anycast its queries move to the others, and would
+      // count twice.
       const others = [...options.others()];
-      for (const one of present) if (!others.includes(one)) servers.take(one, null);
-      present = others;
-      // Without load reports a server counts nothing, and needs no news.
-      if (own.counted().length === 0) return role.wait();
+      for (const server of previousOthers) if (!others.includes(server)) servers.take(server, null);
+      previousOthers = others;
+
+      // A server without load reports counts nothing, and needs no estimate.
+      if (local.counted().length === 0) return role.wait();
+
       role.poll(others);
       const gathered = sumAnswers([...followers.counted(), ...servers.counted()]);
       notify({ kind: "load-news", gathered, isEstimating: role.isOwn() });
@@ -108,34 +121,43 @@ export function createLoadBoard(options: LoadBoardOptions): LoadBoard {
   };
 }
 
-/** Which server estimates. */
+/** Tracks which server is the estimator. */
 function createRole({ name, now, isConnected }: LoadBoardOptions) {
-  let [server, term] = ["", 0];
-  let heardAt = now();
+  let [estimator, term] = ["", 0];
+  let lastEstimateAt = now();
+
   return {
-    isOwn: (): boolean => server === name,
+    isOwn: (): boolean => estimator === name,
     term: (): number => term,
-    /** E1: the time counts from when this server could estimate. */
+    /**
+     * Gives up the role and restarts the timeout, which only runs while this server could estimate
+     * (E1).
+     */
     wait(): void {
-      heardAt = now();
-      if (server === name) server = "";
+      lastEstimateAt = now();
+      if (estimator === name) estimator = "";
     },
-    /** E3 */
-    accepts(from: string, its: number): boolean {
-      const isSilent = server !== name && now() > heardAt + NOTE_LEASE_MS;
-      const wins = its > term || (its === term && from <= server) || from === server;
-      if (!wins && !isSilent && server !== "") return false;
-      [server, term, heardAt] = [from, its, now()];
+    /** Whether to accept an estimate. The later term wins, and then the first name (E3). */
+    accepts(from: string, senderTerm: number): boolean {
+      const isSilent = estimator !== name && now() > lastEstimateAt + NOTE_LEASE_MS;
+      const wins =
+        senderTerm > term || (senderTerm === term && from <= estimator) || from === estimator;
+      if (!wins && !isSilent && estimator !== "") return false;
+
+      [estimator, term, lastEstimateAt] = [from, senderTerm, now()];
       return true;
     },
-    /** E2 */
+    /** Takes over if the estimates have stopped and it is this server's turn (E2). */
     poll(others: readonly string[]): void {
-      if (server === name) return;
-      const before = others.filter((one) => one < name && one !== server).length;
-      const endsAt = heardAt + NOTE_LEASE_MS;
-      // Its turn is still to come when it is connected again.
-      if (!isConnected() && now() > endsAt - NOTE_LEASE_MS / 2) heardAt = now() - NOTE_LEASE_MS / 2;
-      else if (now() > endsAt + before * TURN_MS) [server, term] = [name, term + 1];
+      if (estimator === name) return;
+
+      const serversAhead = others.filter((other) => other < name && other !== estimator).length;
+      const leaseEndsAt = lastEstimateAt + NOTE_LEASE_MS;
+      // While disconnected, keep half of the lease left, so that this server does not take over as
+      // soon as it reconnects.
+      if (!isConnected() && now() > leaseEndsAt - NOTE_LEASE_MS / 2)
+        lastEstimateAt = now() - NOTE_LEASE_MS / 2;
+      else if (now() > leaseEndsAt + serversAhead * TURN_MS) [estimator, term] = [name, term + 1];
     },
   };
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Load sharing of a cluster in the control thread: hands over what this server has counted, estimated
- * and been sent, and feeds the core with what the others have.
+ * The control thread's part in estimating the demand once for the whole cluster. It passes this
+ * server's answer counts, pushed loads and estimate to the cluster thread, and feeds those of the
+ * other servers to the steering core.
  */
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -14,9 +15,9 @@ import { sharedEstimateSchema } from "../../steering/planning/estimate-check.ts"
 import type { SharedEstimate } from "../../steering/planning/state.ts";
 import { NOTE_LEASE_MS } from "./notes.ts";
 
-/** Longer than another server needs to take over. Milliseconds. */
+/** How long a received estimate is used. It is longer than another server needs to take over. */
 const ESTIMATE_LEASE_MS = NOTE_LEASE_MS + 8000;
-/** Of an estimate as it is sent, and before it is compressed. */
+/** Size limits of an estimate: compressed, and as JSON. */
 const PACKED_SIZE_MAX = 256 * 1024;
 const TEXT_SIZE_MAX = 16 * 1024 * 1024;
 
@@ -41,22 +42,27 @@ export function createLoadExchange(options: Options): LoadExchange {
   let { answered } = core;
   let [gatheredAt, sharedAt] = [0, 0];
   /** `observedAt` of the balance that was sent last; null: this server does not estimate for others. */
-  let sent: number | null = null;
+  let lastSentAt: number | null = null;
   let trouble = "";
-  const share = (estimate: SharedEstimate | null): void => {
+
+  const applyEstimate = (estimate: SharedEstimate | null): void => {
     sharedAt = now();
     loop.feed({ kind: "estimate-shared", now: sharedAt, estimate });
   };
-  const pack = (): Pick<LoadUpdate, "estimate"> => {
+
+  const packEstimate = (): Pick<LoadUpdate, "estimate"> => {
     const { balance } = core.planned;
-    if (sent === null || balance === null || balance.observedAt === sent) return {};
-    sent = balance.observedAt;
+    if (lastSentAt === null || balance === null || balance.observedAt === lastSentAt) return {};
+
+    lastSentAt = balance.observedAt;
     const estimate = estimateOf(core, name);
     if (estimate === null) return {};
-    const octets = deflateRawSync(JSON.stringify(estimate, rounded), { level: 1 });
+
+    const octets = deflateRawSync(JSON.stringify(estimate, roundAmounts), { level: 1 });
     trouble = octets.length > PACKED_SIZE_MAX ? "the estimate is too large to be sent" : "";
     return trouble === "" ? { estimate: new Uint8Array(octets) } : {};
   };
+
   return {
     reported: pushes.reported,
     take({ gathered, pushed, estimate, isEstimating }) {
@@ -65,26 +71,29 @@ export function createLoadExchange(options: Options): LoadExchange {
         gatheredAt = now();
         loop.feed({ kind: "answers-gathered", now: gatheredAt, gathered });
       }
-      if (isEstimating === true && core.sharedEstimate !== null) share(null);
-      if (isEstimating !== undefined) sent = isEstimating ? (sent ?? Number.NaN) : null;
+
+      if (isEstimating === true && core.sharedEstimate !== null) applyEstimate(null);
+      if (isEstimating !== undefined) lastSentAt = isEstimating ? (lastSentAt ?? Number.NaN) : null;
+
       if (estimate === undefined) return;
-      sent = null;
+      lastSentAt = null;
       try {
         const text = inflateRawSync(estimate, { maxOutputLength: TEXT_SIZE_MAX }).toString();
-        share(schema.parse(JSON.parse(text)));
+        applyEstimate(schema.parse(JSON.parse(text)));
         trouble = "";
       } catch (error) {
         trouble = `the estimate of the cluster cannot be read: ${reasonOf(error).slice(0, 200)}`;
       }
     },
     tick() {
-      if (core.sharedEstimate !== null && now() > sharedAt + ESTIMATE_LEASE_MS) share(null);
+      if (core.sharedEstimate !== null && now() > sharedAt + ESTIMATE_LEASE_MS) applyEstimate(null);
       if (core.gathered !== null && now() > gatheredAt + NOTE_LEASE_MS)
         loop.feed({ kind: "answers-gathered", now: now(), gathered: null });
-      const isCounted = answered !== core.answered;
+
+      const hasNewCounts = answered !== core.answered;
       ({ answered } = core);
-      const counted = isCounted && { counted: { servers: 1, answers: ownAnswers(core) } };
-      const update = { ...counted, ...pushes.due(), ...pack() };
+      const counted = hasNewCounts && { counted: { servers: 1, answers: ownAnswers(core) } };
+      const update = { ...counted, ...pushes.due(), ...packEstimate() };
       if (Object.keys(update).length > 0) post({ kind: "load-update", ...update });
     },
     warnings: () =>
@@ -96,56 +105,69 @@ export function createLoadExchange(options: Options): LoadExchange {
   };
 }
 
-/** Shares stay exact, since all servers make their plans from them. */
-function rounded(key: string, value: unknown): unknown {
+/**
+ * A JSON replacer that rounds amounts to five digits. Shares stay exact, since all servers make
+ * their plans from them.
+ */
+function roundAmounts(key: string, value: unknown): unknown {
   const isAmount = (key === "asked" || key === "clients") && typeof value === "number";
   return isAmount ? Number(value.toPrecision(5)) : value;
 }
 
-/** Loads that are pushed to one server count on all. */
+/** Shares pushed loads, so that a load that an agent pushes to one server counts on all. */
 function createPushes({ loop: { core }, now, reportProbes }: Options) {
-  let waiting: PushedLoad[] = [];
-  /** By key of the target: an agent that pushes to every server must not count several times. */
-  const last = new Map<string, LoadReading>();
-  const foreign = new WeakSet<LoadReading>();
+  let unsent: PushedLoad[] = [];
+  /**
+   * The latest reading of each target, by key. It detects duplicates when an agent pushes to every
+   * server.
+   */
+  const lastReadings = new Map<string, LoadReading>();
+  // Readings that came from other servers are not sent out again.
+  const fromOtherServers = new WeakSet<LoadReading>();
   let { plan } = core.loadTable;
+
   const pushedTarget = (key: string) => {
     const target = core.loadTable.plan.targets.get(key);
     return target?.load?.format === "push" ? target : undefined;
   };
+
   return {
     reported(readings: readonly LoadReading[]): void {
       for (const reading of readings) {
         if (reading.figures === null || pushedTarget(reading.key) === undefined) continue;
         const { latencies: _, latencyProblem: __, ...figures } = reading.figures;
-        last.set(reading.key, { ...reading, figures });
-        if (foreign.has(reading)) continue;
-        waiting.push({ endpoint: core.loadTable.users.get(reading.key)![0]!, figures });
+        lastReadings.set(reading.key, { ...reading, figures });
+        if (fromOtherServers.has(reading)) continue;
+        unsent.push({ endpoint: core.loadTable.users.get(reading.key)![0]!, figures });
       }
     },
     take(pushed: readonly PushedLoad[]): void {
       const readings = pushed.flatMap(({ endpoint, figures, follower }): readonly LoadReading[] => {
         const key = core.loadTable.plan.endpoints.get(endpoint)?.key ?? "";
-        const [target, before] = [pushedTarget(key), last.get(key)];
+        const [target, previous] = [pushedTarget(key), lastReadings.get(key)];
         if (target === undefined) return [];
-        const isRecent = before !== undefined && now() < before.at + target.probe.intervalMs / 2;
-        if (isRecent && sameValue(before.figures, figures)) return [];
+
+        const isRecent =
+          previous !== undefined && now() < previous.at + target.probe.intervalMs / 2;
+        if (isRecent && sameValue(previous.figures, figures)) return [];
 
         const reading = { key, at: now(), figures, reason: "" };
-        const wasDraining = before?.figures?.draining ?? core.loadTable.draining.has(endpoint);
+        const wasDraining = previous?.figures?.draining ?? core.loadTable.draining.has(endpoint);
         if (follower === undefined || figures.draining === wasDraining) return [reading];
         return [{ ...reading, passedDrain: { follower, endpoint } }];
       });
-      for (const reading of readings) foreign.add(reading);
+
+      for (const reading of readings) fromOtherServers.add(reading);
       if (readings.length > 0) reportProbes({ kind: "loads", readings });
     },
     due(): Pick<LoadUpdate, "pushed"> {
       if (plan !== core.loadTable.plan) {
         ({ plan } = core.loadTable);
-        for (const key of last.keys()) if (!plan.targets.has(key)) last.delete(key);
+        for (const key of lastReadings.keys()) if (!plan.targets.has(key)) lastReadings.delete(key);
       }
-      const pushed = waiting;
-      waiting = [];
+
+      const pushed = unsent;
+      unsent = [];
       return pushed.length === 0 ? {} : { pushed };
     },
   };

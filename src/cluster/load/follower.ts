@@ -1,37 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A follower's notes on load: its own answers and pushed loads, with those of its own followers. */
+/**
+ * Sends a follower's load notes (notes.ts) to the server that it follows. A relay adds the answer
+ * counts and pushed loads of its own followers to its own.
+ */
 import type { LoadUpdate } from "../../runtime/threads/messages.ts";
 import { createCollector, type LoadNote, readNote, sumAnswers, writeNote } from "./notes.ts";
 
 export interface LoadRelay {
   change(update: LoadUpdate): void;
-  /** Of a follower of this server; null: it is gone. */
+  /** Takes a note from a follower of this server; null means that it has disconnected. */
   followed(from: string, note: unknown): void;
-  /** Sends what is new; to be called every few seconds. */
+  /** Sends a note if anything is new. Call it every few seconds. */
   poll(): void;
 }
 
 export function createLoadRelay(send: (note: LoadNote) => void): LoadRelay {
-  const all = createCollector(() => performance.now());
-  let isCounted = false;
+  const collector = createCollector(() => performance.now());
+  let hasNewCounts = false;
+
   const poll = (): void => {
-    const counted = isCounted ? sumAnswers(all.counted()) : null;
-    const note = writeNote(counted, all.takePushed(), undefined, all.takeReports());
-    isCounted = false;
+    const counted = hasNewCounts ? sumAnswers(collector.counted()) : null;
+    const note = writeNote(counted, collector.takePushed(), undefined, collector.takeReports());
+    hasNewCounts = false;
     if (note !== null) send(note);
   };
+
   return {
     poll,
     change(update) {
-      // No server has an empty name.
-      all.take("", update);
-      isCounted ||= update.counted !== undefined;
+      // The empty name stands for this server, since no follower can have it.
+      collector.take("", update);
+      hasNewCounts ||= update.counted !== undefined;
       poll();
     },
-    followed(from, sent) {
-      const note = sent === null ? null : readNote(sent);
-      all.take(from, note);
-      isCounted ||= note?.counted !== undefined;
+    followed(from, rawNote) {
+      const note = rawNote === null ? null : readNote(rawNote);
+      collector.take(from, note);
+      hasNewCounts ||= note?.counted !== undefined;
     },
   };
 }
