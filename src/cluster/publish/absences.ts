@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Remembers followers, so that one that has lost its connection is named, and does not just vanish from
- * the list.
+ * Remembers the followers that have been connected, so that one that has lost its connection is
+ * listed as absent instead of vanishing from the list.
  */
 import type { AbsentFollower, FollowerStatus } from "../../state/revision/followers.ts";
 import { refusesAsOlder } from "../fixed-texts.ts";
 
-/** After that it counts as removed for good. Milliseconds. */
+/** After this time, an absent follower is forgotten. */
 export const REMEMBERED_MS = 24 * 3600 * 1000;
 export const REMEMBERED_MAX = 10_000;
 
@@ -14,11 +14,14 @@ export const byTime = (a: AbsentFollower, b: AbsentFollower): number =>
   a.seenAt < b.seenAt ? -1 : 1;
 
 export interface Absences {
-  /** These are connected now, or were until a moment ago. */
+  /** Records followers that are connected, or were until a moment ago. */
   seen(statuses: readonly FollowerStatus[]): void;
-  /** Those that were seen, here or by others, and are not `present`. Sorted by name. */
+  /**
+   * Lists the followers that this or another server has seen, and that are not `present`. Sorted by
+   * name.
+   */
   absent(present: readonly FollowerStatus[]): readonly AbsentFollower[];
-  /** Those that other servers miss, which may be lost themselves. */
+  /** Adopts the absent followers of other servers, because those servers may fail too. */
   learn(others: readonly AbsentFollower[]): void;
   knows(follower: Pick<FollowerStatus, "name">): boolean;
 }
@@ -37,19 +40,20 @@ function toAbsent(status: FollowerStatus, seenAt: string): AbsentFollower {
   };
 }
 
-/** `saved`: those from before the start. */
+/** `saved` lists the followers from before this server's start. */
 export function createAbsences(
   isRemoved: (name: string) => boolean = () => false,
   saved: readonly AbsentFollower[] = [],
 ): Absences {
   /** By name; the latest last. */
-  const known = new Map(saved.toSorted(byTime).map((one) => [one.name, one]));
+  const known = new Map(saved.toSorted(byTime).map((follower) => [follower.name, follower]));
+
   return {
     learn(others) {
-      for (const one of others) {
-        const isLater = one.seenAt > (known.get(one.name)?.seenAt ?? "");
-        if (isLater && (known.size < REMEMBERED_MAX || known.has(one.name)))
-          known.set(one.name, one);
+      for (const follower of others) {
+        const isLater = follower.seenAt > (known.get(follower.name)?.seenAt ?? "");
+        if (isLater && (known.size < REMEMBERED_MAX || known.has(follower.name)))
+          known.set(follower.name, follower);
       }
     },
     knows: ({ name }) => known.has(name),
@@ -59,6 +63,7 @@ export function createAbsences(
         known.delete(status.name);
         known.set(status.name, toAbsent(status, seenAt));
       }
+
       for (const name of known.keys()) {
         if (known.size <= REMEMBERED_MAX) break;
         known.delete(name);

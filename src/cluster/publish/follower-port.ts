@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A port for followers alone: of relays, and of servers whose cluster is kept by an etcd. Other
- * servers take them on the port of the cluster (peers.ts).
+ * Opens the TLS port that followers connect to, on a relay or on a server whose cluster uses etcd.
+ * A Raft server accepts followers on its cluster port instead (../raft/peers.ts).
  */
 import type { SecureContext } from "node:tls";
 import { createAuthorities } from "../../runtime/net/authorities.ts";
@@ -16,23 +16,29 @@ export interface ServerFiles {
   readonly ca: string;
 }
 
-/** Those of the same etcd, which ask for signed zones and databases. */
+/** The other servers of the same etcd. They use this port to request signed zones and databases. */
 export interface OtherServers {
   has(name: string): boolean;
   answer(question: unknown): Promise<unknown>;
 }
 
-/** Gives the context for a connection, or throws what is wrong with the files. */
+/**
+ * Returns a function that provides the TLS context for a connection, and throws if the files are
+ * unusable.
+ */
 export function createIdentity({ ca, certificate, key }: ServerFiles): () => SecureContext {
   const authorities = createAuthorities();
   return () => {
-    const found = authorities(ca, certificate, key);
-    if (typeof found === "string") throw new Error(found);
-    return found;
+    const context = authorities(ca, certificate, key);
+    if (typeof context === "string") throw new Error(context);
+    return context;
   };
 }
 
-/** Gives what closes it; `listen` null: there is none. */
+/**
+ * Starts listening, and returns a function that closes the port. If `listen` is null, no port is
+ * opened.
+ */
 export async function listenToFollowers(
   name: string,
   { listen: address, roster }: WithRoster<{ readonly listen: ListenAddress | null }>,
@@ -41,8 +47,10 @@ export async function listenToFollowers(
   servers?: OtherServers,
 ): Promise<() => Promise<void>> {
   if (address === null) return async () => {};
-  // From here on the last good certificate is used if there is no other.
+
+  // Fail now if the certificate is unusable. Later, the last good one is used instead.
   context();
+
   const options = {
     name,
     cluster: { listen: address, roster },

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How much of the store the followers of a server serve, as one value whose size does not depend on their
- * number. Relays send it to their server, and servers to each other, so a change can wait for all.
+ * Summarises how much of the store the followers of a server serve, in one value whose size does
+ * not depend on their number. Relays send it to their server, and servers to each other, so that a
+ * change can wait until all followers serve it. A `Progress` is a version of the store plus its
+ * "lags": the scopes (such as zones) that are not served since some version.
  *
  * Invariants
- *   P1  A change is served by every follower that the summary neither waits for nor names.
- *   P2  A follower that is late is named instead of awaited, until it has caught up. So it delays only
- *       the changes of one moment.
+ *   P1  Every follower that the summary neither awaits nor lists as an exception serves the change.
+ *   P2  A late follower is listed as an exception instead of being awaited, until it has caught up.
+ *       So it delays only the changes that were made when it fell behind.
  */
 import {
   failsOfDisk,
@@ -19,12 +21,12 @@ import {
 } from "../../state/store/progress.ts";
 
 export interface FollowersProgress {
-  /** What all followers serve that are awaited; null if there are none. */
+  /** The least progress among the followers that a change waits for; null if there are none. */
   readonly awaited: Progress | null;
   readonly exceptions: readonly Exception[];
 }
 
-/** A follower that is named for each change that it does not serve. */
+/** A follower that changes do not wait for. Their results name it if it does not serve them. */
 export interface Exception extends Unserved {
   readonly progress: Progress;
 }
@@ -43,17 +45,21 @@ export const UNREACHABLE = "it cannot be reached";
 const NAMES_MAX = 20;
 const LAGS_MAX = 50;
 const TEXT_MAX = 1000;
-/** Stands for those beyond NAMES_MAX. */
+/** The name of the entry that merges the exceptions beyond NAMES_MAX. */
 const OTHERS = "other followers";
 /** Servers of 0.5.0 mark a late follower by nothing but this text. */
 const LATE = "it is late, and is not waited for";
 
-/** Null while followers are awaited. */
+/**
+ * Lists the followers that do not serve a change. Returns null while the change must still wait for
+ * some.
+ */
 export function unservedFollowers(
   { awaited, exceptions }: FollowersProgress,
   change: Made,
 ): readonly Unserved[] | null {
   if (awaited !== null && servingOf(awaited, change) === false) return null;
+
   return exceptions.flatMap(({ name, reason, isAbsent, progress }) => {
     const serving = servingOf(progress, change);
     if (serving === true) return [];
@@ -67,7 +73,10 @@ export function absentFollower(name: string, reason: string): Exception {
   return { name, reason, isAbsent: true, progress: NO_PROGRESS };
 }
 
-/** `overdue`: all changes up to this version should be served by now. */
+/**
+ * Merges the reports into one summary. All changes up to the version `overdue` should be served by
+ * now; a follower that lacks one of them is late.
+ */
 export function summarise(
   reporters: readonly Reporter[],
   known: readonly Exception[],
@@ -76,6 +85,7 @@ export function summarise(
   const isAwaited = ({ reason, since }: Lag): boolean => reason === undefined && since > overdue;
   const awaited: Progress[] = [];
   const exceptions = [...known];
+
   for (const { name, progress } of reporters) {
     const { version, lagging } = progress;
     if (version >= overdue) awaited.push({ version, lagging: lagging.filter(isAwaited) });
@@ -83,52 +93,70 @@ export function summarise(
       exceptions.push({ name, reason: LATE, isAbsent: true, progress });
     }
   }
-  return { awaited: awaited.length === 0 ? null : leastOf(awaited), exceptions: fewOf(exceptions) };
+
+  return {
+    awaited: awaited.length === 0 ? null : findLeastProgress(awaited),
+    exceptions: limitExceptions(exceptions),
+  };
 }
 
-/** Failures keep their names before followers that are only absent. */
-function fewOf(exceptions: readonly Exception[]): readonly Exception[] {
+/**
+ * Keeps NAMES_MAX exceptions and merges the rest. Failures are kept in preference to followers that
+ * are merely absent.
+ */
+function limitExceptions(exceptions: readonly Exception[]): readonly Exception[] {
   const rank = ({ name, isAbsent, progress }: Exception): number => {
     if (name === OTHERS) return 2;
     return isAbsent && progress.lagging.every(({ reason }) => reason === undefined) ? 1 : 0;
   };
+
   const sorted = exceptions.toSorted((a, b) => rank(a) - rank(b));
   const named = sorted.slice(0, NAMES_MAX).filter(({ name }) => name !== OTHERS);
+
   const others = [false, true].flatMap((isAbsent) => {
-    const rest = sorted.slice(named.length).filter((one) => one.isAbsent === isAbsent);
+    const rest = sorted.slice(named.length).filter((exception) => exception.isAbsent === isAbsent);
     if (rest.length === 0) return [];
-    const progress = leastOf(rest.map((one) => one.progress));
+    const progress = findLeastProgress(rest.map((exception) => exception.progress));
     return { name: OTHERS, reason: rest[0]!.reason, isAbsent, progress };
   });
   return [...named, ...others];
 }
 
-/** What all of these serve. */
-function leastOf(list: readonly Progress[]): Progress {
+/** Returns the progress that all of these have reached. */
+function findLeastProgress(list: readonly Progress[]): Progress {
   const lags = new Map<string, Lag>();
   for (const lag of list.flatMap(({ lagging }) => lagging)) {
     const key = `${lag.reason === undefined} ${lag.isOfDisk} ${lag.scope}`;
     if (lag.since < (lags.get(key)?.since ?? Number.POSITIVE_INFINITY)) lags.set(key, lag);
   }
-  const version = list.reduce((least, one) => Math.min(least, one.version), list[0]!.version);
+
+  const version = list.reduce(
+    (least, progress) => Math.min(least, progress.version),
+    list[0]!.version,
+  );
   return shortened({ version, lagging: [...lags.values()] });
 }
 
 /**
- * A lag may name any version since the scope was last served, and would then look late from the start.
- * It cannot have begun before what the report `before` has served.
+ * Moves the start of each lag as late as the previous report `before` allows. A lag may give any
+ * version since its scope was last served, and would then look late at once. But it cannot have
+ * begun at a version that `before` already served.
  */
 export function narrowed(progress: Progress, before: Progress): Progress {
   if (progress.version < before.version) return progress;
-  const earlier = new Map(before.lagging.map(({ scope, since }) => [scope, since]));
-  const first = Math.min(before.version + 1, progress.version);
+
+  const previousSince = new Map(before.lagging.map(({ scope, since }) => [scope, since]));
+  const firstNewVersion = Math.min(before.version + 1, progress.version);
   const lagging = progress.lagging.map((lag) => {
-    return { ...lag, since: Math.max(lag.since, earlier.get(lag.scope) ?? first) };
+    return { ...lag, since: Math.max(lag.since, previousSince.get(lag.scope) ?? firstNewVersion) };
   });
   return { ...progress, lagging };
 }
 
-/** With too many lags it claims only the version before the first one that is left out. */
+/**
+ * Keeps at most LAGS_MAX lags. If it drops some, it lowers the version to just before the first
+ * dropped one.
+ */
 export function shortened(progress: Progress): Progress {
   if (progress.lagging.length <= LAGS_MAX) return progress;
   const sorted = progress.lagging.toSorted((a, b) => a.since - b.since);
@@ -136,43 +164,43 @@ export function shortened(progress: Progress): Progress {
   return { version, lagging: sorted.slice(0, LAGS_MAX) };
 }
 
-const text = (value: unknown): string => String(value ?? "").slice(0, TEXT_MAX);
-const number = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
-const fieldsOf = (value: unknown): Record<string, unknown> => ({ ...(value as object) });
-const firstOf = (value: unknown, count: number): readonly unknown[] =>
+const readText = (value: unknown): string => String(value ?? "").slice(0, TEXT_MAX);
+const readInteger = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
+const asRecord = (value: unknown): Record<string, unknown> => ({ ...(value as object) });
+const takeFirst = (value: unknown, count: number): readonly unknown[] =>
   Array.isArray(value) ? value.slice(0, count) : [];
 
-/** A report as a follower has sent it, which may be anything. */
-export function readReport(sent: unknown): {
+/** Sanitises the progress report of a follower, which may contain anything. */
+export function readReport(raw: unknown): {
   readonly progress: Progress;
   readonly trouble: string;
   readonly behind: FollowersProgress;
 } {
-  const { progress, trouble, behind } = fieldsOf(sent);
-  const { awaited = null, exceptions } = fieldsOf(behind);
+  const { progress, trouble, behind } = asRecord(raw);
+  const { awaited = null, exceptions } = asRecord(behind);
   return {
     progress: readProgress(progress),
-    trouble: text(trouble),
+    trouble: readText(trouble),
     behind: {
       awaited: awaited === null ? null : readProgress(awaited),
-      exceptions: firstOf(exceptions, NAMES_MAX + 2).map(readException),
+      exceptions: takeFirst(exceptions, NAMES_MAX + 2).map(readException),
     },
   };
 }
 
-function readException(sent: unknown): Exception {
-  const { name, reason, isAbsent, progress } = fieldsOf(sent);
-  const named = { name: text(name), reason: text(reason), isAbsent: isAbsent !== false };
+function readException(raw: unknown): Exception {
+  const { name, reason, isAbsent, progress } = asRecord(raw);
+  const named = { name: readText(name), reason: readText(reason), isAbsent: isAbsent !== false };
   return { ...named, progress: readProgress(progress) };
 }
 
-function readProgress(sent: unknown): Progress {
-  const { version, lagging } = fieldsOf(sent);
-  const lags = firstOf(lagging, LAGS_MAX).map((one): Lag => {
-    const { scope, since, reason, isOfDisk } = fieldsOf(one);
-    const lag = { scope: text(scope), since: number(since) };
+function readProgress(raw: unknown): Progress {
+  const { version, lagging } = asRecord(raw);
+  const lags = takeFirst(lagging, LAGS_MAX).map((rawLag): Lag => {
+    const { scope, since, reason, isOfDisk } = asRecord(rawLag);
+    const lag = { scope: readText(scope), since: readInteger(since) };
     if (typeof reason !== "string") return lag;
-    return { ...lag, reason: text(reason), ...(isOfDisk === true && { isOfDisk }) };
+    return { ...lag, reason: readText(reason), ...(isOfDisk === true && { isOfDisk }) };
   });
-  return { version: number(version), lagging: lags };
+  return { version: readInteger(version), lagging: lags };
 }

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The followers that are connected to this server, and what they are sent.
+ * Manages the connections of this server's followers. It broadcasts health tables, revisions and
+ * pages of the store to them, answers their requests, and collects their statuses and progress.
  *
  * Each message is encoded once, and the same octets go to every follower.
  *
  * Invariants
- *   B1  A follower that reads slowly, or never, delays no other and costs a bounded amount of memory:
- *       while its connection takes nothing, only the latest table, revision and page wait for it.
- *   B2  The latest revision goes before a table, which may be about its endpoints. The rows go first of
- *       all, so that a new follower does not serve its first revision without them.
+ *   B1  A follower that reads slowly, or never, delays no other and costs a bounded amount of
+ *       memory. While its socket is full, only the latest table, revision and page are queued for
+ *       it.
+ *   B2  Rows are sent first, so that a new follower does not serve its first revision without them.
+ *       The latest revision is sent before a table, which may refer to its endpoints.
  */
 
 import type { Socket } from "node:net";
@@ -45,15 +47,18 @@ import {
 } from "./follower-progress.ts";
 import { createProgressBoard, LATE_MS, type Reporting } from "./progress-board.ts";
 
-/** Connections; more are refused, and try another server. */
+/** The most connections. Further followers are refused, and try another server. */
 export const FOLLOWERS_MAX = 4096;
-/** Octets of answers that may wait in a connection: a follower asks for a few pieces at a time. */
+/**
+ * The most octets of replies that may be queued in a socket. A follower requests only a few pieces
+ * at a time.
+ */
 const ANSWERS_MAX = 16 * PIECE_SIZE;
-/** Questions of one follower that may be unanswered. */
+/** The most unanswered requests of one follower. */
 const QUESTIONS_MAX = 16;
-/** Statuses of others that a relay may pass on. */
+/** The most statuses in the report of a relay. */
 const REPORTED_MAX = 1000;
-/** Of one of them, and letters of a text. */
+/** The most items in a list of one status, and the most characters in a text. */
 const REASONS_MAX = 12;
 const TEXT_MAX = 1000;
 
@@ -61,7 +66,7 @@ const TEXT_MAX = 1000;
 export interface RevisionNotifier {
   readonly index: number;
   readonly signed: Signed;
-  /** Those that are new with it and short; others are asked for. */
+  /** The small files that are new in this revision. Followers request the others. */
   readonly files: readonly Uint8Array[];
 }
 
@@ -72,14 +77,19 @@ export interface FollowerLists {
 }
 
 export interface FollowerBoard {
-  /** Takes a connection over; gives what handles its frames, or null if there are too many. */
+  /**
+   * Takes over a connection. Returns the handler for its frames, or null if there are too many
+   * followers.
+   */
   add(socket: Duplex, hello: FollowHello): ((frame: FollowerFrame) => void) | null;
   table(signed: Signed): void;
   revision(update: RevisionNotifier): void;
   rows(update: PageUpdate): void;
-  /** `gone`: followers to name beside those that are connected. */
+  /**
+   * Summarises the progress of the followers. `gone` adds followers that are no longer connected.
+   */
   progress(gone?: readonly Exception[]): FollowersProgress;
-  /** Of those that are connected, and of those behind them. */
+  /** The statuses of the connected followers, and of those behind relays. */
   statuses(): readonly FollowerStatus[];
   count(): number;
   survey(survey: BranchSurvey): readonly Asked[];
@@ -91,26 +101,28 @@ interface Follower extends Reporting {
   statuses: readonly FollowerStatus[];
   report: Reporting["report"];
   questions: number;
-  /** B1. */
+  /**
+   * `rows`, `revision` and `table` hold the latest frames that the socket has not taken yet (B1).
+   */
   rows: Buffer | null;
   revision: readonly Buffer[] | null;
   table: Buffer | null;
 }
 
 export interface BoardOptions {
-  /** These are no longer connected to this server, or to a relay behind it. */
+  /** Called with followers that are no longer connected to this server, or to a relay behind it. */
   readonly onGone?: (statuses: readonly FollowerStatus[]) => void;
-  /** A follower has come, or serves something else. */
+  /** Called when a follower has connected, or its status has changed. */
   readonly onReport?: (statuses: readonly FollowerStatus[]) => void;
   /** `progress()` may have changed. */
   readonly onProgress?: () => void;
-  /** A note on load; null: that follower is gone. */
+  /** Called with a follower's load note, or with null when that follower has disconnected. */
   readonly onLoad?: (name: string, note: unknown) => void;
   readonly page?: (question: PageQuestion) => Promise<Signed>;
   readonly bulk?: AskBulk;
   readonly passOn?: PassOn;
   readonly survey?: (survey: WholeSurvey) => Promise<Uint8Array>;
-  /** After this time a follower that does not serve a change is not waited for. Milliseconds. */
+  /** After this time, a change no longer waits for a follower that does not serve it. */
   readonly lateMs?: number;
 }
 
@@ -124,204 +136,239 @@ export function createFollowerBoard(
   const progress = createProgressBoard(lateMs, onProgress);
   let table: Buffer | null = null;
   let rows: Buffer | null = null;
-  let latest: { readonly index: number; readonly frame: Buffer } | null = null;
-  const sendAll = (queue: (one: Follower) => void): void => {
-    for (const one of followers) {
-      queue(one);
-      flush(one);
+  let latestRevision: { readonly index: number; readonly frame: Buffer } | null = null;
+
+  const sendAll = (queue: (follower: Follower) => void): void => {
+    for (const follower of followers) {
+      queue(follower);
+      flush(follower);
     }
   };
 
   return {
     add(socket, hello) {
       if (followers.size >= FOLLOWERS_MAX) return null;
-      const isBehind = latest !== null && latest.index !== hello.index;
-      const revision = isBehind ? [latest!.frame] : null;
+
+      const isBehind = latestRevision !== null && latestRevision.index !== hello.index;
+      const revision = isBehind ? [latestRevision!.frame] : null;
       const hasStore = hello.hasStore === true;
-      const waiting = { rows: hasStore ? rows : null, revision, table };
+      const queued = { rows: hasStore ? rows : null, revision, table };
       const reports = {
         statuses: [],
         report: null,
         questions: 0,
         surveys: createSurveyLink(socket),
       };
-      const one: Follower = { socket, name: hello.name, hasStore, ...reports, ...waiting };
-      followers.add(one);
+      const follower: Follower = { socket, name: hello.name, hasStore, ...reports, ...queued };
+      followers.add(follower);
+
       socket.on("close", () => {
-        followers.delete(one);
-        onGone(one.statuses);
-        options.onLoad?.(one.name, null);
+        followers.delete(follower);
+        onGone(follower.statuses);
+        options.onLoad?.(follower.name, null);
         onProgress();
       });
-      socket.on("drain", () => flush(one));
-      flush(one);
+      socket.on("drain", () => flush(follower));
+
+      flush(follower);
       onProgress();
+
       return (frame) => {
-        if (frame.kind === "ask") void answer(store, options, one, frame);
-        else if (frame.kind === "report") takeStatuses(name, options, one, frame.statuses);
-        else if (frame.kind === "load") options.onLoad?.(one.name, frame.note);
+        if (frame.kind === "ask") void answerFollower(store, options, follower, frame);
+        else if (frame.kind === "report") takeStatuses(name, options, follower, frame.statuses);
+        else if (frame.kind === "load") options.onLoad?.(follower.name, frame.note);
         else if (frame.kind === "progress") {
-          one.report = readProgressReport(frame);
+          follower.report = readProgressReport(frame);
           onProgress();
         }
       };
     },
     table(signed) {
       table = encodeFrame(signed satisfies PublisherFrame);
-      sendAll((one) => (one.table = table));
+      sendAll((follower) => (follower.table = table));
     },
     revision({ index, signed, files }) {
       const frame = encodeFrame(signed satisfies PublisherFrame);
-      const first = encodeFrame({ kind: "files", files } satisfies PublisherFrame);
-      latest = { index, frame };
-      sendAll((one) => (one.revision = files.length === 0 ? [frame] : [first, frame]));
+      const filesFrame = encodeFrame({ kind: "files", files } satisfies PublisherFrame);
+      latestRevision = { index, frame };
+      sendAll(
+        (follower) => (follower.revision = files.length === 0 ? [frame] : [filesFrame, frame]),
+      );
     },
     rows({ version, signed }) {
       rows = encodeFrame({ kind: "rows", signed } satisfies PublisherFrame);
-      sendAll((one) => (one.rows = one.hasStore ? rows : null));
+      sendAll((follower) => (follower.rows = follower.hasStore ? rows : null));
       progress.sent(version);
     },
     progress: (gone = []) => progress.summary(followers, gone),
-    statuses: () => [...followers].flatMap((one) => one.statuses),
+    statuses: () => [...followers].flatMap((follower) => follower.statuses),
     count: () => followers.size,
-    survey: (survey) => Array.from(followers, (one) => askSurvey(one, survey)),
+    survey: (survey) => Array.from(followers, (follower) => askSurvey(follower, survey)),
   };
 }
 
 function askSurvey({ name, surveys, statuses }: Follower, survey: BranchSurvey): Asked {
-  return { name, tally: surveys.ask(survey), behind: statuses.slice(1).map((one) => one.name) };
+  return {
+    name,
+    tally: surveys.ask(survey),
+    behind: statuses.slice(1).map((status) => status.name),
+  };
 }
 
-function takeStatuses(server: string, options: BoardOptions, one: Follower, sent: unknown): void {
-  one.surveys.reported(sent);
-  // The first status is always its own.
-  const [own, ...others] = readStatuses(sent);
+/**
+ * Stores the statuses that a follower has reported, and calls the listeners if they have changed.
+ */
+function takeStatuses(
+  server: string,
+  options: BoardOptions,
+  follower: Follower,
+  raw: unknown,
+): void {
+  follower.surveys.reported(raw);
+
+  // The first status is always that of the follower itself.
+  const [own, ...others] = readStatuses(raw);
   if (own === undefined) return;
-  const before = one.statuses;
-  const statuses = [{ ...own, name: one.name, follows: server }, ...others];
-  one.statuses = statuses;
+
+  const before = follower.statuses;
+  const statuses = [{ ...own, name: follower.name, follows: server }, ...others];
+  follower.statuses = statuses;
   if (sameValue(before, statuses, "generation")) return;
+
   const names = new Set(statuses.map((status) => status.name));
   options.onGone?.(before.filter((status) => !names.has(status.name)));
   options.onReport?.(statuses);
-  if (!one.hasStore) options.onProgress?.();
+  if (!follower.hasStore) options.onProgress?.();
 }
 
-async function answer(
+async function answerFollower(
   store: Pick<Store, "has" | "piece">,
-  { page, bulk, passOn, survey }: BoardOptions,
-  one: Follower,
+  options: BoardOptions,
+  follower: Follower,
   { id, question }: Extract<FollowerFrame, { kind: "ask" }>,
 ): Promise<void> {
-  const { socket } = one;
-  const find = (): Promise<unknown> => {
-    if (question.kind === "survey-reply") return Promise.resolve(one.surveys.replied(question));
-    if (question.kind !== "piece" && one.questions > QUESTIONS_MAX)
-      throw new Error("too many requests at once");
-    if (question.kind === "page")
-      return page?.(question) ?? Promise.reject(new Error("the upstream server has no store"));
-    if (question.kind === "survey")
-      return (
-        survey?.(question) ??
-        Promise.reject(new Error("the upstream server does not collect reports from other servers"))
-      );
-    if (isBulkQuestion(question))
-      return (
-        bulk?.(question) ??
-        Promise.reject(new Error("the upstream server offers no signed zones or databases"))
-      );
-    if (isPassed(question)) {
-      const from = (socket as Socket).remoteAddress ?? "";
-      return (
-        passOn?.({ ...question, from, follower: one.name }) ??
-        Promise.reject(new Error("the upstream server accepts no changes"))
-      );
-    }
-    if (!store.has(question.digest)) throw new Error(UNKNOWN_FILE);
-    return store.piece(question.digest, question.at, PIECE_SIZE);
-  };
   let reply: PublisherFrame;
-  one.questions += 1;
+  follower.questions += 1;
   try {
-    reply = { kind: "answer", id, value: await find(), error: "" };
+    const value = await dispatchQuestion(store, options, follower, question);
+    reply = { kind: "answer", id, value, error: "" };
   } catch (error) {
     reply = { kind: "answer", id, value: null, error: (error as Error).message };
   }
-  one.questions -= 1;
+  follower.questions -= 1;
+
+  const { socket } = follower;
   if (socket.writableLength > ANSWERS_MAX) socket.destroy();
   else if (socket.writable) sendFrame(socket, reply);
 }
 
-const text = (value: unknown): string => String(value ?? "").slice(0, TEXT_MAX);
-const number = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
-const texts = (value: unknown): readonly string[] =>
-  Array.isArray(value) ? value.slice(0, REASONS_MAX).map(text) : [];
-const fieldsOf = (value: unknown): Record<string, unknown> => ({ ...(value as object) });
+/** Passes a follower's request to the handler for its kind. It may throw as well as reject. */
+function dispatchQuestion(
+  store: Pick<Store, "has" | "piece">,
+  { page, bulk, passOn, survey }: BoardOptions,
+  follower: Follower,
+  question: Extract<FollowerFrame, { kind: "ask" }>["question"],
+): Promise<unknown> {
+  if (question.kind === "survey-reply") return Promise.resolve(follower.surveys.replied(question));
+  if (question.kind !== "piece" && follower.questions > QUESTIONS_MAX)
+    throw new Error("too many requests at once");
 
-/** Of a server that may be a stranger to this version, or have bad intentions. */
-function readStatuses(sent: unknown): readonly FollowerStatus[] {
-  if (!Array.isArray(sent)) return [];
-  return sent.slice(0, REPORTED_MAX).map((value) => {
+  const refuse = (reason: string): Promise<never> => Promise.reject(new Error(reason));
+  if (question.kind === "page")
+    return page?.(question) ?? refuse("the upstream server has no store");
+  if (question.kind === "survey")
+    return (
+      survey?.(question) ??
+      refuse("the upstream server does not collect reports from other servers")
+    );
+  if (isBulkQuestion(question))
+    return bulk?.(question) ?? refuse("the upstream server offers no signed zones or databases");
+  if (isPassed(question)) {
+    const from = (follower.socket as Socket).remoteAddress ?? "";
+    const change = { ...question, from, follower: follower.name };
+    return passOn?.(change) ?? refuse("the upstream server accepts no changes");
+  }
+
+  if (!store.has(question.digest)) throw new Error(UNKNOWN_FILE);
+  return store.piece(question.digest, question.at, PIECE_SIZE);
+}
+
+const readText = (value: unknown): string => String(value ?? "").slice(0, TEXT_MAX);
+const readInteger = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
+const readTexts = (value: unknown): readonly string[] =>
+  Array.isArray(value) ? value.slice(0, REASONS_MAX).map(readText) : [];
+const asRecord = (value: unknown): Record<string, unknown> => ({ ...(value as object) });
+
+/** Sanitises the statuses from a follower, which may run another version or be hostile. */
+function readStatuses(raw: unknown): readonly FollowerStatus[] {
+  if (!Array.isArray(raw)) return [];
+
+  return raw.slice(0, REPORTED_MAX).map((value) => {
     const { name, follows, revision, sinceMs, generation, reasons, refused, report, store } =
-      fieldsOf(value);
+      asRecord(value);
     const status = {
-      name: text(name),
-      follows: text(follows),
-      revision: number(revision),
-      sinceMs: Math.min(Math.max(0, number(sinceMs)), Date.now()),
-      generation: text(generation),
-      reasons: texts(reasons),
+      name: readText(name),
+      follows: readText(follows),
+      revision: readInteger(revision),
+      sinceMs: Math.min(Math.max(0, readInteger(sinceMs)), Date.now()),
+      generation: readText(generation),
+      reasons: readTexts(reasons),
     };
-    // Earlier versions give neither.
+
+    // Earlier versions send neither `refused` nor `report`.
     if (typeof refused !== "number") return status;
-    const standing = { ...status, refused: number(refused), report: readReport(report) };
-    if (store === undefined) return standing;
-    const { version, digest } = fieldsOf(store);
+
+    const withReport = { ...status, refused: readInteger(refused), report: readReport(report) };
+    if (store === undefined) return withReport;
+
+    const { version, digest } = asRecord(store);
     return {
-      ...standing,
-      store: { version: number(version), digest: text(digest), isShared: true },
+      ...withReport,
+      store: { version: readInteger(version), digest: readText(digest), isShared: true },
     };
   });
 }
 
-function readReport(sent: unknown): ServerReport {
-  const { digest = null, warnings, localForced, serials, signing, signedUntil } = fieldsOf(sent);
-  const { serialsDigest } = fieldsOf(sent);
+function readReport(raw: unknown): ServerReport {
+  const { digest = null, warnings, localForced, serials, signing, signedUntil } = asRecord(raw);
+  const { serialsDigest } = asRecord(raw);
   return {
     digest: digest === null ? null : readDigest(digest),
-    warnings: texts(warnings),
+    warnings: readTexts(warnings),
     ...(Array.isArray(localForced) && {
       localForced: localForced.slice(0, LOCAL_FORCED_MAX).map(readLocalForced),
     }),
     ...(Array.isArray(serials) && { serials: serials.slice(0, REASONS_MAX).map(readSerial) }),
     ...(signing === "receiver" && { signing }),
-    ...(signedUntil !== undefined && { signedUntil: text(signedUntil) }),
-    ...(serialsDigest !== undefined && { serialsDigest: text(serialsDigest) }),
+    ...(signedUntil !== undefined && { signedUntil: readText(signedUntil) }),
+    ...(serialsDigest !== undefined && { serialsDigest: readText(serialsDigest) }),
   };
 }
 
-function readSerial(sent: unknown): ZoneSerial {
-  const { zone, serial } = fieldsOf(sent);
-  return { zone: text(zone), serial: number(serial) >>> 0 };
+function readSerial(raw: unknown): ZoneSerial {
+  const { zone, serial } = asRecord(raw);
+  return { zone: readText(zone), serial: readInteger(serial) >>> 0 };
 }
 
-function readLocalForced(sent: unknown): LocalForced {
-  const { subject, state } = fieldsOf(sent);
-  return { subject: text(subject), state: state === "up" || state === "down" ? state : "draining" };
-}
-
-function readDigest(sent: unknown): ServerReport["digest"] {
-  const { revision, version, zones, steering, maps, drains, storeVersion, signals } =
-    fieldsOf(sent);
+function readLocalForced(raw: unknown): LocalForced {
+  const { subject, state } = asRecord(raw);
   return {
-    revision: number(revision),
-    version: text(version),
-    zones: text(zones),
-    steering: text(steering),
-    maps: text(maps),
-    drains: text(drains),
-    ...(signals !== undefined && { signals: text(signals) }),
-    ...(storeVersion !== undefined && { storeVersion: number(storeVersion) }),
+    subject: readText(subject),
+    state: state === "up" || state === "down" ? state : "draining",
+  };
+}
+
+function readDigest(raw: unknown): ServerReport["digest"] {
+  const { revision, version, zones, steering, maps, drains, storeVersion, signals } = asRecord(raw);
+  return {
+    revision: readInteger(revision),
+    version: readText(version),
+    zones: readText(zones),
+    steering: readText(steering),
+    maps: readText(maps),
+    drains: readText(drains),
+    ...(signals !== undefined && { signals: readText(signals) }),
+    ...(storeVersion !== undefined && { storeVersion: readInteger(storeVersion) }),
   };
 }
 
@@ -329,23 +376,24 @@ export function followerDocument({ sinceMs, ...status }: FollowerStatus): Follow
   return { ...status, since: new Date(sinceMs).toISOString() };
 }
 
-function flush(one: Follower): void {
-  const { socket, rows, revision } = one;
-  if (rows !== null && isFree(socket)) {
-    one.rows = null;
+/** Writes the queued frames, in the order of B2, for as long as the socket takes them. */
+function flush(follower: Follower): void {
+  const { socket, rows, revision } = follower;
+  if (rows !== null && canWrite(socket)) {
+    follower.rows = null;
     socket.write(rows);
   }
-  if (revision !== null && isFree(socket)) {
-    one.revision = null;
+  if (revision !== null && canWrite(socket)) {
+    follower.revision = null;
     for (const frame of revision) socket.write(frame);
   }
-  if (one.table !== null && one.revision === null && isFree(socket)) {
-    const { table } = one;
-    one.table = null;
+  if (follower.table !== null && follower.revision === null && canWrite(socket)) {
+    const { table } = follower;
+    follower.table = null;
     socket.write(table);
   }
 }
 
-function isFree(socket: Duplex): boolean {
+function canWrite(socket: Duplex): boolean {
   return socket.writable && !socket.writableNeedDrain;
 }

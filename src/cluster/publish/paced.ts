@@ -1,25 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gathers calls for work whose cost grows with the number of followers. */
+/**
+ * Throttles work whose cost grows with the number of followers. Calls are merged, and after each
+ * run the thread pauses in proportion to the time that the run took.
+ */
 
-/** The thread rests so many times as long as the work has taken. */
+/** The pause is this many times as long as the work took. */
 const REST_RATIO = 3;
-/** A process that was stopped meanwhile has not worked that long. Milliseconds. */
+/**
+ * The longest pause. A process that was suspended during the work would otherwise measure far too
+ * long a time.
+ */
 const REST_MS_MAX = 200;
 
-/** Returns a function that has `work` done soon: once for all calls until then. */
+/** Returns a function that schedules `work`. All calls until it runs cause a single run. */
 export function paced(work: () => void): () => void {
-  let isDue = false;
+  let isScheduled = false;
   let restsUntil = 0;
+
   const run = (): void => {
-    isDue = false;
+    isScheduled = false;
     const begunAt = performance.now();
     work();
     const endedAt = performance.now();
     restsUntil = endedAt + Math.min(REST_RATIO * (endedAt - begunAt), REST_MS_MAX);
   };
+
   return () => {
-    if (isDue) return;
-    isDue = true;
+    if (isScheduled) return;
+    isScheduled = true;
     const restMs = restsUntil - performance.now();
     if (restMs < 1) setImmediate(run);
     else setTimeout(run, restMs).unref();

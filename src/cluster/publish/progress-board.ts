@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Collects the progress that the followers of this server report, and decides who is late. */
+/**
+ * Collects the reports of this server's followers on how much of the store they serve, and decides
+ * which are late. A follower is late if it does not serve a version `lateMs` after that was sent.
+ */
 import { NO_PROGRESS } from "../../state/store/progress.ts";
 import {
   absentFollower,
@@ -10,38 +13,43 @@ import {
   summarise,
 } from "./follower-progress.ts";
 
-/** A relay decides first, so that it names its follower before its server names the relay. Milliseconds. */
+/**
+ * A relay decides first, so that it reports its late follower before its own server reports the
+ * relay as late.
+ */
 export const LATE_MS = { relay: 1500, server: 2000 } as const;
 
 const EARLIER = "it runs an earlier version, which does not receive changes made at run time";
 
 export interface Reporting {
   readonly name: string;
-  /** It takes rows, and reports its progress. */
+  /** Whether it accepts rows of the store and reports its progress. */
   readonly hasStore: boolean;
-  /** Its own first, then those behind it. */
+  /** Its own status first, then those of the followers behind it. */
   readonly statuses: readonly { readonly name: string }[];
-  /** Null before the first one. */
+  /** Its latest progress report; null before the first. */
   readonly report: ReturnType<typeof readReport> | null;
 }
 
 export interface ProgressBoard {
-  /** All followers have been sent this version of the store. */
+  /** Records that this version of the store was sent to all followers. */
   sent(version: number): void;
   /** `gone`: followers that have lost their connection. */
   summary(followers: Iterable<Reporting>, gone: readonly Exception[]): FollowersProgress;
 }
 
-/** `onLate`: the summary may have changed without a report. */
+/** `onLate` is called when a deadline passes, which may change the summary without any report. */
 export function createProgressBoard(lateMs: number, onLate: () => void): ProgressBoard {
-  let latest = 0;
+  let latestSent = 0;
+  // Followers should serve this version by now.
   let overdue = 0;
+
   return {
     sent(version) {
-      latest = version;
+      latestSent = version;
       overdue = Math.min(overdue, version);
       const expire = (): void => {
-        overdue = Math.min(version, latest);
+        overdue = Math.min(version, latestSent);
         onLate();
       };
       setTimeout(expire, lateMs).unref();
@@ -49,28 +57,35 @@ export function createProgressBoard(lateMs: number, onLate: () => void): Progres
     summary(followers, gone) {
       const reporters: Reporter[] = [];
       const exceptions: Exception[] = [];
-      // A version that this server has not sent yet may be one of another cluster.
-      const trusted = (progress = NO_PROGRESS) =>
-        progress.version > latest ? NO_PROGRESS : progress;
+      // A version that this server has not sent yet may belong to another cluster, so it counts as
+      // no progress.
+      const ifPlausible = (progress = NO_PROGRESS) =>
+        progress.version > latestSent ? NO_PROGRESS : progress;
+
       for (const { name, hasStore, statuses, report } of followers) {
         if (!hasStore) {
-          const behind = `its relay ${name} runs an earlier version, which does not pass on changes made at run time`;
+          const behindReason = `its relay ${name} runs an earlier version, which does not pass on changes made at run time`;
           exceptions.push(absentFollower(name, EARLIER));
-          for (const one of statuses.slice(1)) exceptions.push(absentFollower(one.name, behind));
+          for (const status of statuses.slice(1))
+            exceptions.push(absentFollower(status.name, behindReason));
           continue;
         }
-        const progress = trusted(report?.progress);
+
+        const progress = ifPlausible(report?.progress);
         if (!report?.trouble) reporters.push({ name, progress });
         else {
           const lagging = progress.lagging.map((lag) => ({ ...lag, isOfDisk: true }));
           const { trouble: reason } = report;
           exceptions.push({ name, reason, isAbsent: true, progress: { ...progress, lagging } });
         }
+
         if (report === null) continue;
-        const { awaited, exceptions: named } = report.behind;
-        if (awaited) reporters.push({ name: `followers of ${name}`, progress: trusted(awaited) });
-        exceptions.push(...named);
+        const { awaited, exceptions: relayedExceptions } = report.behind;
+        if (awaited)
+          reporters.push({ name: `followers of ${name}`, progress: ifPlausible(awaited) });
+        exceptions.push(...relayedExceptions);
       }
+
       return summarise(reporters, [...exceptions, ...gone], overdue);
     },
   };

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Publishes what a cluster believes of endpoints: the leader numbers the tables and sends them to the
- * other servers, and each server signs them for its own followers. So a follower may follow any of
- * them, and knows which of two tables is the newer one.
+ * Publishes health tables, the cluster's view of the health of endpoints (`Beliefs`). The leader
+ * numbers the tables and sends them to the other servers, and each server signs them for its own
+ * followers. So a follower may follow any server, and can tell which of two tables is newer.
  *
- * A table is sent every second even if nothing has changed: its absence shows a follower that it has
- * to ask another server.
+ * A table is sent every second even if nothing has changed, so that silence shows a follower that
+ * it must switch to another server.
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import {
@@ -17,71 +17,77 @@ import type { Beliefs } from "../../steering/health/beliefs.ts";
 import type { StateTable } from "../follow/frames.ts";
 import { everySecond, PULSE_MS } from "../thread/pulse.ts";
 
-/** The shortest time between two tables, if a status has changed. Milliseconds. */
+/** The least time between two tables, if a status has changed. */
 const EARLY_MS = 200;
 
 export interface StatePublisher {
-  /** This server believes something else now. */
+  /** Reports that this server's view of health has changed. */
   change(beliefs: Beliefs): void;
-  /** The leader has sent a table. */
+  /** Takes a table from the leader. */
   take(table: StateTable): void;
   close(): void;
 }
 
 export interface StatePublisherOptions {
-  /** Null as long as this server does not lead. */
+  /** Returns the revision and term for the next table; null while this server is not the leader. */
   readonly lead: () => Omit<Generation, "tick"> | null;
-  /** Not given: the tables of a term are counted. */
+  /** Numbers the tables. By default they are counted. */
   readonly tick?: () => number;
-  /** By which a follower notices that it does not get the rows. */
+  /** The version of the store. With it, a follower notices that it is not getting the rows. */
   readonly storeVersion?: () => number;
-  /** To the other servers of the cluster. */
+  /** Sends a table to the other servers of the cluster. */
   readonly sendAll: (table: StateTable) => void;
-  /** For the followers of this server. */
+  /** Sends a table to the followers of this server. */
   readonly publish: (table: StateTable) => void;
 }
 
 export function createStatePublisher(options: StatePublisherOptions): StatePublisher {
   let beliefs: Beliefs | null = null;
-  let last: Generation = NO_GENERATION;
+  let lastGeneration: Generation = NO_GENERATION;
   let sentAt = Number.NEGATIVE_INFINITY;
-  let early: NodeJS.Timeout | null = null;
+  let earlyTimer: NodeJS.Timeout | null = null;
+
   const take = (table: StateTable): void => {
-    if (compareGenerations(table.generation, last) <= 0) return;
-    last = table.generation;
+    if (compareGenerations(table.generation, lastGeneration) <= 0) return;
+    lastGeneration = table.generation;
     options.publish(table);
   };
+
   const send = (): void => {
-    const term = options.lead();
-    if (early !== null) clearTimeout(early);
-    early = null;
-    if (term === null || beliefs === null) return;
+    const leadership = options.lead();
+    if (earlyTimer !== null) clearTimeout(earlyTimer);
+    earlyTimer = null;
+    if (leadership === null || beliefs === null) return;
+
     sentAt = performance.now();
-    const tick = options.tick?.() ?? last.tick + 1;
+    const tick = options.tick?.() ?? lastGeneration.tick + 1;
     const storeVersion = options.storeVersion?.() ?? 0;
     const table = {
-      generation: { ...term, tick },
+      generation: { ...leadership, tick },
       beliefs,
       ...(storeVersion > 0 && { storeVersion }),
     };
     options.sendAll(table);
     take(table);
   };
+
   const stopSending = everySecond(() => {
     if (performance.now() - sentAt > PULSE_MS - EARLY_MS) send();
   });
+
   return {
     take,
     change(next) {
-      // Loads are never still, and wait for the next second.
+      // A change of loads alone waits for the next regular table, because loads change all the
+      // time.
       const isChanged = !sameValue(next, beliefs, "loads");
       beliefs = next;
-      if (!isChanged || early !== null) return;
-      early = setTimeout(send, Math.max(0, sentAt + EARLY_MS - performance.now()));
+      if (!isChanged || earlyTimer !== null) return;
+      earlyTimer = setTimeout(send, Math.max(0, sentAt + EARLY_MS - performance.now()));
     },
     close() {
       stopSending();
-      if (early !== null) clearTimeout(early);
+      if (earlyTimer !== null) clearTimeout(earlyTimer);
     },
   };
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Everything that a server of a cluster does for followers: the part of the cluster thread that serves them. */
+/**
+ * The part of the cluster thread that serves followers. It assembles the publishers of health
+ * tables, revisions and the store, and lists the followers of all servers. `publishAsLed` sets it
+ * up for Raft, and `publishByEtcd` for etcd.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import type { RaftReport } from "../../runtime/threads/messages.ts";
 import type { EtcdCluster } from "../../state/config/node/cluster.ts";
@@ -26,15 +30,20 @@ import { openAbsences } from "./saved-absences.ts";
 import { createSigner } from "./signatures.ts";
 import { createStorePublishing, type StorePublishingOptions } from "./store-publishing.ts";
 
-/** How long `azimuth fleet` waits for another server's list of followers. Milliseconds. */
+/** How long `azimuth fleet` waits for another server's list of followers. */
 const ANSWER_MS = 1000;
 
-/** In a status in etcd, which takes 1.5 MiB at a time: followers, and their bytes. */
+/**
+ * The most followers, and their most bytes, in a status in etcd. A request to etcd may have 1.5
+ * MiB.
+ */
 const IN_ETCD_MAX = 1000;
 const IN_ETCD_SIZE_MAX = 512 * 1024;
-/** What a list that differs only by changes of the store may add to the history of etcd. Octets a second. */
+/**
+ * How many octets a second a list may add to the history of etcd, if only the store has changed.
+ */
 const IN_ETCD_RATE_MAX = 20_000;
-/** Of a list with more bytes only so many keep their texts. */
+/** If the list is too large, only this many followers keep their reasons and reports. */
 const IN_FULL_MAX = 10;
 
 export interface Publishing extends StatePublisher {
@@ -43,14 +52,14 @@ export interface Publishing extends StatePublisher {
   announce(post: (report: RaftReport) => void): (report: RaftReport) => void;
   /** The estimate of demand goes to the followers with the next table. */
   estimate(octets: Uint8Array): void;
-  /** Those of this server. */
+  /** The followers that are connected to this server. */
   followers(): readonly FollowerStatus[];
   absent(): readonly AbsentFollower[];
-  /** Changes name this follower as absent, until it connects. */
+  /** Makes the results of changes list this follower as absent, until it connects. */
   miss(name: string): void;
   readonly count: FollowerBoard["count"];
   readonly survey: FollowerBoard["survey"];
-  /** Adds those of all servers that can be reached. */
+  /** Adds the followers of all reachable servers to the document. */
   withFollowers(document: () => ClusterDocument): Promise<ClusterDocument>;
 }
 
@@ -68,18 +77,23 @@ export function createPublishing(options: PublishingOptions): Publishing {
   const { board, feed, miss } = createStorePublishing(options, absences);
   const sign = createSigner(name, files);
   const sendRevision = createRevisionNotifier(store, sign, board);
-  /** The latest table as long as no follower needs it: a signature takes longer than the table. */
-  let unsigned: StateTable | null = null;
+
+  /**
+   * The latest table, while no follower needs it. Signing is deferred because it costs more than
+   * building the table.
+   */
+  let unsignedTable: StateTable | null = null;
   let estimate: Uint8Array | null = null;
-  const passOn = (): void => {
-    if (unsigned !== null) board.table(sign({ kind: "table", ...unsigned }));
-    unsigned = null;
+  const signAndSend = (): void => {
+    if (unsignedTable !== null) board.table(sign({ kind: "table", ...unsignedTable }));
+    unsignedTable = null;
   };
   const publish = (table: StateTable): void => {
-    unsigned = { ...table, atMs: options.clock.now(), ...(estimate && { estimate }) };
+    unsignedTable = { ...table, atMs: options.clock.now(), ...(estimate && { estimate }) };
     estimate = null;
-    if (board.count() > 0) passOn();
+    if (board.count() > 0) signAndSend();
   };
+
   const publisher = createStatePublisher({
     lead,
     sendAll,
@@ -87,6 +101,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
     storeVersion: feed.version,
     ...(tick && { tick }),
   });
+
   return {
     ...publisher,
     close() {
@@ -96,7 +111,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
     },
     add(socket, hello) {
       feed.send();
-      passOn();
+      signAndSend();
       return board.add(socket, hello);
     },
     estimate(octets) {
@@ -110,7 +125,8 @@ export function createPublishing(options: PublishingOptions): Publishing {
     announce: (post) => (report) => {
       post(report);
       if (!["revision", "forced", "staged"].includes(report.kind)) return;
-      // Rows that were written under the revision before go first.
+
+      // Rows that were written under the previous revision are sent first.
       if (board.count() > 0) feed.send();
       sendRevision().catch((error) =>
         log.warn(`the revision could not be sent to the followers: ${error}`),
@@ -118,21 +134,28 @@ export function createPublishing(options: PublishingOptions): Publishing {
     },
     async withFollowers(document) {
       const others = await options.others();
-      // One that has changed its server is known to both for a moment: the later revision counts.
-      const all = [...others.flatMap(({ present }) => present), ...board.statuses()];
-      all.sort((a, b) => a.revision - b.revision);
-      // Also those of other servers, which may be gone together with them.
-      absences.seen(all);
+      // A follower that has just moved is listed by both servers. Sorting lets the entry with the
+      // later revision win.
+      const connected = [...others.flatMap(({ present }) => present), ...board.statuses()];
+      connected.sort((a, b) => a.revision - b.revision);
+
+      // Remember the followers of other servers too, because they may fail together with their
+      // server.
+      absences.seen(connected);
       absences.learn(others.flatMap(({ absent }) => absent));
-      const absentSubscribers = absences.absent(all);
-      const byName = new Map(all.map((one) => [one.name, one]));
+      const absentSubscribers = absences.absent(connected);
+
+      const byName = new Map(connected.map((follower) => [follower.name, follower]));
       const subscribers = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
       return { ...document(), subscribers: subscribers.map(followerDocument), absentSubscribers };
     },
   };
 }
 
-/** With a log of the servers' own: the leader publishes, and the others pass its tables on. */
+/**
+ * Publishing in a Raft cluster: the leader creates the health tables, and the other servers forward
+ * them.
+ */
 export function publishAsLed({
   raft,
   peers,
@@ -145,7 +168,8 @@ export function publishAsLed({
   return createPublishing({
     ...options,
     lead() {
-      // Before that it may not have applied what the leader before it has published.
+      // A new leader waits until `leads` is true. Until then it may not have applied what its
+      // predecessor published.
       return leads(raft) ? { revision: currentNumber(options.store.state), term: raft.term } : null;
     },
     sendAll: (table) => peers()?.askAll({ kind: "table", table } satisfies PeerQuestion),
@@ -153,54 +177,70 @@ export function publishAsLed({
   });
 }
 
-/** A server that is slow to answer causes no long delay: its last answer is used. */
+/**
+ * Returns a function that fetches the follower lists of the other servers. For a slow server, its
+ * previous reply is used.
+ */
 function createAskOthers(peers: () => Peers | null): PublishingOptions["others"] {
-  const last = new Map<string, FollowerLists>();
-  const askOne = async (all: Peers, name: string): Promise<void> => {
+  const lastReplies = new Map<string, FollowerLists>();
+  const askOne = async (connections: Peers, name: string): Promise<void> => {
     const [present, absent] = await Promise.all([
-      all.ask(name, { kind: "subscribers" } satisfies PeerQuestion),
-      all.ask(name, { kind: "absent-subscribers" } satisfies PeerQuestion),
+      connections.ask(name, { kind: "subscribers" } satisfies PeerQuestion),
+      connections.ask(name, { kind: "absent-subscribers" } satisfies PeerQuestion),
     ]);
     // Earlier versions do not know the second question.
-    last.set(name, { present: present ?? [], absent: absent ?? [] } as FollowerLists);
+    lastReplies.set(name, { present: present ?? [], absent: absent ?? [] } as FollowerLists);
   };
+
   return async () => {
-    const all = peers();
-    if (all === null) return [];
-    const asked = Promise.allSettled([...all.statuses.keys()].map((name) => askOne(all, name)));
-    await Promise.race([asked, pause(ANSWER_MS, null, { ref: false })]);
-    return [...all.statuses.keys()].flatMap((name) => last.get(name) ?? []);
+    const connections = peers();
+    if (connections === null) return [];
+
+    const requests = Promise.allSettled(
+      [...connections.statuses.keys()].map((name) => askOne(connections, name)),
+    );
+    await Promise.race([requests, pause(ANSWER_MS, null, { ref: false })]);
+    return [...connections.statuses.keys()].flatMap((name) => lastReplies.get(name) ?? []);
   };
 }
 
 /**
- * The followers of this server for its status in etcd, where the others read them. Each write stays in
- * the history of etcd, so nothing in it changes by itself. Of too many, those that lag are kept.
+ * Lists the followers of this server for its status in etcd, where the other servers read them.
+ * Each write stays in the history of etcd, so `generation`, which changes every second, is left
+ * out. If there are too many followers, those with the oldest revisions are kept.
  */
-function followersForEtcd(publishing: Pick<Publishing, "followers" | "absent">): FollowerLists {
-  const all = publishing.followers().toSorted((a, b) => a.revision - b.revision);
-  const present = all.slice(0, IN_ETCD_MAX).map((one) => ({ ...one, generation: "" }));
+function listFollowersForEtcd(publishing: Pick<Publishing, "followers" | "absent">): FollowerLists {
+  const sorted = publishing.followers().toSorted((a, b) => a.revision - b.revision);
+  const present = sorted.slice(0, IN_ETCD_MAX).map((follower) => ({ ...follower, generation: "" }));
+
   const isLarge = JSON.stringify(present).length > IN_ETCD_SIZE_MAX;
-  const brief = (one: FollowerStatus) => ({
-    ...one,
+  const withoutDetails = (follower: FollowerStatus) => ({
+    ...follower,
     reasons: [],
     report: NO_REPORT,
   });
+
   return {
-    present: isLarge ? present.map((one, i) => (i < IN_FULL_MAX ? one : brief(one))) : present,
+    present: isLarge
+      ? present.map((follower, i) => (i < IN_FULL_MAX ? follower : withoutDetails(follower)))
+      : present,
     absent: publishing.absent().slice(0, IN_ETCD_MAX),
   };
 }
 
-/** The same for one status after the other. Under steady changes a long list is renewed less often. */
+/**
+ * Returns `listFollowersForEtcd` with a rate limit. If only the store has changed, a long list is
+ * refreshed less often.
+ */
 export function createFollowersForEtcd(publishing: Pick<Publishing, "followers" | "absent">) {
   let last: { readonly lists: FollowerLists; readonly key: string; readonly until: number } | null =
     null;
   return (): FollowerLists => {
-    const lists = followersForEtcd(publishing);
+    const lists = listFollowersForEtcd(publishing);
     const key = JSON.stringify(lists, (name, value) =>
       name === "store" || name === "digest" ? undefined : value,
     );
+
     if (key !== last?.key || performance.now() >= last.until) {
       const until = performance.now() + (JSON.stringify(lists).length / IN_ETCD_RATE_MAX) * 1000;
       last = { lists, key, until };
@@ -210,8 +250,9 @@ export function createFollowersForEtcd(publishing: Pick<Publishing, "followers" 
 }
 
 /**
- * With an etcd no server leads: each publishes what it believes, as long as it reaches etcd. The time
- * orders their tables, so their clocks must not be seconds apart.
+ * Publishing with etcd, where no server leads: each publishes its own view of health as long as it
+ * reaches etcd. The tables are ordered by time, so the clocks of the servers must not be seconds
+ * apart.
  */
 export async function publishByEtcd(
   options: Omit<PublishingOptions, "lead" | "sendAll" | "files">,
@@ -227,6 +268,7 @@ export async function publishByEtcd(
     tick: Date.now,
     sendAll: () => {},
   });
+
   const close = await listenToFollowers(
     name,
     { listen },
@@ -234,6 +276,7 @@ export async function publishByEtcd(
     publishing.add,
     servers,
   );
+
   return {
     ...publishing,
     close() {

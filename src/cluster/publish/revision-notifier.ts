@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends each revision and each forced state to the followers of a server of the cluster: the list of
- * its files with its signature, and beside it the files that have changed, as far as they are short. Most
- * changes concern one file, and three thousand followers need not ask for it one by one.
+ * Sends each new revision and each forced state to the followers of a server of the cluster. The
+ * signed message refers to the files by their digests. Small files that have changed are pushed
+ * along with it: most changes concern one file, and three thousand followers should not each have
+ * to request it.
  */
 import {
   currentRevision,
@@ -15,10 +16,10 @@ import type { Published, Signed } from "../follow/frames.ts";
 import type { Store } from "../thread/store.ts";
 import type { FollowerBoard } from "./followers.ts";
 
-/** Octets of all files that are sent without being asked for. */
+/** The most octets of files that are pushed with a revision. */
 export const SENT_MAX = 256 * 1024;
 
-/** To be called when the state of the store may be another one. */
+/** Returns a function to call whenever the cluster state may have changed. */
 export function createRevisionNotifier(
   store: Store,
   sign: (published: Published) => Signed,
@@ -27,39 +28,44 @@ export function createRevisionNotifier(
   let sent = { index: 0, files: new Set<FileDigest>() };
   return async () => {
     const { index, revisions, forced, tree, staged } = store.state;
-    // The one in force, and the one that a part of the clients gets.
+    // The revision in force, and the one that is being rolled out to a share of the clients.
     const wanted = [currentRevision(revisions), stagedRevision(store.state)]
-      .flatMap((one) => one ?? [])
-      .map((one) => {
-        const restores = restoredBy(revisions, one);
-        return restores === undefined ? one : { ...one, restores };
+      .flatMap((revision) => revision ?? [])
+      .map((revision) => {
+        const restores = restoredBy(revisions, revision);
+        return restores === undefined ? revision : { ...revision, restores };
       });
-    // Also without a revision: a cluster that was set up by commands has drains before its first `apply`.
+
+    // The state is sent even without a revision, because a cluster that was set up by commands has
+    // drains before its first `apply`.
     if (index === sent.index) return;
-    const lists = wanted.map((one) => one.tree);
-    const files = new Set([...lists, ...tree.values(), ...staged.values()]);
-    const fresh = sent.index === 0 ? [] : [...files].filter((one) => !sent.files.has(one));
+
+    const trees = wanted.map((revision) => revision.tree);
+    const files = new Set([...trees, ...tree.values(), ...staged.values()]);
+    const newFiles = sent.index === 0 ? [] : [...files].filter((digest) => !sent.files.has(digest));
     sent = { index, files };
+
     const saved: SavedCluster = { ...NOTHING_SAVED, index, revisions: wanted, forced };
-    const octets = await readShort(store, fresh);
-    // Another one has come while the files were read.
+    const octets = await readSmallFiles(store, newFiles);
+    // A newer state has arrived while the files were read.
     if (sent.index !== index) return;
+
     board.revision({ index, signed: sign({ kind: "revision", saved }), files: octets });
   };
 }
 
-/** As many as there is room for. */
-async function readShort(
+/** Reads as many of the files as fit into SENT_MAX. */
+async function readSmallFiles(
   store: Store,
   digests: readonly FileDigest[],
 ): Promise<readonly Uint8Array[]> {
-  const found: Uint8Array[] = [];
-  let left = SENT_MAX;
+  const contents: Uint8Array[] = [];
+  let room = SENT_MAX;
   for (const digest of digests) {
-    const { size, data } = await store.piece(digest, 0, left);
-    if (size > left) continue;
-    left -= size;
-    found.push(data);
+    const { size, data } = await store.piece(digest, 0, room);
+    if (size > room) continue;
+    room -= size;
+    contents.push(data);
   }
-  return found;
+  return contents;
 }

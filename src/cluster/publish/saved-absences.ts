@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Keeps the followers that a server has seen in a file: one that is cut off must be named after a restart too. */
+/**
+ * Saves the list of followers that this server has seen (absences.ts) in a file, so that one that
+ * is cut off is still reported as absent after a restart.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -9,7 +12,7 @@ import type { AbsentFollower, FollowerStatus } from "../../state/revision/follow
 import { coalesce } from "../store/waiting.ts";
 import { type Absences, createAbsences } from "./absences.ts";
 
-/** A new name is written at once, and the times this often. A write that has failed is repeated then. Milliseconds. */
+/** How often the times are saved, and a failed write is retried. A new name is saved at once. */
 const SAVE_MS = 60_000;
 
 const FILE_NAME = "followers.json";
@@ -30,22 +33,25 @@ export function openAbsences(
 ): SavedAbsences {
   const file = join(stateFolder, FILE_NAME);
   const absences = createAbsences(isRemoved, readSaved(file, log));
-  let written = existsSync(file) ? "" : "[]";
+  let writtenText = existsSync(file) ? "" : "[]";
   let trouble = "";
+
   const save = coalesce(async () => {
     const text = JSON.stringify(absences.absent([]));
     try {
-      if (text !== written) await writeSynced(file, text);
-      [written, trouble] = [text, ""];
+      if (text !== writtenText) await writeSynced(file, text);
+      [writtenText, trouble] = [text, ""];
     } catch (error) {
       if (trouble === "") log.warn({ reason: reasonOf(error) }, `${file} cannot be written`);
       trouble = reasonOf(error);
     }
   });
+
   const timer = setInterval(() => {
     absences.seen(connected());
     void save();
   }, SAVE_MS).unref();
+
   return {
     ...absences,
     seen(statuses) {
@@ -57,7 +63,10 @@ export function openAbsences(
   };
 }
 
-/** For a recovery: each counts as absent until it connects, or one that never does would go unnoticed. */
+/**
+ * Records these followers as absent after a recovery. Otherwise one that never reconnects would go
+ * unnoticed.
+ */
 export async function expectFollowers(
   stateFolder: string,
   names: readonly string[],

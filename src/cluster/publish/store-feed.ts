@@ -2,9 +2,9 @@
 /**
  * Sends the changes of the store to the followers of a server of the cluster.
  *
- * The rows that were written since the last time go to all followers as one signed page. If they do not
- * fit, the page has only the new head, and the followers ask for the rest. A server without followers
- * reads and signs nothing.
+ * The rows that were written since the last send go to all followers as one signed page. If they do
+ * not fit, the page has only the new head (version and digest), and the followers request the rest.
+ * A server without followers reads and signs nothing.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
@@ -29,7 +29,7 @@ export interface StoreFeed {
   /** Sends what has changed, also if there is no follower yet. */
   send(): void;
   page(question: PageQuestion): Promise<Signed>;
-  /** Of what followers can get here; 0 for nothing. */
+  /** The version of the store that followers can get from this server; 0 for none. */
   version(): number;
   close(): void;
 }
@@ -43,22 +43,25 @@ export interface StoreFeedOptions {
 
 export function createStoreFeed({ source, sign, board, log }: StoreFeedOptions): StoreFeed {
   const { reader } = source;
-  let sent: Head | null = null;
+  let sentHead: Head | null = null;
   let trouble = "";
   let isClosed = false;
+
   const isOffered = (): boolean => !isClosed && source.isShared();
-  const signed = (page: PlacedPage): PageUpdate => ({
+  const signPage = (page: PlacedPage): PageUpdate => ({
     version: page.head.version,
     signed: sign(page),
   });
+
   const send = (): void => {
     try {
       if (!isOffered()) return;
       const head = reader.head();
-      if (head.version === sent?.version && head.digest === sent.digest) return;
-      const page = changesSince(reader, sent);
-      board.rows(signed(page));
-      sent = page.head;
+      if (head.version === sentHead?.version && head.digest === sentHead.digest) return;
+
+      const page = readChangesSince(reader, sentHead);
+      board.rows(signPage(page));
+      sentHead = page.head;
       trouble = "";
     } catch (error) {
       if (trouble === "")
@@ -66,16 +69,18 @@ export function createStoreFeed({ source, sign, board, log }: StoreFeedOptions):
       trouble = reasonOf(error);
     }
   };
+
   const sendSoon = paced(send);
   source.onChange(() => {
     if (board.count() > 0) sendSoon();
   });
+
   return {
     send,
     page: createPageCache(({ after, atLeast }) => {
       const page = isOffered() ? readPage(reader, after) : null;
       if (page === null || page.head.version < atLeast) throw new Error("it is catching up itself");
-      return signed({ ...page, after });
+      return signPage({ ...page, after });
     }),
     version: () => (isOffered() ? source.head().version : 0),
     close() {
@@ -84,13 +89,18 @@ export function createStoreFeed({ source, sign, board, log }: StoreFeedOptions):
   };
 }
 
-function changesSince(reader: StoreReader, sent: Head | null): PlacedPage {
-  if (sent !== null) {
-    const page = readPage(reader, sent.version);
-    if (page.next === null && page.head.version > sent.version) {
-      return { ...page, after: sent.version };
+/**
+ * Returns the rows written after `sentHead` if they fit on one page, or else a page with only the
+ * current head.
+ */
+function readChangesSince(reader: StoreReader, sentHead: Head | null): PlacedPage {
+  if (sentHead !== null) {
+    const page = readPage(reader, sentHead.version);
+    if (page.next === null && page.head.version > sentHead.version) {
+      return { ...page, after: sentHead.version };
     }
   }
+
   const head = reader.head();
   return { after: head.version, rows: [], head, next: null };
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The board of a server of the cluster, with the store: rows go out, and progress comes back. */
+/**
+ * Connects the store of a server of the cluster to its followers. It creates the board of followers
+ * (followers.ts) and the feed that sends them rows, and reports their combined progress, including
+ * that of followers that have disconnected.
+ */
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { FollowerStatus } from "../../state/revision/followers.ts";
@@ -28,13 +32,13 @@ export interface StorePublishingOptions {
   readonly log: Pick<Log, "warn">;
   /** Followers of the other servers that can be reached. */
   readonly others: () => Promise<readonly FollowerLists[]>;
-  /** By `fleet remove`: such a follower is not missed. */
+  /** True for a follower that `fleet remove` has removed. It is not reported as absent. */
   readonly isRemoved?: (name: string) => boolean;
   readonly bulk?: AskBulk;
   readonly passOn?: PassOn;
   readonly surveys?: { readonly whole: NonNullable<BoardOptions["survey"]> };
   readonly onFollowerLoad?: (name: string, note: unknown) => void;
-  /** The progress of the followers has changed. */
+  /** Called when the progress of the followers has changed. */
   readonly onFollowersProgress: (progress: FollowersProgress) => void;
 }
 
@@ -55,17 +59,19 @@ export function createStorePublishing(
   }: StorePublishingOptions,
   absences: Pick<Absences, "seen" | "absent">,
 ): { readonly board: FollowerBoard; readonly feed: StoreFeed; miss(name: string): void } {
-  let last = NO_FOLLOWERS;
+  let lastProgress = NO_FOLLOWERS;
   const onProgress = paced(() => {
     const next = board.progress(departures.absent());
-    if (!sameValue(next, last)) onFollowersProgress(next);
-    last = next;
+    if (!sameValue(next, lastProgress)) onFollowersProgress(next);
+    lastProgress = next;
   });
-  const everywhere = async (): Promise<readonly FollowerStatus[]> => [
+
+  const listAllFollowers = async (): Promise<readonly FollowerStatus[]> => [
     ...(await others()).flatMap(({ present }) => present),
     ...board.statuses(),
   ];
-  const departures = createDepartures(everywhere, onProgress, isRemoved);
+  const departures = createDepartures(listAllFollowers, onProgress, isRemoved);
+
   const board: FollowerBoard = createFollowerBoard(name, store, {
     onProgress,
     onReport(statuses) {
@@ -82,9 +88,11 @@ export function createStorePublishing(
     ...(surveys && { survey: surveys.whole }),
     ...(onFollowerLoad && { onLoad: onFollowerLoad }),
   });
+
   const sign = createSigner(name, files, "page");
   const feed = createStoreFeed({ source: storeFile, sign, board, log });
   storeFile.onChange(departures.search);
   departures.expect(absences.absent([]));
+
   return { board, feed, miss: (follower) => departures.left([{ name: follower }]) };
 }
