@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs the Raft core with a real clock, disk and network, and carries out the actions of each
- * Ready.
+ * Runs the Raft core (src/state/raft) with a real clock, disk and network. As in etcd's raft, the
+ * core does no I/O. It returns a `Ready` with entries to persist, messages to send and committed
+ * entries to apply, and the driver carries that out.
  *
- * Messages that promise something wait for the log. Its writes finish in order, so these messages
- * are sent in order too (R1 of src/state/raft/raft.ts). Entries are applied one after the other, in
- * parallel with that.
+ * Votes and acknowledgements are sent only after the log is written. Its writes finish in order, so
+ * these messages are sent in order too (R1 of src/state/raft/raft.ts). In parallel, committed
+ * entries are applied one at a time.
  */
 import { membersOf, snapshotAt } from "../../state/raft/log.ts";
 import { found, serverOf } from "../../state/raft/members.ts";
@@ -39,26 +40,37 @@ import type { LogFile } from "./log-file.ts";
 export interface Driver {
   readonly raft: Raft;
   step(message: Message): void;
-  /** A server has opened a connection. */
+  /**
+   * Reports that a server has connected. It may have restarted, so the leader forgets its progress.
+   */
   called(name: string): void;
-  /** The connection of a server has ended that had called. */
+  /**
+   * Reports that the incoming connection of a server has ended. If that was the leader, it is
+   * forgotten.
+   */
   left(name: string): void;
-  /** The last entry that was carried out. */
+  /** The index of the last applied entry. */
   applied(): number;
-  /** How often another server has begun to lead. */
+  /** How often the leader has changed. */
   leaderChanges(): number;
-  /** False if this server does not lead. */
+  /** Returns false if this server is not the leader. */
   propose(data: readonly Uint8Array[]): boolean;
   proposeMembers(members: Members): void;
-  /** Begins a cluster of these servers. */
+  /** Bootstraps a cluster of these servers. */
   found(ids: readonly NodeId[]): void;
-  /** Goes on behind a saved state whose entries the log has lost. */
+  /** Restarts the log after a saved state whose entries the log has lost. */
   resumeAt(snapshot: SnapshotMeta): void;
-  /** Up to where the state must be for a read; null if this server does not lead, or lost its place. */
+  /**
+   * The index that must be applied before a linearizable read. Null if this server is not the
+   * leader, or loses leadership meanwhile.
+   */
   readIndex(): Promise<number | null>;
   /** Resolves when entries up to `index` are applied. */
   appliedUpTo(index: number): Promise<void>;
-  /** Gives leadership away, if it has it, and stops. `onStopped` has to end writes that wait. */
+  /**
+   * Transfers leadership to `to` if this server leads, and stops. `onStopped` must end any writes
+   * that wait for the disk.
+   */
   stop(to: string | null, onStopped?: () => void): Promise<void>;
 }
 
@@ -68,113 +80,139 @@ export interface DriverOptions {
   readonly now: () => number;
   readonly send: (message: Message) => void;
   readonly apply: (entry: Entry) => Promise<void>;
-  /** Up to where the log may be forgotten, of what is applied. */
+  /** Returns the index up to which the log may be compacted, given the applied index. */
   readonly finished: (applied: number) => number;
-  /** Forces that to disk. */
+  /** Syncs the applied state to disk, before the log is compacted. */
   readonly save?: () => Promise<void>;
-  /** The timer has ended so much later than it should have. Milliseconds. */
+  /** Called with the time by which the timer has fired late. */
   readonly onLate: (ms: number) => void;
-  /** The disk takes nothing: this server behaves as if it was cut off from the others. */
+  /**
+   * True while the disk accepts no writes. The server then behaves as if it were cut off from the
+   * others.
+   */
   readonly isPaused?: () => boolean;
-  /** Something could not be written or applied: the thread has to end (D3 of log-file.ts). */
+  /** Called when a write or an apply has failed. The thread must end (D3 of log-file.ts). */
   readonly fail: (error: unknown) => void;
 }
 
-/** Octets after which the log begins anew; and entries that stay, for servers that lack little. */
+/** The log is compacted when it exceeds either of these limits. */
 const LOG_SIZE_MAX = 16 * 1024 * 1024;
 const LOG_ENTRIES_MAX = 4096;
+/** Applied entries that a compaction keeps, for servers that are slightly behind. */
 const KEPT_ENTRIES = 256;
-/** Well below the first limit, or each entry would make the log begin anew. */
+/**
+ * The most octets that a compaction keeps. It is well below LOG_SIZE_MAX, or each entry would
+ * trigger another compaction.
+ */
 const KEPT_SIZE_MAX = LOG_SIZE_MAX / 4;
+/** An entry of more octets is sent at once, without waiting for the rest of its batch. */
 const SHARED_SIZE_MAX = 64 * 1024;
-/** A new leader is there by then, or is chosen as usual. Milliseconds. */
+/**
+ * How long a stopping leader waits for the transfer of leadership. If that fails, a normal election
+ * follows.
+ */
 const HAND_OVER_MS = 100;
 
 export function createDriver(options: DriverOptions): Driver {
   const { raft, log, now, send, isPaused = () => false } = options;
-  // A write that waited for the disk fails when the thread stops.
+  // Errors after a stop are ignored, because a write that waited for the disk fails then.
   const fail = (error: unknown): void => void (isStopped || options.fail(error));
-  const reads = new Map<number, (index: number | null) => void>();
-  const applier = createApplier(raft.applied, options.apply, () => renewIfLarge(), fail);
+  const pendingReads = new Map<number, (index: number | null) => void>();
+  const applier = createApplier(raft.applied, options.apply, () => compactIfLarge(), fail);
   const countLeaders = createLeaderCount(raft);
   let hardState: HardState = { term: raft.term, vote: raft.vote };
   let timer: NodeJS.Timeout | null = null;
   let timerAt = Number.POSITIVE_INFINITY;
-  let isRenewing = false;
+  let isCompacting = false;
   let isStopped = false;
   let lastContext = 0;
 
-  const carryOut = (ready: Ready): void => {
+  const processReady = (ready: Ready): void => {
     for (const message of ready.messages) send(message);
     hardState = ready.hardState ?? hardState;
-    const finish = (): void => {
+    const afterPersisted = (): void => {
       persisted(raft, ready.written, now());
       for (const message of ready.afterWrite) {
         if (message.to === raft.id) step(raft, message, now());
         else send(message);
       }
     };
-    // Most are heartbeats: with nothing on its way to disk, nothing has to be waited for.
+
+    // Most Readys are heartbeats. If no write is pending, there is nothing to wait for.
     const written = log.write(ready);
-    if (written === null) finish();
+    if (written === null) afterPersisted();
     else {
       written.then(() => {
         if (isStopped) return;
-        finish();
+        afterPersisted();
         drain();
       }, fail);
     }
+
     if (ready.restored !== null) applier.restored(ready.restored.index);
     if (ready.committed.length > 0) applier.add(ready.committed);
     for (const { context, index } of ready.reads) {
-      reads.get(context)?.(index);
-      reads.delete(context);
+      pendingReads.get(context)?.(index);
+      pendingReads.delete(context);
     }
   };
+
+  // Processes every pending Ready, and sets the timer.
   const drain = (): void => {
-    for (let ready = takeReady(raft); ready !== null; ready = takeReady(raft)) carryOut(ready);
+    for (let ready = takeReady(raft); ready !== null; ready = takeReady(raft)) processReady(ready);
     countLeaders();
-    arm();
+    armTimer();
   };
   const drainAfter = (change: () => void): void => {
     change();
     drain();
   };
-  /** A heartbeat only puts the time off: the timer is left as it is, and checks again when it ends. */
-  const arm = (): void => {
-    const at = wakeAt(raft);
-    if (isStopped || (timer !== null && timerAt <= at)) return;
+
+  /**
+   * A heartbeat only postpones the deadline. The timer is then left as it is, and checks again when
+   * it fires.
+   */
+  const armTimer = (): void => {
+    const dueAt = wakeAt(raft);
+    if (isStopped || (timer !== null && timerAt <= dueAt)) return;
     if (timer !== null) clearTimeout(timer);
-    timerAt = at;
-    timer = setTimeout(wake, delayUntil(at, now()));
+    timerAt = dueAt;
+    timer = setTimeout(onTimer, delayUntil(dueAt, now()));
   };
-  const wake = (): void => {
+
+  const onTimer = (): void => {
     options.onLate(Math.max(0, now() - timerAt));
-    // Messages that arrived during a stall come first: one may be from the leader that we wait for.
-    if (raft.role !== "leader" && now() >= wakeAt(raft)) setImmediate(act);
-    else act();
+    // Read the messages that arrived during a stall before starting an election: one may be from
+    // the leader.
+    if (raft.role !== "leader" && now() >= wakeAt(raft)) setImmediate(runTick);
+    else runTick();
   };
-  const act = (): void => {
+
+  const runTick = (): void => {
     timer = null;
     if (isStopped) return;
     if (isPaused()) becomeFollower(raft, raft.term, "", now());
     else tick(raft, now());
     drain();
   };
-  const renewIfLarge = (): void => {
+
+  const compactIfLarge = (): void => {
     const isLarge = log.size() > LOG_SIZE_MAX || raft.log.entries.length > LOG_ENTRIES_MAX;
-    if (!isLarge || isRenewing || isStopped) return;
+    if (!isLarge || isCompacting || isStopped) return;
+
     const applied = applier.applied();
-    const index = Math.min(options.finished(applied), keptAfter(raft, applied));
+    const index = Math.min(options.finished(applied), findCompactionLimit(raft, applied));
     if (index <= raft.log.snapshot.index) return;
-    isRenewing = true;
-    const renew = async (): Promise<void> => {
+
+    isCompacting = true;
+    const saveAndCompact = async (): Promise<void> => {
       await options.save?.();
-      if (!isStopped) await renewAt(raft, log, hardState, index);
-      isRenewing = false;
+      if (!isStopped) await compactLog(raft, log, hardState, index);
+      isCompacting = false;
     };
-    renew().catch(fail);
+    saveAndCompact().catch(fail);
   };
+
   drain();
 
   return {
@@ -191,9 +229,9 @@ export function createDriver(options: DriverOptions): Driver {
       drain();
     },
     propose(data) {
-      const isTaken = !isStopped && proposeAll(raft, data, now());
+      const isAccepted = !isStopped && proposeAll(raft, data, now());
       drain();
-      return isTaken;
+      return isAccepted;
     },
     proposeMembers: (members) => drainAfter(() => proposeMembers(raft, members, now())),
     found: (ids) => drainAfter(() => found(raft, ids, now())),
@@ -201,7 +239,7 @@ export function createDriver(options: DriverOptions): Driver {
     readIndex: () =>
       new Promise((resolve) => {
         lastContext += 1;
-        if (readIndex(raft, lastContext, now())) reads.set(lastContext, resolve);
+        if (readIndex(raft, lastContext, now())) pendingReads.set(lastContext, resolve);
         else resolve(null);
         drain();
       }),
@@ -212,6 +250,7 @@ export function createDriver(options: DriverOptions): Driver {
         drain();
         await new Promise((resolve) => setTimeout(resolve, HAND_OVER_MS));
       }
+
       isStopped = true;
       if (timer !== null) clearTimeout(timer);
       onStopped();
@@ -221,14 +260,15 @@ export function createDriver(options: DriverOptions): Driver {
   };
 }
 
-/** Short entries share a message; long ones fill the window at once. */
+/** Proposes the entries. Small ones share a message; a large one is sent at once. */
 function proposeAll(raft: Raft, data: readonly Uint8Array[], now: number): boolean {
-  const isSent = (i: number): boolean => i === data.length - 1 || data[i]!.length > SHARED_SIZE_MAX;
-  return data.every((one, i) => propose(raft, one, now, isSent(i)) !== null);
+  const sendsNow = (i: number): boolean =>
+    i === data.length - 1 || data[i]!.length > SHARED_SIZE_MAX;
+  return data.every((entry, i) => propose(raft, entry, now, sendsNow(i)) !== null);
 }
 
-/** The last entry before those that stay. */
-function keptAfter({ log }: Raft, applied: number): number {
+/** Returns the highest index that may be compacted, so that enough applied entries are kept. */
+function findCompactionLimit({ log }: Raft, applied: number): number {
   let index = applied;
   let size = 0;
   while (index > applied - KEPT_ENTRIES && size < KEPT_SIZE_MAX) {
@@ -239,53 +279,62 @@ function keptAfter({ log }: Raft, applied: number): number {
   return index;
 }
 
-/** Begins the log anew behind `index`, unless a snapshot of the leader has passed that. */
-async function renewAt(raft: Raft, log: LogFile, hardState: HardState, index: number) {
+/** Compacts the log up to `index`, unless a snapshot from the leader has already passed it. */
+async function compactLog(raft: Raft, log: LogFile, hardState: HardState, index: number) {
   if (index <= raft.log.snapshot.index) return;
+
   const { entries, unwritten } = raft.log;
-  const rest = entries.filter((entry) => entry.index > index && entry.index < unwritten);
-  await log.renew({ hardState, snapshot: snapshotAt(raft.log, index), entries: rest });
+  const keptEntries = entries.filter((entry) => entry.index > index && entry.index < unwritten);
+  await log.renew({ hardState, snapshot: snapshotAt(raft.log, index), entries: keptEntries });
   compact(raft, index);
 }
 
-/** Timers count whole milliseconds, and may end up to one early: the thread would wake twice. */
-function delayUntil(at: number, now: number): number {
-  return Math.max(1, Math.ceil(at - now) + 1);
+/**
+ * Adds a millisecond, because a timer may fire up to one early and the thread would then wake
+ * twice.
+ */
+function delayUntil(dueAt: number, now: number): number {
+  return Math.max(1, Math.ceil(dueAt - now) + 1);
 }
 
-/** Applies entries one after the other, beside all else. `onDone` is called after each batch. */
+/**
+ * Applies committed entries one at a time, in the background. `onDone` is called after each batch.
+ */
 function createApplier(
-  first: number,
+  initialIndex: number,
   apply: DriverOptions["apply"],
   onDone: () => void,
   fail: DriverOptions["fail"],
 ) {
-  let waiting: { readonly index: number; readonly resolve: () => void }[] = [];
+  let waiters: { readonly index: number; readonly resolve: () => void }[] = [];
   let applying: Promise<void> = Promise.resolve();
-  let applied = first;
+  let applied = initialIndex;
+
   const applyAll = async (entries: readonly Entry[]): Promise<void> => {
     for (const entry of entries) {
       await apply(entry);
       applied = entry.index;
-      const done = waiting.filter(({ index }) => index <= applied);
-      waiting = waiting.filter(({ index }) => index > applied);
+
+      const done = waiters.filter(({ index }) => index <= applied);
+      waiters = waiters.filter(({ index }) => index > applied);
       for (const { resolve } of done) resolve();
     }
     onDone();
   };
+
   return {
     applied: () => applied,
     add(entries: readonly Entry[]): void {
       applying = applying.then(() => applyAll(entries)).catch(fail);
     },
-    /** The state of another server has come, up to this entry. */
+    /** Records that a snapshot up to this index has been installed. */
     restored(index: number): void {
       applied = Math.max(applied, index);
     },
     upTo: (index: number): Promise<void> =>
       new Promise((resolve) => {
         if (index <= applied) resolve();
-        else waiting.push({ index, resolve });
+        else waiters.push({ index, resolve });
       }),
     idle: () => applying,
   };
@@ -293,12 +342,12 @@ function createApplier(
 
 /** Checks for a new leader, and returns how often the leader has changed. */
 function createLeaderCount(raft: Raft): () => number {
-  let last = raft.leader;
+  let lastLeader = raft.leader;
   let changes = 0;
   return () => {
-    if (raft.leader === "" || raft.leader === last) return changes;
-    if (last !== "") changes += 1;
-    last = raft.leader;
+    if (raft.leader === "" || raft.leader === lastLeader) return changes;
+    if (lastLeader !== "") changes += 1;
+    lastLeader = raft.leader;
     return changes;
   };
 }

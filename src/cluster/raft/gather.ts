@@ -1,43 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lets the batches that several servers send to the leader at about the same time share one round: one
- * message, one write to each disk, one publication and one report. These cost more than the changes do.
+ * Group commit on the Raft leader: batches of store changes that several servers send at about the
+ * same time are proposed together. They share one message, one write to each disk, one publication
+ * and one report, which cost more than the changes themselves.
  *
- * A server sends its next batch when it has applied the last one, so those of one round come again
- * together. The leader waits briefly for as many as were under way at once. A single writer never waits.
+ * A server sends its next batch when it has applied the last one, so the writers of one round tend
+ * to return together. The leader waits briefly for as many batches as were in flight at once. A
+ * single writer never waits.
  */
 import { lastIndex } from "../../state/raft/log.ts";
 import type { Driver } from "./driver.ts";
 
-/** The longest wait for the other batches. Milliseconds. */
+/** The longest wait for the other batches. */
 const GATHER_MS = 20;
-/** An older round says nothing about the writers of now. */
+/** A round older than this does not predict the current number of writers. */
 const RECENT_MS = 500;
 
-/** Resolves with false if this server does not lead. */
+/** Proposes a batch. Resolves with false if this server is not the leader. */
 export type Gather = (data: readonly Uint8Array[]) => Promise<boolean>;
 
 export function createGatherer(driver: Pick<Driver, "raft" | "propose">): Gather {
   const { raft } = driver;
   const waiting: { readonly data: readonly Uint8Array[]; resolve(isTaken: boolean): void }[] = [];
-  let last = { index: 0, at: 0 };
-  let expected = 0;
+  let lastRound = { index: 0, at: 0 };
+  let expectedBatches = 0;
   let timer: NodeJS.Timeout | undefined;
-  const propose = (): void => {
+
+  const proposeRound = (): void => {
     clearTimeout(timer);
     timer = undefined;
     const round = waiting.splice(0);
     const isTaken = driver.propose(round.flatMap(({ data }) => data));
-    last = { index: isTaken ? lastIndex(raft.log) : 0, at: performance.now() };
-    expected = round.length;
+
+    lastRound = { index: isTaken ? lastIndex(raft.log) : 0, at: performance.now() };
+    expectedBatches = round.length;
     for (const { resolve } of round) resolve(isTaken);
   };
+
   return (data) =>
     new Promise((resolve) => {
       waiting.push({ data, resolve });
-      if (performance.now() > last.at + RECENT_MS) expected = 0;
-      else if (raft.commit < last.index) expected += 1;
-      if (waiting.length >= expected) propose();
-      else timer ??= setTimeout(propose, GATHER_MS);
+      // A batch that arrives while the last round is uncommitted comes from one more concurrent
+      // writer.
+      if (performance.now() > lastRound.at + RECENT_MS) expectedBatches = 0;
+      else if (raft.commit < lastRound.index) expectedBatches += 1;
+
+      if (waiting.length >= expectedBatches) proposeRound();
+      else timer ??= setTimeout(proposeRound, GATHER_MS);
     });
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Copies the state of another server if the own log is too old: first the list of revisions, then
- * each missing file in parts, so that heartbeats are not delayed.
+ * Installs a Raft snapshot: copies the cluster state from another server when this server's log is
+ * too far behind. It fetches the list of revisions, and then each missing file in pieces, so that
+ * heartbeats are not delayed. Followers and the etcd backend fetch files with the same functions.
  */
 import { CHANGE_SIZE_MAX, type SavedCluster } from "../../state/revision/changes.ts";
 import type { FileDigest } from "../../state/revision/revision.ts";
@@ -9,10 +10,13 @@ import type { PieceQuestion } from "../follow/frames.ts";
 import { hasDigest, type Piece } from "../thread/files.ts";
 import { inTurn, type Store } from "../thread/store.ts";
 
-/** Octets. */
+/** Octets in one piece of a file. */
 export const PIECE_SIZE = 256 * 1024;
 
-/** Fetches everything and takes it, so many files at a time. `ask` sends to the server that has it. */
+/**
+ * Fetches and installs the state of another server, `atOnce` files at a time. `ask` sends a request
+ * to that server.
+ */
 export async function installFrom(
   ask: (question: unknown) => Promise<unknown>,
   store: Store,
@@ -20,26 +24,28 @@ export async function installFrom(
 ): Promise<void> {
   const saved = (await ask({ kind: "state" })) as SavedCluster;
   if (saved.index <= store.state.index) return;
+
   await fetchFilesOf(saved, ask, store, atOnce);
   await store.install(saved);
 }
 
-/** Fetches the files of these revisions that are not here. */
+/** Fetches the files of these revisions that this server lacks. */
 export async function fetchFilesOf(
   saved: Pick<SavedCluster, "revisions">,
   ask: (question: PieceQuestion) => Promise<unknown>,
   store: Store,
   atOnce: number,
 ): Promise<void> {
-  const fetch = async (digest: string): Promise<void> => {
+  const fetchIfMissing = async (digest: string): Promise<void> => {
     if (!store.has(digest)) await store.keep(digest, await fetchFile(digest, ask));
   };
-  // K1 of store.ts: those that are here have all their files.
-  const present = new Set(store.state.revisions.map(({ tree }) => tree));
+
+  // A revision that is already here has all its files (K1 of ../thread/store.ts).
+  const presentTrees = new Set(store.state.revisions.map(({ tree }) => tree));
   for (const revision of saved.revisions) {
-    if (present.has(revision.tree)) continue;
-    await fetch(revision.tree);
-    await inTurn([...new Set((await store.treeOf(revision)).values())], fetch, atOnce);
+    if (presentTrees.has(revision.tree)) continue;
+    await fetchIfMissing(revision.tree);
+    await inTurn([...new Set((await store.treeOf(revision)).values())], fetchIfMissing, atOnce);
   }
 }
 
@@ -49,15 +55,16 @@ export async function fetchFile(
   ask: (question: PieceQuestion) => Promise<unknown>,
 ): Promise<Uint8Array> {
   let octets = new Uint8Array(0);
-  for (let at = 0; at === 0 || at < octets.length; at += PIECE_SIZE) {
-    const { size, data } = (await ask({ kind: "piece", digest, at })) as Piece;
-    if (at === 0) {
+  for (let offset = 0; offset === 0 || offset < octets.length; offset += PIECE_SIZE) {
+    const { size, data } = (await ask({ kind: "piece", digest, at: offset })) as Piece;
+    if (offset === 0) {
       if (!(size >= 0 && size <= CHANGE_SIZE_MAX))
         throw new Error(`a file of the snapshot has an invalid size: ${size} bytes`);
       octets = new Uint8Array(size);
     }
-    octets.set(data, at);
+    octets.set(data, offset);
   }
+
   if (!(await hasDigest(octets, digest)))
     throw new Error(`the file ${digest} was damaged in transfer`);
   return octets;

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A batch that fits into no message reaches the leader in parts. Its entries must follow each other in the log. */
+/**
+ * Sends a batch of store changes that is too large for one message to the Raft leader in parts. The
+ * leader joins the parts before it proposes them, because the entries of a batch must be adjacent
+ * in the log.
+ */
 import { randomUUID } from "node:crypto";
 import { BATCH_SIZE_MAX, PIECE_SIZE } from "../store/batch.ts";
 import { RESULT_MS } from "../store/waiting.ts";
@@ -8,19 +12,21 @@ import type { Gather } from "./gather.ts";
 export interface BatchPart {
   readonly kind: "batch-part";
   readonly id: string;
-  /** The number of entries before these, and of all. */
+  /** `at` is the number of entries in earlier parts, and `count` the number in the whole batch. */
   readonly at: number;
   readonly count: number;
   readonly data: readonly Uint8Array[];
 }
 
-/** Few enough for the messages of Raft to get in between. */
+/** Entries in one part: few enough that Raft messages get through in between. */
 const PART_ENTRIES = 8;
 
 export const needsParts = (entries: readonly Uint8Array[]): boolean =>
   entries.length > BATCH_SIZE_MAX / PIECE_SIZE;
 
-/** False if the leader has not taken it, as version 0.3.0 never does. */
+/**
+ * Returns false if the leader has not accepted the batch. Version 0.3.0 never accepts one in parts.
+ */
 export async function sendInParts(
   entries: readonly Uint8Array[],
   send: (part: BatchPart) => Promise<unknown>,
@@ -35,16 +41,25 @@ export async function sendInParts(
 
 export type TakePart = (part: BatchPart) => Promise<boolean>;
 
+/**
+ * Returns the leader's handler for parts. It rejects a part that is out of order, and forgets an
+ * unfinished batch after RESULT_MS.
+ */
 export function createPartJoiner(gather: Gather): TakePart {
-  const open = new Map<string, { entries: readonly Uint8Array[]; timer: NodeJS.Timeout }>();
+  const unfinished = new Map<string, { entries: readonly Uint8Array[]; timer: NodeJS.Timeout }>();
   return async ({ id, at, count, data }) => {
-    const { entries: before = [], timer } = open.get(id) ?? {};
+    const { entries: before = [], timer } = unfinished.get(id) ?? {};
     clearTimeout(timer);
-    open.delete(id);
+    unfinished.delete(id);
+
     if (before.length !== at) return false;
+
     const entries = [...before, ...data];
     if (entries.length >= count) return gather(entries);
-    open.set(id, { entries, timer: setTimeout(() => open.delete(id), RESULT_MS).unref() });
+    unfinished.set(id, {
+      entries,
+      timer: setTimeout(() => unfinished.delete(id), RESULT_MS).unref(),
+    });
     return true;
   };
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The connection from this server to another one of the cluster. It is opened again whenever it
- * ends.
+ * The outgoing TLS connection from this server to another one of a Raft cluster. It carries Raft
+ * messages and requests, asks for the other server's status every second, and reconnects whenever
+ * it ends. peers.ts handles the incoming connections.
  */
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
 import { encodeFrame, receiveFrames, sendFrame } from "../../runtime/net/frames.ts";
@@ -13,11 +14,11 @@ import { keyIn, NOT_LISTED, type Roster } from "../identity/roster.ts";
 import { everySecond } from "../thread/pulse.ts";
 import type { ClusterServer } from "./servers.ts";
 
-/** Earlier versions ignore both. */
+/** Optional fields of the `hello` frame. Earlier versions ignore both. */
 export interface Greeting {
   /** The new address of the caller (moves.ts). */
   readonly movedTo?: string;
-  /** The caller takes no calls, and only asks for the status (C4 of peers.ts). */
+  /** The caller cannot accept connections, and only asks for the status (C4 of peers.ts). */
   readonly isDeaf?: true;
 }
 
@@ -26,7 +27,7 @@ export type Frame =
   | ({ readonly kind: "hello"; readonly protocol: number; readonly name: string } & Greeting)
   | { readonly kind: "raft"; readonly message: Message }
   | { readonly kind: "ask"; readonly id: number; readonly question: unknown }
-  /** A question that needs no answer. Earlier versions ignore it. */
+  /** A request that needs no reply. Earlier versions ignore it. */
   | { readonly kind: "tell"; readonly question: unknown }
   | {
       readonly kind: "answer";
@@ -34,53 +35,66 @@ export type Frame =
       readonly value: unknown;
       readonly error: string;
     }
-  /** The caller belongs to no cluster, and follows this one (followers.ts). */
+  /** The first frame of a follower (../publish/followers.ts). */
   | FollowHello
-  /** The caller is no server of this cluster, or is one no more. Earlier versions give no term. */
+  /**
+   * Refuses a caller that is not a server of this cluster, or no longer is. Earlier versions send
+   * no term.
+   */
   | { readonly kind: "stranger"; readonly recoveredTerm?: number };
 
-/** Raised when servers could no longer understand each other. */
+/** Raise this with each incompatible change of the protocol. */
 export const PROTOCOL = 1;
-/** Octets: an entry, or a piece of a file, has far less. */
+/** The most octets in a frame. An entry, or a piece of a file, has far fewer. */
 export const FRAME_MAX = 16 * 1024 * 1024;
-/** A connection on which nothing arrives for so long has ended, whatever is sent. Milliseconds. */
+/** A connection on which nothing arrives for this long counts as dead, even if writes succeed. */
 export const SILENCE_MS = 5000;
-/** Octets that may wait in a connection before messages are dropped; they are sent again anyway. */
+/** The most octets queued in a socket. Beyond that messages are dropped, and Raft resends them. */
 const WAITING_MAX = 4 * 1024 * 1024;
-const AGAIN_MS = { min: 100, max: 2000 } as const;
-/** Codes for which Node.js recommends options of its own. */
+const RECONNECT_MS = { min: 100, max: 2000 } as const;
+/**
+ * Error codes of an untrusted certificate. Their messages are replaced, because they recommend
+ * options of Node.js.
+ */
 const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
 
 export interface Link {
   readonly server: ClusterServer;
   ask(question: unknown): Promise<unknown>;
-  /** False if it was dropped. Otherwise it arrives, or the connection ends. */
+  /**
+   * Sends a request that needs no reply. Returns false if it was dropped. Otherwise it arrives, or
+   * the connection ends.
+   */
   tell(question: unknown): boolean;
   send(message: Message): void;
-  /** Does not wait for the next try: that server has called, so it can be reached. */
+  /**
+   * Reconnects without waiting for the next attempt, because that server has just connected to this
+   * one.
+   */
   callNow(): void;
   close(): void;
 }
 
 export interface LinkOptions {
-  /** Of this server. */
+  /** The name of this server. */
   readonly name: string;
   /** The question that is asked every second (C3 of peers.ts). */
   readonly statusQuestion: unknown;
   readonly greeting?: () => Greeting;
-  /** Throws what is wrong with the certificate. */
+  /** Throws if the certificate of this server is unusable. */
   readonly context: () => SecureContext;
   readonly roster?: Roster | undefined;
   readonly onTrouble: (name: string, text: string) => void;
   /** Gets each answer to `statusQuestion`, and null when the server cannot be reached any more. */
   readonly onStatus: (name: string, status: unknown) => void;
-  /** That server does not take this one for a server of its cluster. */
+  /** Called when that server does not recognise this one as a member of its cluster. */
   readonly onRefused: (name: string, recoveredTerm: number) => void;
 }
 
 /**
- * Checks whether nothing has arrived for too long; to be asked every second. A timeout of the socket would be
- * set anew with each message, which takes as long as the message, and would count what is sent.
+ * Returns a check whether nothing has arrived for too long; call it every second. A socket timeout
+ * would be reset with each message, which costs as much as the message itself, and writes would
+ * reset it too.
  */
 export function watchSilence(socket: TLSSocket): () => boolean {
   let { bytesRead } = socket;
@@ -98,40 +112,44 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
   const { context, onStatus, onRefused } = options;
   const pending = createPending();
   const unreachable = `${name} cannot be reached`;
-  let calling: TLSSocket | null = null;
-  /** The same when it can be used. */
+  // The latest socket, also during its handshake.
+  let latestSocket: TLSSocket | null = null;
+  /** The same socket once it is ready for frames. */
   let socket: TLSSocket | null = null;
   let timer: NodeJS.Timeout | null = null;
-  let againMs: number = AGAIN_MS.min;
+  let reconnectMs: number = RECONNECT_MS.min;
   let isClosed = false;
-  const frameOf = createFramer();
+  const encodeMessage = createFramer();
   let trouble = "";
 
-  const gone = (): void => {
+  const onDisconnected = (): void => {
     // Another link to that server may have replaced this one.
     if (!isClosed) onStatus(name, null);
     pending.rejectAll(new Disconnected(unreachable));
   };
+
   const ask = (question: unknown): Promise<unknown> =>
     socket?.writable
       ? pending.request((id) => sendFrame(socket!, { kind: "ask", id, question }))
       : Promise.reject(new Disconnected(unreachable));
-  const poll = (): void => {
+
+  const pollStatus = (): void => {
     ask(options.statusQuestion).then(
       (status) => {
-        againMs = AGAIN_MS.min;
+        reconnectMs = RECONNECT_MS.min;
         onStatus(name, status);
       },
       () => {},
     );
   };
-  const call = (): void => {
+
+  const openConnection = (): void => {
     timer = null;
-    let own: TLSSocket;
+    let opened: TLSSocket;
     try {
       const { address: host, port } = address;
       const secureContext = context();
-      own = connect({
+      opened = connect({
         host,
         port,
         servername: name,
@@ -140,70 +158,79 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
         minVersion: "TLSv1.3",
       });
     } catch (error) {
-      notify((error as Error).message);
-      again();
+      reportTrouble((error as Error).message);
+      scheduleReconnect();
       return;
     }
-    calling = own;
+
+    latestSocket = opened;
     let stopPolling = (): void => {};
-    own.setNoDelay(true);
-    own.setTimeout(SILENCE_MS, () => own.destroy());
-    own.on("secureConnect", () => {
-      if (options.roster?.accepts(name, keyIn(own.getPeerX509Certificate()), true) === false) {
-        notify(NOT_LISTED);
-        return void own.destroy();
+    opened.setNoDelay(true);
+    opened.setTimeout(SILENCE_MS, () => opened.destroy());
+
+    opened.on("secureConnect", () => {
+      if (options.roster?.accepts(name, keyIn(opened.getPeerX509Certificate()), true) === false) {
+        reportTrouble(NOT_LISTED);
+        return void opened.destroy();
       }
-      own.setTimeout(0);
-      socket = own;
+
+      opened.setTimeout(0);
+      socket = opened;
       trouble = "";
-      sendFrame(own, {
+      sendFrame(opened, {
         kind: "hello",
         protocol: PROTOCOL,
         name: options.name,
         ...options.greeting?.(),
       } satisfies Frame);
-      poll();
-      const isSilent = watchSilence(own);
-      stopPolling = everySecond(() => (isSilent() ? own.destroy() : poll()));
+
+      pollStatus();
+      const isSilent = watchSilence(opened);
+      stopPolling = everySecond(() => (isSilent() ? opened.destroy() : pollStatus()));
     });
-    own.on("error", (error) => notify(certificateTrouble(error)));
-    own.on("close", () => {
+
+    opened.on("error", (error) => reportTrouble(certificateTrouble(error)));
+    opened.on("close", () => {
       stopPolling();
       socket = null;
-      gone();
-      again();
+      onDisconnected();
+      scheduleReconnect();
     });
-    receiveFrames(own, FRAME_MAX, (value) => {
+
+    receiveFrames(opened, FRAME_MAX, (value) => {
       const frame = value as Frame;
       if (frame.kind === "stranger") onRefused(name, frame.recoveredTerm ?? 0);
       if (frame.kind === "answer") pending.settle(frame);
     });
   };
-  const notify = (text: string): void => {
+
+  const reportTrouble = (text: string): void => {
     if (text === "" || text === trouble) return;
     trouble = text;
     options.onTrouble(name, text);
   };
-  const again = (): void => {
+
+  const scheduleReconnect = (): void => {
     if (isClosed) return;
-    timer = setTimeout(call, againMs);
-    againMs = Math.min(againMs * 2, AGAIN_MS.max);
+    timer = setTimeout(openConnection, reconnectMs);
+    reconnectMs = Math.min(reconnectMs * 2, RECONNECT_MS.max);
   };
-  call();
+
+  openConnection();
   return {
     server,
     ask,
     tell: (question) => sendIfFree(socket, encodeFrame({ kind: "tell", question } satisfies Frame)),
-    send: (message) => void sendIfFree(socket, frameOf(message)),
+    send: (message) => void sendIfFree(socket, encodeMessage(message)),
     callNow(): void {
       if (timer === null || isClosed) return;
       clearTimeout(timer);
-      call();
+      openConnection();
     },
     close(): void {
       isClosed = true;
       if (timer !== null) clearTimeout(timer);
-      calling?.destroy();
+      latestSocket?.destroy();
     },
   };
 }
@@ -214,7 +241,10 @@ function sendIfFree(socket: TLSSocket | null, frame: Buffer): boolean {
   return true;
 }
 
-/** At rest the heartbeats that want no reply are the same value, and are encoded once. */
+/**
+ * Returns an encoder of Raft messages. In an idle cluster, the heartbeats that need no reply are
+ * the same object, so it is encoded only once.
+ */
 function createFramer(): (message: Message) => Buffer {
   let last: { readonly message: Message; readonly octets: Buffer } | null = null;
   return (message) => {
@@ -225,7 +255,10 @@ function createFramer(): (message: Message) => Buffer {
   };
 }
 
-/** That a server is not there is nothing new, and gives ""; that it has a wrong certificate is. */
+/**
+ * Describes an error of a certificate or of TLS. Returns "" for any other error, because an
+ * unreachable server is not worth a message.
+ */
 export function certificateTrouble({ code = "", message }: NodeJS.ErrnoException): string {
   if (UNTRUSTED.test(code)) return "neither its certificate nor its authority is in the file `ca`";
   return /CERT|TLS|SSL/.test(code) ? message : "";

@@ -1,19 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The log on disk: the votes and the acknowledged entries of this server.
+ * The write-ahead log of Raft on disk: the hard state (term and vote), the position of the
+ * snapshot, and the entries of this server.
  *
- * A file is a sequence of records. The checksum of each includes that of the one before it. When
- * the file is too large, a new file is written with all records that are still needed, and replaces
- * it.
+ * A file is a sequence of records, and the checksum of each covers that of the previous one. The
+ * first record has the whole content, and each later one a list of writes. To compact the log, a
+ * new file with the content that is still needed replaces the old one.
  *
  * Invariants
  *   D1  A write resolves when it and all earlier ones are on disk. Writes that arrive while the
  *       disk is busy are combined into one record, so only the last record can be incomplete.
  *   D2  An incomplete last record is dropped: a crash leaves one. It may also have been acknowledged
  *       and damaged later (H3 of history.ts). A log with damage anywhere else is refused.
- *   D3  After a disk error the system may have dropped data that it could not write, and report success
- *       the next time. So the whole record is written again, until that succeeds (disk.ts), and the whole
- *       log when it is opened. After any other error nothing more is written.
+ *   D3  After a disk error the kernel may drop the data that it could not write, and report success
+ *       the next time. So the whole record is written again until that succeeds (disk.ts), and the
+ *       whole log is rewritten when it is opened. After any other error nothing more is written.
  */
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
@@ -42,26 +43,35 @@ export type LogWrite = Pick<Ready, "hardState" | "restored" | "entries">;
 export interface LogFile {
   /** The content when it was opened. */
   readonly content: LogContent;
-  /** Octets of the present file. */
+  /** The size of the current file, in octets. */
   readonly size: () => number;
-  /** D1. Rejects after an error that is not repeated (D3). Null: there is nothing to wait for. */
+  /**
+   * Resolves when the write is on disk (D1), and rejects after an error that is not retried (D3).
+   * Returns null if there is nothing to wait for.
+   */
   write(write: LogWrite): Promise<void> | null;
-  /** Begins a new file with this content, which is what was written so far, or a part of it. */
+  /**
+   * Compacts the log: starts a new file with this content, which is all or part of what was written
+   * so far.
+   */
   renew(content: Omit<LogContent, "incarnation">): Promise<void>;
   close(): Promise<void>;
 }
 
-/** The log cannot be used, and a person has to decide; the message explains how. */
+/** The log is unusable and an operator must act; the message explains how. */
 export class LogDamaged extends Error {}
 
-/** Before each record: its size, a checksum of that, and one of the record. Octets. */
-const HEAD = 12;
+/**
+ * Octets in the header of a record: the size, a checksum of the size, and a checksum of the
+ * payload.
+ */
+const HEADER_SIZE = 12;
 const FORMAT = 1;
 
 /**
- * Opens the log of a folder, or begins one. Throws LogDamaged, or an error of the file system. `onSync` gets
- * how long the disk has taken to confirm each write, in milliseconds. `onTorn` is called before an
- * incomplete last record is dropped.
+ * Opens the log in a folder, or creates one. Throws `LogDamaged`, or an error of the file system.
+ * `onSync` gets the duration of each sync in milliseconds. `onTorn` is called before an incomplete
+ * last record is dropped. `persist` wraps each write, and may retry it.
  */
 export async function openLogFile(
   folder: string,
@@ -70,50 +80,56 @@ export async function openLogFile(
   persist: Persist = (write) => write(),
 ): Promise<LogFile> {
   makeFolder(folder, 0o700);
-  const numbers = numbersIn(folder);
+  const numbers = listFileNumbers(folder);
   const number = numbers.at(-1) ?? 0;
-  const path = join(folder, nameOf(number));
+  const path = join(folder, formatFileName(number));
   const content = number === 0 ? emptyContent() : parseLog(readFileSync(path), path, onTorn);
-  // On a full disk the thread starts all the same, and later writes wait for this one.
-  let current = await begin(folder, number + 1, content).catch((error) => {
+
+  // On a full disk the thread still starts, and later writes wait until this file is created.
+  let current = await createFile(folder, number + 1, content).catch((error) => {
     if (isDiskError(error)) return null;
     throw error;
   });
-  const waiting: Job[] = [];
-  let failed: { readonly error: unknown } | null = null;
-  let busy: Promise<void> | null = null;
 
-  const work = async (): Promise<void> => {
-    while (waiting.length > 0) {
-      const others = waiting.findIndex(({ renew }) => renew !== null);
-      const count = others < 0 ? waiting.length : Math.max(1, others);
-      const batch = waiting.splice(0, count);
+  const queue: Job[] = [];
+  let failure: { readonly error: unknown } | null = null;
+  let running: Promise<void> | null = null;
+
+  const processQueue = async (): Promise<void> => {
+    while (queue.length > 0) {
+      // Writes are combined up to the next renewal, and a renewal runs alone.
+      const firstRenewal = queue.findIndex(({ renew }) => renew !== null);
+      const count = firstRenewal < 0 ? queue.length : Math.max(1, firstRenewal);
+      const batch = queue.splice(0, count);
+
       try {
         const { renew } = batch[0]!;
         const writes = batch.flatMap(({ write }) => write);
-        if (renew === null) await persist(() => append(current!, writes, onSync));
-        else current = await persist(() => replace(folder, current ?? { number }, renew));
+        if (renew === null) await persist(() => appendRecord(current!, writes, onSync));
+        else current = await persist(() => replaceFile(folder, current ?? { number }, renew));
       } catch (error) {
-        // D3.
-        failed = { error };
-        for (const { reject } of [...batch, ...waiting.splice(0)]) reject(error);
+        // Nothing more is written after such an error (D3).
+        failure = { error };
+        for (const { reject } of [...batch, ...queue.splice(0)]) reject(error);
         return;
       }
+
       for (const { resolve } of batch) resolve();
     }
-    busy = null;
+    running = null;
   };
+
   const enqueue = (write: readonly LogWrite[], renew: LogContent | null): Promise<void> =>
     new Promise((resolve, reject) => {
-      if (failed !== null) {
-        reject(failed.error);
+      if (failure !== null) {
+        reject(failure.error);
         return;
       }
-      waiting.push({ write, renew, resolve, reject });
-      busy ??= work();
+      queue.push({ write, renew, resolve, reject });
+      running ??= processQueue();
     });
 
-  // Its failure is that of the next write.
+  // If this fails, the next write reports the error.
   if (current === null) enqueue([], content).catch(() => {});
 
   return {
@@ -121,12 +137,12 @@ export async function openLogFile(
     size: () => current?.log.size ?? 0,
     write(write) {
       const isEmpty = !hasContent(write);
-      if (isEmpty && busy === null && failed === null) return null;
+      if (isEmpty && running === null && failure === null) return null;
       return enqueue(isEmpty ? [] : [write], null);
     },
     renew: (next) => enqueue([], { ...next, incarnation: content.incarnation }),
     async close() {
-      await busy;
+      await running;
       await current?.log.close();
     },
   };
@@ -150,60 +166,66 @@ interface OpenFile {
   sum: number;
 }
 
-/** One record for all that came together. */
-async function append(
+/** Appends one record with all these writes. */
+async function appendRecord(
   file: OpenFile,
   writes: readonly LogWrite[],
   onSync: (ms: number) => void,
 ): Promise<void> {
   if (writes.length === 0) return;
-  const { octets, sum } = recordOf(writes, file.sum);
+  const { octets, sum } = encodeRecord(writes, file.sum);
   onSync(await file.log.append(octets));
   file.sum = sum;
 }
 
-function recordOf(value: unknown, before: number): { octets: Uint8Array; sum: number } {
+function encodeRecord(value: unknown, previousSum: number): { octets: Uint8Array; sum: number } {
   const payload = encode(value);
-  const octets = new Uint8Array(HEAD + payload.length);
+  const octets = new Uint8Array(HEADER_SIZE + payload.length);
   const view = new DataView(octets.buffer);
-  const sum = crc32(payload, before);
+  const sum = crc32(payload, previousSum);
+
   view.setUint32(0, payload.length);
-  view.setUint32(4, crc32(octets.subarray(0, 4), before));
+  view.setUint32(4, crc32(octets.subarray(0, 4), previousSum));
   view.setUint32(8, sum);
-  octets.set(payload, HEAD);
+  octets.set(payload, HEADER_SIZE);
   return { octets, sum };
 }
 
-async function replace(
+async function replaceFile(
   folder: string,
-  before: Pick<OpenFile, "number"> & Partial<OpenFile>,
+  previous: Pick<OpenFile, "number"> & Partial<OpenFile>,
   content: LogContent,
 ): Promise<OpenFile> {
-  const next = await begin(folder, before.number + 1, content);
-  await before.log?.close();
+  const next = await createFile(folder, previous.number + 1, content);
+  await previous.log?.close();
   return next;
 }
 
-/** Makes a log that does not begin empty, in a folder without one. */
+/** Creates a log with this content, in a folder that has none. */
 export async function beginLogFile(folder: string, content: LogContent): Promise<void> {
   makeFolder(folder, 0o700);
-  await (await begin(folder, 1, content)).log.close();
+  await (await createFile(folder, 1, content)).log.close();
 }
 
-/** Makes a file with this content, durable before it has its name, and removes those before it. */
-async function begin(folder: string, number: number, content: LogContent): Promise<OpenFile> {
-  const { octets, sum } = recordOf({ format: FORMAT, ...content }, 0);
-  const path = join(folder, nameOf(number));
-  // It may have megabytes, and heartbeats must go on.
+/**
+ * Creates a file with this content, which is durable before it gets its name, and removes the older
+ * files.
+ */
+async function createFile(folder: string, number: number, content: LogContent): Promise<OpenFile> {
+  const { octets, sum } = encodeRecord({ format: FORMAT, ...content }, 0);
+  const path = join(folder, formatFileName(number));
+  // The write is asynchronous, because it may have megabytes and heartbeats must go on.
   await writeDurable(path, octets);
   await syncPath(folder);
-  for (const old of numbersIn(folder)) if (old < number) await rm(join(folder, nameOf(old)));
+
+  for (const old of listFileNumbers(folder))
+    if (old < number) await rm(join(folder, formatFileName(old)));
   return { number, log: await openAsyncAppendLog(path, octets.length), sum };
 }
 
-const nameOf = (number: number): string => `${String(number).padStart(8, "0")}.log`;
+const formatFileName = (number: number): string => `${String(number).padStart(8, "0")}.log`;
 
-function numbersIn(folder: string): readonly number[] {
+function listFileNumbers(folder: string): readonly number[] {
   return readdirSync(folder)
     .filter((name) => /^\d+\.log$/.test(name))
     .map((name) => Number.parseInt(name, 10))
@@ -219,59 +241,74 @@ function emptyContent(): LogContent {
 export function parseLog(octets: Buffer, path: string, onTorn: () => void): LogContent {
   let content: (LogContent & { readonly format: number }) | null = null;
   let sum = 0;
-  for (let at = 0; at < octets.length; ) {
-    const read = readRecord(octets, at, sum);
-    // The first record was durable before the file had its name.
-    if (read === "torn" && content !== null) {
+  for (let offset = 0; offset < octets.length; ) {
+    const record = readRecord(octets, offset, sum);
+    // The first record cannot be torn, because it was durable before the file got its name.
+    if (record === "torn" && content !== null) {
       onTorn();
       return content;
     }
-    if (typeof read === "string") throw new LogDamaged(damageText(path, at));
-    const value = decode(read.payload);
+    if (typeof record === "string") throw new LogDamaged(describeDamage(path, offset));
+
+    const value = decode(record.payload);
     if (content === null) {
       content = value as LogContent & { readonly format: number };
       if (content.format !== FORMAT)
         throw new LogDamaged(`${path} has a format that this version cannot read`);
-    } else for (const write of value as LogWrite[]) content = after(content, write);
-    sum = read.sum;
-    at += HEAD + read.payload.length;
+    } else for (const write of value as LogWrite[]) content = applyWrite(content, write);
+
+    sum = record.sum;
+    offset += HEADER_SIZE + record.payload.length;
   }
-  if (content === null) throw new LogDamaged(damageText(path, 0));
+
+  if (content === null) throw new LogDamaged(describeDamage(path, 0));
   return content;
 }
 
-function damageText(path: string, at: number): string {
-  return `${path} is damaged at byte ${at}: stop the server, move the folder ${dirname(path)} away, and start it again. It then gets everything from the others; without others, run \`azimuth fleet recover\``;
+function describeDamage(path: string, offset: number): string {
+  return `${path} is damaged at byte ${offset}: stop the server, move the folder ${dirname(path)} away, and start it again. It then gets everything from the others; without others, run \`azimuth fleet recover\``;
 }
 
-/** D2. */
+/**
+ * Reads one record. A bad record is "torn" if only zeros or the end of the file follow it, as after
+ * a crash, and otherwise "damaged" (D2).
+ */
 function readRecord(
   octets: Buffer,
-  at: number,
-  before: number,
+  offset: number,
+  previousSum: number,
 ): { readonly payload: Uint8Array; readonly sum: number } | "torn" | "damaged" {
-  const isZeroFrom = (from: number): boolean => octets.subarray(from).every((one) => one === 0);
-  if (at + HEAD > octets.length || isZeroFrom(at)) return "torn";
-  if (octets.readUInt32BE(at + 4) !== crc32(octets.subarray(at, at + 4), before)) {
-    return isZeroFrom(at + HEAD) ? "torn" : "damaged";
+  const isZeroFrom = (from: number): boolean => octets.subarray(from).every((octet) => octet === 0);
+  if (offset + HEADER_SIZE > octets.length || isZeroFrom(offset)) return "torn";
+  if (octets.readUInt32BE(offset + 4) !== crc32(octets.subarray(offset, offset + 4), previousSum)) {
+    return isZeroFrom(offset + HEADER_SIZE) ? "torn" : "damaged";
   }
-  const end = at + HEAD + octets.readUInt32BE(at);
+
+  const end = offset + HEADER_SIZE + octets.readUInt32BE(offset);
   if (end > octets.length) return "torn";
-  const payload = new Uint8Array(octets.buffer, octets.byteOffset + at + HEAD, end - at - HEAD);
-  const sum = crc32(payload, before);
-  if (sum === octets.readUInt32BE(at + 8)) return { payload, sum };
+
+  const payload = new Uint8Array(
+    octets.buffer,
+    octets.byteOffset + offset + HEADER_SIZE,
+    end - offset - HEADER_SIZE,
+  );
+  const sum = crc32(payload, previousSum);
+  if (sum === octets.readUInt32BE(offset + 8)) return { payload, sum };
   return isZeroFrom(end) ? "torn" : "damaged";
 }
 
-/** The content after a write. */
-function after<T extends LogContent>(content: T, write: LogWrite): T {
+/** Returns the content after a write. Its entries replace those with the same or a higher index. */
+function applyWrite<T extends LogContent>(content: T, write: LogWrite): T {
   const retained = write.restored === null ? content.entries : [];
-  const first = write.entries[0]?.index ?? Number.POSITIVE_INFINITY;
-  const base = retained[0]?.index ?? first;
+  const firstNewIndex = write.entries[0]?.index ?? Number.POSITIVE_INFINITY;
+  const firstRetainedIndex = retained[0]?.index ?? firstNewIndex;
   return {
     ...content,
     hardState: write.hardState ?? content.hardState,
     snapshot: write.restored ?? content.snapshot,
-    entries: [...retained.slice(0, Math.max(0, first - base)), ...write.entries],
+    entries: [
+      ...retained.slice(0, Math.max(0, firstNewIndex - firstRetainedIndex)),
+      ...write.entries,
+    ],
   };
 }

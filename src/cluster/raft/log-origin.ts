@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Remembers whether the log may lack what the server has confirmed (H3 of history.ts).
+ * Detects a Raft log that may lack entries which this server has acknowledged, because it was
+ * restored from a backup or has lost its end. Such a log is "suspect" (H3 of history.ts).
  *
- * A file beside a log that can be trusted has the inode and the time of birth of their folder. No copy has
- * both, so a backup is noticed. A snapshot of the whole disk is not.
+ * The file `origin` beside a trusted log holds the inode and the birth time of their folder. A copy
+ * never matches both, so a restored backup is noticed. A snapshot of the whole disk is not.
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -12,9 +13,9 @@ import { writePieces } from "../../state/files/write-file.ts";
 import { isDiskError } from "../thread/disk.ts";
 
 export interface LogOrigin {
-  /** Until `accept`, also after restarts, or until an operator removes the file. */
+  /** Stays true, also across restarts, until `accept` is called or an operator removes the file. */
   isSuspect(): boolean;
-  /** The end of the log is missing. */
+  /** Marks the log as suspect, because its end is missing. */
   suspect(): void;
   accept(): void;
 }
@@ -23,9 +24,10 @@ export function openLogOrigin(folder: string): LogOrigin {
   makeFolder(folder, 0o700);
   const file = join(folder, "origin");
   const { ino, birthtimeNs } = statSync(folder, { bigint: true });
-  const own = `${ino} ${birthtimeNs}\n`;
-  let isSuspect = existsSync(file) && readFileSync(file, "utf8") !== own;
-  /** The content that a full disk has refused. */
+  const folderIdentity = `${ino} ${birthtimeNs}\n`;
+  let isSuspect = existsSync(file) && readFileSync(file, "utf8") !== folderIdentity;
+
+  /** The text that could not be written because of a disk error; it is retried. */
   let unsaved: string | null = null;
   const save = (text: string): void => {
     try {
@@ -36,10 +38,12 @@ export function openLogOrigin(folder: string): LogOrigin {
       unsaved = text;
     }
   };
+
   const accept = (): void => {
-    save(own);
+    save(folderIdentity);
     isSuspect = false;
   };
+
   if (!existsSync(file)) accept();
   return {
     accept,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Changes the members of the cluster step by step: the intended members are regularly compared with
- * the actual ones (level, not edge). Commands of operators only change the list of intended
- * members.
+ * Bootstraps a Raft cluster and changes its members. Commands of operators change only the list of
+ * intended servers. The leader regularly compares that list with the actual members, and proposes
+ * one step at a time.
  */
 
 import { attempts } from "../../base/system/attempts.ts";
@@ -14,27 +14,38 @@ import type { Driver } from "./driver.ts";
 import type { Peers } from "./peers.ts";
 import { type ClusterServer, checkServerOptions } from "./servers.ts";
 
-/** The leader lets a removed server go at its next poll, unless it needs its vote. Milliseconds. */
+/**
+ * The longest wait for a removed server to be disconnected. The leader drops it at its next poll,
+ * unless its vote is still needed.
+ */
 const DISMISSAL_MS_MAX = 5000;
 
-/** Begins the cluster if that is this server's part, or has the leader admit new servers. */
+/**
+ * On the leader, proposes the next change of members. On a server without a log, bootstraps the
+ * cluster if it is the first by name and all others are reachable and have no log either.
+ */
 export function checkMembers(driver: Driver, view: ClusterView, now: number): void {
   if (historyTrouble(view) !== "" || view.portTrouble) return;
+
   const { name, servers, state, raft, own, statuses } = view;
-  const others = servers.filter((one) => one.name !== name);
-  const present = [own.id, ...[...statuses.values()].map(({ id }) => id)];
+  const others = servers.filter((server) => server.name !== name);
+  const reachableIds = [own.id, ...[...statuses.values()].map(({ id }) => id)];
+
   if (own.isMember) {
-    const gone = state.servers.filter(({ removed }) => removed).map((one) => one.name);
-    const next = raft.role === "leader" ? nextMembers(raft, present, now, gone) : null;
+    const removedNames = state.servers
+      .filter(({ removed }) => removed)
+      .map((server) => server.name);
+    const next = raft.role === "leader" ? nextMembers(raft, reachableIds, now, removedNames) : null;
     if (next !== null) driver.proposeMembers(next);
     return;
   }
-  const isFirst = others.every((one) => name < one.name);
-  const areFree = others.every((one) => statuses.get(one.name)?.isMember === false);
-  if (isFirst && areFree) driver.found(present);
+
+  const isFirst = others.every((other) => name < other.name);
+  const areAllUnjoined = others.every((other) => statuses.get(other.name)?.isMember === false);
+  if (isFirst && areAllUnjoined) driver.found(reachableIds);
 }
 
-/** Takes a server in, or removes it, if that can be. */
+/** Adds or removes a server. Throws the reason if that is not allowed. */
 export async function changeServer(
   options: ServerOptions,
   changes: ChangeService,

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Addresses of voters that the cluster has not agreed on yet.
+ * Tracks new addresses of voters that the cluster has not committed yet.
  *
- * Agreement needs a majority, and that may need the voter that has moved. So `azimuth move` leaves the new address in
- * a file, the voter names it in each greeting, and the others call it there. Once that works, the voter proposes it.
+ * A commit needs a majority, which may need the voter that has moved. So `azimuth move` saves the
+ * new address in a file, the voter sends it in each `hello` frame, and the others connect to it
+ * there. Once that works, the voter proposes the address.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
@@ -21,7 +22,7 @@ const file = stateFile(FILE_NAME, {
     ),
 });
 
-/** For the next start of the server. `address` null ends the move. */
+/** Saves a move for the next start of the server. A null `address` removes it. */
 export function saveMove(stateFolder: string, name: string, address: string | null): void {
   const moves = (file.peek(stateFolder) ?? []).filter((move) => move.name !== name);
   if (address !== null) moves.push({ name, address });
@@ -41,8 +42,8 @@ interface MovesOptions {
   readonly log: Log;
 }
 
-interface Proposing {
-  /** Resolves when this server has all that the cluster has agreed on. */
+interface Proposer {
+  /** Resolves when this server has applied everything that the cluster has committed. */
   confirm(): Promise<void>;
   changeServer(change: ServerChange): Promise<void>;
 }
@@ -51,6 +52,7 @@ interface Move {
   readonly address: string;
   /** The time of the change that it overrides. Any other change ends the move. */
   readonly overridesMs: number | undefined;
+  /** Whether the move is also in the file. */
   readonly isSaved: boolean;
 }
 
@@ -75,6 +77,7 @@ export class Moves {
     return this.#moves.get(this.#options.name)?.address;
   }
 
+  /** Replaces the addresses of the servers that are moving. */
   redirect(servers: readonly NamedAddress[]): readonly NamedAddress[] {
     return servers.map((server) => {
       const move = this.#moves.get(server.name);
@@ -82,12 +85,15 @@ export class Moves {
     });
   }
 
-  /** Whatever fails is tried again at the next poll. */
-  poll(proposing: Proposing): void {
+  /**
+   * Proposes this server's new address, and forgets finished moves. A failure is retried at the
+   * next poll.
+   */
+  poll(proposer: Proposer): void {
     if (this.#isProposing || this.#moves.size === 0) return;
 
     this.#isProposing = true;
-    this.#settle(proposing)
+    this.#settle(proposer)
       .catch((error) =>
         this.#options.log.debug(
           { reason: reasonOf(error) },
@@ -97,13 +103,13 @@ export class Moves {
       .finally(() => void (this.#isProposing = false));
   }
 
-  async #settle({ confirm, changeServer }: Proposing): Promise<void> {
+  async #settle({ confirm, changeServer }: Proposer): Promise<void> {
     await confirm();
 
     for (const [name, { address, overridesMs, isSaved }] of this.#moves) {
       const change = this.#findChange(name);
-      const isOpen = change?.address !== address && !change?.removed;
-      if (isOpen && name === this.#options.name)
+      const isUncommitted = change?.address !== address && !change?.removed;
+      if (isUncommitted && name === this.#options.name)
         await changeServer({
           name,
           address,
@@ -111,7 +117,7 @@ export class Moves {
           author: "azimuth move",
           atMs: Date.now(),
         });
-      else if (isOpen && change?.atMs === overridesMs) continue;
+      else if (isUncommitted && change?.atMs === overridesMs) continue;
 
       // The command may have saved another address meanwhile.
       const { stateFolder } = this.#options;

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The requests between servers of a cluster, in addition to Raft messages. */
+/**
+ * The requests that the servers of a Raft cluster send each other besides Raft messages: their
+ * types, the handler that answers them (`answerPeer`), and the forwarding of proposals and reads to
+ * the leader (`leadershipOf`).
+ */
 
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
@@ -23,7 +27,7 @@ import { PIECE_SIZE } from "./install.ts";
 import { type BatchPart, needsParts, sendInParts, type TakePart } from "./large-batches.ts";
 import type { Leadership } from "./submit.ts";
 
-/** The longest that a read waits until this server has what the leader has. Milliseconds. */
+/** How long a read waits until this server has applied what the leader has committed. */
 const CATCH_UP_MS = 5000;
 
 export type PeerQuestion =
@@ -33,12 +37,12 @@ export type PeerQuestion =
   | BranchSurvey
   | BatchPart
   | { readonly kind: "status" }
-  /** `base`: see `propose`. Earlier versions ignore it. */
+  /** For `base`, see the function `propose`. Earlier versions ignore it. */
   | {
       readonly kind: "propose";
       readonly data: readonly Uint8Array[];
       readonly base?: number | null;
-      /** It may wait for others (gather.ts). */
+      /** Set for a batch of the store, which the leader may combine with others (gather.ts). */
       readonly isBatch?: boolean;
     }
   | { readonly kind: "time" }
@@ -46,11 +50,11 @@ export type PeerQuestion =
   | { readonly kind: "vantage"; readonly report: DatedVantage }
   | { readonly kind: "load"; readonly note: LoadNote }
   | { readonly kind: "state" }
-  /** The leader's view of endpoints; for the followers of the server that gets it. */
+  /** The leader's health table, which the receiver forwards to its followers. */
   | { readonly kind: "table"; readonly table: StateTable }
-  /** Those that follow that server. */
+  /** Lists the followers that are connected to the receiver. */
   | { readonly kind: "subscribers" }
-  /** Those that have followed it lately. */
+  /** Lists the followers that the receiver has seen lately and that are not connected. */
   | { readonly kind: "absent-subscribers" }
   | { readonly kind: "piece"; readonly digest: string; readonly at: number };
 
@@ -77,7 +81,7 @@ export interface Answering {
   };
 }
 
-/** How changes reach the leader, which may be this server. */
+/** Routes proposals and reads to the leader, which may be this server. */
 export function leadershipOf(
   name: string,
   { driver, gather }: Pick<Answering, "driver" | "gather">,
@@ -85,16 +89,17 @@ export function leadershipOf(
   view: () => ClusterView,
 ): Leadership {
   const read: Leadership["read"] = async (leader) => {
-    const asked = leader === name ? driver.readIndex() : ask(leader, { kind: "read" });
-    const index = await asked.catch(() => null);
+    const request = leader === name ? driver.readIndex() : ask(leader, { kind: "read" });
+    const index = await request.catch(() => null);
     return typeof index === "number" ? index : null;
   };
+
   return {
     read,
     leader() {
-      const now = view();
-      const isOut = driver.raft.leader === "" || isOutsider(now) || now.diskTrouble;
-      return isOut ? "" : serverOf(driver.raft.leader);
+      const current = view();
+      const isCutOff = driver.raft.leader === "" || isOutsider(current) || current.diskTrouble;
+      return isCutOff ? "" : serverOf(driver.raft.leader);
     },
     trouble: () => troubleOf(view()),
     state: () => view().state,
@@ -110,19 +115,20 @@ export function leadershipOf(
     async catchUp(leader) {
       const index = await read(leader);
       if (index === null) return false;
-      const isThere = driver.appliedUpTo(index).then(() => true);
-      return Promise.race([isThere, pause(CATCH_UP_MS, false)]);
+      const applied = driver.appliedUpTo(index).then(() => true);
+      return Promise.race([applied, pause(CATCH_UP_MS, false)]);
     },
   };
 }
 
 /**
- * Refuses entries that must directly follow the state with the index `base`, if they might not. The leader
- * decides this, and not the entry: servers of earlier versions would apply it in any case.
+ * Proposes entries on the leader. With `base`, they must directly follow the state with that index,
+ * and are refused if another change may come between. The leader checks this before proposing,
+ * because servers of earlier versions would apply the entry regardless.
  */
 function propose(
   driver: Driver,
-  index: number,
+  stateIndex: number,
   data: readonly Uint8Array[],
   base: number | null = null,
 ): boolean {
@@ -130,7 +136,9 @@ function propose(
     entry.index > driver.applied() &&
     entry.kind === "data" &&
     (decode(entry.data) as Command).kind !== "part";
-  if (base !== null && (base !== index || driver.raft.log.entries.some(mayChange))) return false;
+
+  if (base !== null && (base !== stateIndex || driver.raft.log.entries.some(mayChange)))
+    return false;
   return driver.propose(data);
 }
 

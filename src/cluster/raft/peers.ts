@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connections between the servers of a cluster: TLS 1.3, with a certificate on both sides.
+ * Manages the connections between the servers of a Raft cluster, over TLS 1.3 with a certificate on
+ * both sides. It keeps an outgoing link (link.ts) to each other server, and accepts incoming
+ * connections ("calls") from servers and followers.
  *
  * Each server opens a connection to every other server for its own messages, and uses the
  * connections of the others only for replies. So the servers need not agree which one connects, and
@@ -9,12 +11,13 @@
  * Invariants
  *   C1  The name of a server is accepted only with a certificate for it from the cluster's
  *       authority. With a roster (../identity) the key must be listed there too.
- *   C2  The latest connection from a server is the one that counts: once it is open, no message of
- *       an older one is accepted. Founding a cluster depends on this (run.ts).
+ *   C2  Only the latest connection from a server is used: once it is open, no message of an older
+ *       one is accepted. Bootstrapping a cluster depends on this (run.ts).
  *   C3  A server is asked for its status every second. One that does not answer counts as
  *       unreachable, even if its connection is open.
- *   C4  A server that cannot listen only asks for statuses, which tell it its new address. It may be a
- *       backup that was restored on a spare machine, and must not displace the original by C2.
+ *   C4  A server that cannot listen only asks for statuses, from which it learns its new address.
+ *       It may be a backup that was restored on a spare machine, and must not displace the original
+ *       through C2.
  */
 import { createServer, type SecureContext, type TLSSocket } from "node:tls";
 import { createAuthorities } from "../../runtime/net/authorities.ts";
@@ -43,7 +46,7 @@ import { createPorts, type Listener } from "./ports.ts";
 import type { ClusterServer } from "./servers.ts";
 import type { RefusedCaller } from "./shut-out.ts";
 
-/** More than servers and followers have, and few enough for strangers who never finish a handshake. */
+/** Enough for all servers and followers, and a bound on strangers that never finish a handshake. */
 const CALLERS_MAX = 256 + FOLLOWERS_MAX;
 
 export interface Peers {
@@ -51,7 +54,7 @@ export interface Peers {
   send(name: string, message: Message): void;
   /** Rejects if it cannot be reached, or refuses. */
   ask(name: string, question: unknown): Promise<unknown>;
-  /** See `Link`. */
+  /** Sends a request that needs no reply; see `Link`. */
   tell(name: string, question: unknown): boolean;
   /** Asks all that can be reached; the answers are ignored. */
   askAll(question: unknown): void;
@@ -59,26 +62,29 @@ export interface Peers {
   follow(servers: readonly ClusterServer[]): void;
   /** The last status of each server that can be reached. */
   readonly statuses: ReadonlyMap<string, unknown>;
-  /** Of others: since when they can be reached, or cannot. Milliseconds of UNIX time. */
+  /** When each other server last became reachable or unreachable. UNIX time in milliseconds. */
   readonly since: ReadonlyMap<string, number>;
   /** The problem with the certificates of servers that cannot be reached. */
   readonly troubles: ReadonlyMap<string, string>;
-  /** Servers that do not take this one for one of theirs. */
+  /** Servers that do not recognise this one as a member. */
   readonly refusedBy: ReadonlySet<string>;
-  /** Why this server takes no calls; "" if it does. */
+  /** Why this server cannot accept connections; "" if it can. */
   portTrouble(): string;
   close(): Promise<void>;
 }
 
 export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion" | "onTrouble"> {
   readonly cluster: WithRoster<RaftCluster>;
-  /** Gets callers without a valid certificate. Not given: they are refused. */
+  /** Gets callers without a valid certificate. Without it they are refused. */
   readonly onEnrol?: ((socket: TLSSocket) => void) | undefined;
-  /** A voter of the roster has called, and was refused as a stranger. */
+  /** Called when a voter of the roster connects that Raft does not know yet. */
   readonly onNewVoter?: (name: string) => void;
   /** A caller with a valid certificate was refused. */
   readonly onRefusedCaller?: (caller: RefusedCaller) => void;
-  /** The new address of this server, and that of a caller (moves.ts). */
+  /**
+   * `movedTo` returns the new address of this server, and `onMoved` gets that of a caller
+   * (moves.ts).
+   */
   readonly movedTo?: () => string | undefined;
   readonly onMoved?: (name: string, address: string) => void;
   /** Gets each new result of `portTrouble`. */
@@ -86,14 +92,20 @@ export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion
   readonly onMessage: (message: Message) => void;
   /** A server of the cluster has opened a connection. */
   readonly onCall?: (name: string) => void;
-  /** The connection that counts of a server has ended: its process too, most likely. */
+  /**
+   * Called when the latest connection from a server has ended, most likely together with its
+   * process.
+   */
   readonly onLeft: (name: string) => void;
-  /** Answers `question` of another server; what it throws is sent as the reason. */
+  /** Answers a request of another server. The message of a thrown error is sent as the reply. */
   readonly onQuestion: (name: string, question: unknown) => Promise<unknown>;
   readonly onFollower: FollowerBoard["add"];
-  /** Is told to servers that are refused (succession.ts); 0 if the cluster was never recovered. */
+  /**
+   * The term of the last recovery, which is sent to refused servers (succession.ts); 0 if there was
+   * none.
+   */
   readonly recoveredTerm?: () => number;
-  /** A server has refused this one, and told that term. */
+  /** Called when a server has refused this one, with the term of its last recovery. */
   readonly onRecovered?: (name: string, recoveredTerm: number) => void;
 }
 
@@ -107,27 +119,32 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   const { cluster, name } = options;
   const authorities = createAuthorities();
   const { ca, certificate, key } = cluster.files;
+
   const context = () => {
-    const found = authorities(ca, certificate, key);
-    if (typeof found === "string") throw new Error(found);
-    return found;
+    const secureContext = authorities(ca, certificate, key);
+    if (typeof secureContext === "string") throw new Error(secureContext);
+    return secureContext;
   };
+  // Fail now if the certificate is unusable.
   context();
+
   const board = createStatusBoard();
   const { statuses, since, refusedBy, troubles, onStatus } = board;
-  const onRefused = (by: string, recoveredTerm: number): void => {
-    board.onRefused(by);
-    options.onRecovered?.(by, recoveredTerm);
+  const onRefused = (peer: string, recoveredTerm: number): void => {
+    board.onRefused(peer);
+    options.onRecovered?.(peer, recoveredTerm);
   };
+
   const links = new Map<string, Link>();
-  const onTrouble = (of: string, text: string): void => {
-    troubles.set(of, text);
-    options.onTrouble(of, text);
+  const onTrouble = (peer: string, text: string): void => {
+    troubles.set(peer, text);
+    options.onTrouble(peer, text);
   };
   const onCall = (caller: string): void => {
     links.get(caller)?.callNow();
     options.onCall?.(caller);
   };
+
   const callers = new Map<string, TLSSocket>();
   const listenAt = (address: RaftCluster["listen"]): Promise<Listener> => {
     const listening = { ...options, onCall, cluster: { ...cluster, listen: address } };
@@ -135,35 +152,40 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   };
   const ports = createPorts(name, cluster, listenAt, (trouble) => {
     options.onPortTrouble?.(trouble);
-    // The others need a new greeting.
+    // Reconnect, because the `hello` frame states whether this server can listen.
     const servers = Array.from(links.values(), (link) => link.server);
-    for (const link of [...links.values()]) drop(link);
+    for (const link of [...links.values()]) dropLink(link);
     follow(servers);
   });
+
   const greeting = (): Greeting => {
     if (ports.trouble() !== "") return { isDeaf: true };
     const movedTo = options.movedTo?.();
     return movedTo === undefined ? {} : { movedTo };
   };
   const findLink = (to: string) => (ports.trouble() === "" ? links.get(to) : undefined);
-  const drop = (link: Link): void => {
+
+  const dropLink = (link: Link): void => {
     links.delete(link.server.name);
     link.close();
     board.forget(link.server.name);
   };
+
   const follow = (servers: readonly ClusterServer[]): void => {
-    const wanted = new Map(servers.map((one) => [one.name, one]));
+    const wanted = new Map(servers.map((server) => [server.name, server]));
     wanted.delete(name);
+
     for (const link of [...links.values()]) {
       const next = wanted.get(link.server.name);
-      if (next === undefined || !isSameAddress(next, link.server)) drop(link);
+      if (next === undefined || !isSameAddress(next, link.server)) dropLink(link);
     }
-    for (const one of wanted.values()) {
-      if (links.has(one.name)) continue;
-      since.set(one.name, Date.now());
+
+    for (const server of wanted.values()) {
+      if (links.has(server.name)) continue;
+      since.set(server.name, Date.now());
       links.set(
-        one.name,
-        createLink(one, {
+        server.name,
+        createLink(server, {
           ...options,
           roster: cluster.roster,
           context,
@@ -174,6 +196,7 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
         }),
       );
     }
+
     ports.dismissStrangers();
   };
 
@@ -212,18 +235,20 @@ function createStatusBoard() {
   const since = new Map<string, number>();
   const refusedBy = new Set<string>();
   const troubles = new Map<string, string>();
-  const onStatus = (of: string, status: unknown): void => {
-    if (statuses.has(of) !== (status !== null)) since.set(of, Date.now());
-    if (status === null) statuses.delete(of);
+
+  const onStatus = (peer: string, status: unknown): void => {
+    if (statuses.has(peer) !== (status !== null)) since.set(peer, Date.now());
+    if (status === null) statuses.delete(peer);
     else {
-      statuses.set(of, status);
-      for (const names of [refusedBy, troubles]) names.delete(of);
+      statuses.set(peer, status);
+      for (const names of [refusedBy, troubles]) names.delete(peer);
     }
   };
-  const onRefused = (by: string): void => void refusedBy.add(by);
+  const onRefused = (peer: string): void => void refusedBy.add(peer);
   const forget = (name: string): void => {
     for (const names of [statuses, since, refusedBy, troubles]) names.delete(name);
   };
+
   return { statuses, since, refusedBy, troubles, onStatus, onRefused, forget };
 }
 
@@ -231,26 +256,27 @@ function isSameAddress({ address: a }: ClusterServer, { address: b }: ClusterSer
   return a.address === b.address && a.port === b.port;
 }
 
-/** Takes calls of the others. */
+/** Listens for connections of other servers, of followers, and of callers that want to enrol. */
 export async function listen(
   context: () => SecureContext,
   options: ListenerOptions,
   isKnown: (name: string) => boolean,
   callers = new Map<string, TLSSocket>(),
 ): Promise<Listener> {
-  /** All connections, and whether each is to end. */
+  /** All connections, each with a check whether it should be closed. */
   const sockets = new Map<TLSSocket, () => boolean>();
   const server = createServer({
     minVersion: "TLSv1.3",
     handshakeTimeout: SILENCE_MS,
     requestCert: true,
     rejectUnauthorized: options.onEnrol === undefined,
-    // The only one that the server has: a certificate that was renewed counts for the next connection,
-    // and a client that names no server gets none.
+    // The certificate is provided only here. So a renewed one is used for the next connection, and
+    // a client that names no server gets none.
     SNICallback: (_, done) => done(null, context()),
   });
   server.maxConnections = CALLERS_MAX;
   server.on("tlsClientError", () => {});
+
   server.on("secureConnection", (socket) => {
     socket.on("error", () => {});
     socket.on("close", () => sockets.delete(socket));
@@ -263,6 +289,7 @@ export async function listen(
       options.onEnrol!(socket);
     }
   });
+
   const { address: host, port, family } = options.cluster.listen;
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
@@ -273,6 +300,7 @@ export async function listen(
       const message = `${error.message}. \`azimuth move ADDRESS\` gives this server another one`;
       throw Object.assign(new Error(message), { code: NO_CLUSTER_PORT });
     });
+
   const stopPolling = everySecond(() => {
     for (const [socket, isOver] of sockets) if (isOver()) socket.destroy();
   });
@@ -294,7 +322,10 @@ function dismiss(socket: TLSSocket, { recoveredTerm }: ListenerOptions): void {
   socket.end();
 }
 
-/** Takes what one server sends. `callers`: the latest connection of each. Gives whether it has left the roster. */
+/**
+ * Handles the frames of one incoming connection. `callers` has the latest connection of each
+ * server. Returns a check whether the caller has been removed from the roster.
+ */
 function receiveCalls(
   socket: TLSSocket,
   options: ListenerOptions,
@@ -305,56 +336,70 @@ function receiveCalls(
   let isListed = (): boolean => true;
   const { name, onMessage, onCall, onLeft, onQuestion, onFollower } = options;
   let caller = "";
-  let follower: ReturnType<FollowerBoard["add"]> = null;
+  let onFollowerFrame: ReturnType<FollowerBoard["add"]> = null;
+
   socket.setNoDelay(true);
   socket.on("close", () => {
     if (callers.get(caller) !== socket) return;
     callers.delete(caller);
     onLeft(caller);
   });
+
   const greet = (frame: Extract<Frame, { kind: "hello" | "follow" }>): void => {
-    const isItself = checkMemberIdentity(frame.name, socket.getPeerCertificate()) === undefined;
+    const ownsName = checkMemberIdentity(frame.name, socket.getPeerCertificate()) === undefined;
     const key = keyIn(socket.getPeerX509Certificate());
     isListed = () => roster?.accepts(frame.name, key, frame.kind === "hello") ?? true;
     const refused = { name: frame.name, key, isVoter: frame.kind === "hello" };
-    if (frame.protocol !== PROTOCOL || frame.name === name || !isItself) socket.destroy();
-    else if (frame.kind === "follow") {
+    if (frame.protocol !== PROTOCOL || frame.name === name || !ownsName) {
+      socket.destroy();
+      return;
+    }
+
+    if (frame.kind === "follow") {
       if (!isListed()) options.onRefusedCaller?.(refused);
-      follower = isListed() ? onFollower(socket, frame) : null;
-      if (follower === null) socket.destroy();
-    } else if (!isKnown(frame.name) || !isListed()) {
+      onFollowerFrame = isListed() ? onFollower(socket, frame) : null;
+      if (onFollowerFrame === null) socket.destroy();
+      return;
+    }
+
+    if (!isKnown(frame.name) || !isListed()) {
       if (isListed() && !frame.isDeaf) options.onNewVoter?.(frame.name);
       options.onRefusedCaller?.(refused);
       dismiss(socket, options);
-    } else {
-      caller = frame.name;
-      if (frame.isDeaf) return;
-      // C2.
-      callers.get(caller)?.destroy();
-      callers.set(caller, socket);
-      if (typeof frame.movedTo === "string") options.onMoved?.(caller, frame.movedTo);
-      onCall?.(caller);
+      return;
     }
+
+    caller = frame.name;
+    if (frame.isDeaf) return;
+
+    // This connection replaces any older one from the same server (C2).
+    callers.get(caller)?.destroy();
+    callers.set(caller, socket);
+    if (typeof frame.movedTo === "string") options.onMoved?.(caller, frame.movedTo);
+    onCall?.(caller);
   };
+
   receiveFrames(socket, FRAME_MAX, (value) => {
     const frame = value as Frame;
-    // Of a stranger that was refused.
+    // The caller has been refused, so its remaining frames are ignored.
     if (!socket.writable) return;
     if (typeof value !== "object" || value === null) {
       socket.destroy();
       return;
     }
-    if (follower !== null) follower(value as FollowerFrame);
+
+    if (onFollowerFrame !== null) onFollowerFrame(value as FollowerFrame);
     else if (frame.kind === "hello" || frame.kind === "follow") greet(frame);
     else if (caller === "") socket.destroy();
     else if (frame.kind === "raft") onMessage(frame.message);
     else if (frame.kind === "tell") onQuestion(caller, frame.question).catch(() => {});
-    else if (frame.kind === "ask") void answer(socket, frame, onQuestion(caller, frame.question));
+    else if (frame.kind === "ask")
+      void sendAnswer(socket, frame, onQuestion(caller, frame.question));
   });
   return () => !isListed();
 }
 
-async function answer(
+async function sendAnswer(
   socket: TLSSocket,
   { id }: Extract<Frame, { kind: "ask" }>,
   work: Promise<unknown>,

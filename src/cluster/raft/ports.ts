@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Where a voter takes calls: at the address of its configuration, and at the one that `fleet add` has given it since.
- * An address that cannot be had is tried again, because a machine may get it after the start.
+ * Opens the cluster ports of a voter: at the address in its configuration, and at the one that
+ * `fleet add` has given it since. An address that cannot be bound is tried again, because a machine
+ * may get it after the start.
  */
 import {
   type ListenAddress,
@@ -12,7 +13,7 @@ import {
 import type { RaftCluster } from "../../state/config/node/cluster.ts";
 
 export interface Listener {
-  /** Ends connections of servers that are known no more. */
+  /** Closes the connections of servers that are no longer members. */
   dismissStrangers(): void;
   close(): Promise<void>;
 }
@@ -20,7 +21,10 @@ export interface Listener {
 export interface Ports extends Listener {
   /** Why no other server can call this one; "" if they can. */
   trouble(): string;
-  /** `servers`: as the cluster has them now. */
+  /**
+   * Opens any port that is still missing. `servers` has the addresses that the cluster has agreed
+   * on.
+   */
   update(servers: readonly NamedAddress[]): Promise<void>;
 }
 
@@ -38,13 +42,14 @@ export function createPorts(
 
   const listWanted = (servers: readonly NamedAddress[]): readonly ListenAddress[] => {
     const { listen } = cluster;
-    const [written, agreed] = [cluster.servers, servers].map((all) => {
-      const own = all.find((server) => server.name === name);
-      return own && listenText(own.address);
+    const [configured, agreed] = [cluster.servers, servers].map((list) => {
+      const self = list.find((server) => server.name === name);
+      return self && listenText(self.address);
     });
-    // A `listen` of its own means that something in between passes the calls on.
-    const isDirect = listenText(listen) === written;
-    const other = isDirect && agreed !== written ? lastAddress(agreed ?? "") : null;
+
+    // If `listen` differs from the configured address, a proxy or NAT forwards the connections.
+    const isDirect = listenText(listen) === configured;
+    const other = isDirect && agreed !== configured ? lastAddress(agreed ?? "") : null;
     return other === null ? [listen] : [listen, other];
   };
   const openWanted = async (servers: readonly NamedAddress[]): Promise<void> => {

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Makes this server a cluster of its own, after the majority of the servers is lost for good.
+ * Implements `azimuth fleet recover`: makes this server a cluster of its own, after the majority of
+ * the servers is lost for good.
  *
- * Followers and returning servers may have seen more of the old cluster than this one. So the new cluster
- * continues far above every number by which they order what they get. Index, term and the version of the
- * store come from the clock, so that a second recovery from the same backup is above the first.
+ * Followers and returning servers may have seen more of the old cluster than this server has. So
+ * the new cluster starts far above every number by which they order messages. Index, term and the
+ * version of the store come from the clock, so that a second recovery from the same backup is above
+ * the first.
  *
  * Invariants
  *   X1  All entries of the old log are applied first: one that is not known to be committed may have
  *       been acknowledged by another server.
- *   X2  The old log goes first, and the new one comes last. In between the server takes part in nothing,
- *       so a recovery that was interrupted can be repeated.
+ *   X2  The old log is deleted first, and the new one is written last. In between the server takes
+ *       part in nothing, so an interrupted recovery can be repeated.
  *   X3  The new log has a new id, so no server of the old cluster has a history in common with it.
  */
 
@@ -32,13 +34,15 @@ import { type ClusterView, isOutsider, troubleOf } from "../thread/status.ts";
 import { openStore } from "../thread/store.ts";
 import { beginLogFile } from "./log-file.ts";
 
-/** A server that runs is connected by then, after this one has started. Milliseconds. */
+/** Within this time after its start, this server is connected to every other running server. */
 export const CONNECTED_MS = 5000;
 
-/** Over the socket of the cluster only, and not by the API. It is answered with a `RecoveryPlan`. */
+/**
+ * Accepted only on the socket of the cluster thread, not by the API. The reply is a `RecoveryPlan`.
+ */
 export interface RecoverQuestion {
   readonly kind: "recover";
-  /** Not given: only the plan is wanted. */
+  /** Carries out the recovery. Without it, only the plan is returned. */
   readonly order?: { readonly author: string; readonly raises: readonly RaisedSerial[] };
   /** The new revision gets this number at least. */
   readonly revisionMin: number;
@@ -50,22 +54,23 @@ export interface RecoveryPlan {
   readonly revision: number;
   /** The servers that are removed. */
   readonly lost: readonly { readonly name: string; readonly address: string }[];
-  /** Those that the new cluster knows. Not given by earlier versions. */
+  /** The followers that the new cluster knows. Earlier versions omit them. */
   readonly followers?: readonly string[];
 }
 
 export type Recovery = RecoveryPlan &
   NonNullable<RecoverQuestion["order"]> & { readonly term: number };
 
-/** Throws the reason if this server must not begin a cluster. */
+/** Throws the reason if this server must not be recovered. */
 export function planRecovery(view: ClusterView, revisionMin: number): RecoveryPlan {
-  const refusal = refusalOf(view);
+  const refusal = findRecoveryObstacle(view);
   if (refusal !== "") throw new Error(refusal);
+
   const { name, servers, statuses, state } = view;
-  // One that waits with an empty log is taken in at once.
+  // A reachable server with an empty log is not removed, because it joins the new cluster at once.
   const lost = servers
-    .filter((one) => one.name !== name && statuses.get(one.name)?.isMember !== false)
-    .map((one) => ({ name: one.name, address: listenText(one.address) }));
+    .filter((server) => server.name !== name && statuses.get(server.name)?.isMember !== false)
+    .map((server) => ({ name: server.name, address: listenText(server.address) }));
   return { name, lost, revision: recoveredNumber(state, revisionMin) };
 }
 
@@ -81,34 +86,42 @@ export function listFollowers(
   return followers.map(({ name }) => name).sort();
 }
 
-function refusalOf(view: ClusterView): string {
+/** Returns why this server must not be recovered; "" if it may. */
+function findRecoveryObstacle(view: ClusterView): string {
   const { name, raft, own, servers, statuses, state } = view;
   if (view.diskTrouble) return `${name} cannot be recovered, because ${view.diskTrouble}`;
   if (view.portTrouble) return view.portTrouble;
-  const isLeftOut = view.refusedBy.size > 0 || !servers.some((one) => one.name === name);
+
+  const isLeftOut = view.refusedBy.size > 0 || !servers.some((server) => server.name === name);
   if (isLeftOut || isOutsider(view))
     return `${name} cannot be recovered, because the other servers continue without it: ${troubleOf(view)}`;
 
-  // Before the first revision a backup has only the store, so a restored founder has begun a cluster by itself.
-  // Its serials are still those of the backup.
+  // Before the first revision, a backup has only the store, so a restored single server has already
+  // bootstrapped a cluster by itself. It may be recovered anyway, because its serials are still
+  // those of the backup.
   if (servers.length === 1 && state.revisions.length === 0) return "";
 
-  const members = [[name, own] as const, ...statuses].filter(([, one]) => one.isMember);
+  const members = [[name, own] as const, ...statuses].filter(([, status]) => status.isMember);
   if (raft.leader !== "" || members.length * 2 > servers.length) {
-    const names = members.map(([one]) => one).sort();
+    const names = members.map(([memberName]) => memberName).sort();
     return `the cluster has a majority (${names.join(", ")}), and needs no recovery. \`azimuth fleet remove\` removes a server that is gone`;
   }
+
   if (!own.isMember && state.index === 0) {
     return `${name} has no data of the cluster: run this command on a server that has the data, or restore a backup first`;
   }
-  const reached = Math.max(own.history?.committed.index ?? 0, state.index);
-  const ahead = members.find(([, one]) => (one.history?.committed.index ?? 0) > reached);
+
+  const ownIndex = Math.max(own.history?.committed.index ?? 0, state.index);
+  const ahead = members.find(([, status]) => (status.history?.committed.index ?? 0) > ownIndex);
   return ahead === undefined
     ? ""
     : `${ahead[0]} has later changes than ${name}: run this command on ${ahead[0]}`;
 }
 
-/** X2. Nothing else may use the folder meanwhile. */
+/**
+ * Rewrites the state folder for the new cluster, in the order of X2. Nothing else may use the
+ * folder meanwhile.
+ */
 export async function beginAnew(stateFolder: string, recovery: Recovery): Promise<void> {
   const store = await openStore(stateFolder);
   const atMs = Date.now();
@@ -120,8 +133,10 @@ export async function beginAnew(stateFolder: string, recovery: Recovery): Promis
     members: { voters: [id], learners: [] },
   };
   const { index, term } = snapshot;
+
   const logFolder = join(stateFolder, "cluster/log");
   rmSync(logFolder, { recursive: true, force: true });
+
   const version = continueStore(stateFolder, index, recovery.raises);
   await writeMark(stateFolder, { history: id, position: index, fence: index, version });
   await store.install(
@@ -129,6 +144,7 @@ export async function beginAnew(stateFolder: string, recovery: Recovery): Promis
   );
   await store.show();
   await expectFollowers(stateFolder, recovery.followers ?? []);
+
   await beginLogFile(logFolder, {
     incarnation,
     hardState: { term, vote: "" },
@@ -137,7 +153,7 @@ export async function beginAnew(stateFolder: string, recovery: Recovery): Promis
   });
 }
 
-/** Returns the new version. */
+/** Raises the version of the store and the serials of zones. Returns the new version. */
 function continueStore(folder: string, position: number, raises: readonly RaisedSerial[]): number {
   const reader = openStoreReader(folder);
   const writer = openStoreWriter(folder, true);

@@ -6,9 +6,9 @@
  *
  * The cluster has its own thread, because a leader that is late by a third of a second is replaced.
  *
- * Of new servers, the first by name founds the cluster, when all others are reachable and none of them has
- * a log. Before the others answer, they drop all messages that the first server may have sent before a
- * restart (C2 of peers.ts). So a second cluster cannot arise.
+ * Among new servers, the first by name bootstraps the cluster, once all others are reachable and
+ * none of them has a log. Before the others answer, they drop all messages that the first server
+ * may have sent before a restart (C2 of peers.ts). So a second cluster cannot arise.
  */
 
 import { join } from "node:path";
@@ -81,8 +81,9 @@ import { beginAnew, CONNECTED_MS, listFollowers, planRecovery } from "./recover.
 import { createSubmitter, type Submitter } from "./submit.ts";
 
 /**
- * Milliseconds. `lan`: a silent leader is replaced in 0.4 s; one whose process has ended at once. A
- * cluster at rest spends most of its time on heartbeats, so there are only two in `electionMs`.
+ * With `lan`, a silent leader is replaced in 0.4 s, and one whose process has ended is replaced at
+ * once. An idle cluster spends most of its time on heartbeats, so `electionMs` spans only two of
+ * them.
  */
 const TIMINGS: Readonly<Record<RaftCluster["profile"], Timing>> = {
   lan: { electionMs: 300, spreadMs: 150, heartbeatMs: 150, snapshotMs: 30_000 },
@@ -91,15 +92,20 @@ const TIMINGS: Readonly<Record<RaftCluster["profile"], Timing>> = {
 
 const now = (): number => performance.now();
 
-type Data = RaftData & { readonly cluster: WithRoster<RaftCluster> };
+type RaftThreadData = RaftData & { readonly cluster: WithRoster<RaftCluster> };
 
 /** Runs until the command `stop`. A recovery closes the backend, rewrites its files, and opens a new one. */
-export async function runRaft(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
+export async function runRaft(
+  data: RaftThreadData,
+  post: Post,
+  onCommand: OnCommand,
+): Promise<void> {
   let handle: ((command: RaftCommand) => void) | null = null;
   let isStopped = false;
 
-  // Commands go to the present backend. The main thread repeats its reports to each new backend, but it sends
-  // `stop` only once. So a `stop` that arrives during a recovery is remembered for the next backend.
+  // Commands go to the current backend. The main thread repeats its reports to each new backend,
+  // but it sends `stop` only once. So a `stop` that arrives during a recovery is remembered for the
+  // next backend.
   const onBackendCommand: OnCommand = (next) => {
     const isFirst = handle === null;
     handle = next;
@@ -124,7 +130,7 @@ export async function runRaft(data: Data, post: Post, onCommand: OnCommand): Pro
   }
 }
 
-async function openBackend(data: Data, context: ThreadContext): Promise<Backend> {
+async function openBackend(data: RaftThreadData, context: ThreadContext): Promise<Backend> {
   const { store, log, post } = context;
   const savedAtStart = store.state.index;
   const parts = await assemble(data, context);
@@ -164,26 +170,26 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     },
     startTimer: everySecond,
     poll() {
-      const present = view();
+      const current = view();
       admission?.poll(peers);
 
-      const canChangeMembers = driver.raft.leader !== "" && !present.portTrouble;
+      const canChangeMembers = driver.raft.leader !== "" && !current.portTrouble;
       if (canChangeMembers) {
         knowledge.moves.poll({
           confirm: replica.confirm,
           changeServer: services.changes.changeServer,
         });
       }
-      peers.follow(knowledge.connected(present));
+      peers.follow(knowledge.connected(current));
 
-      knowledge.checkHistory(present);
-      resumeIfLost(driver, present, savedAtStart, log);
-      checkMembers(driver, present, now());
+      knowledge.checkHistory(current);
+      resumeIfLost(driver, current, savedAtStart, log);
+      checkMembers(driver, current, now());
       replica.poll();
 
       // A server that cannot write its log applies no entries, but it must still follow drains.
-      if (present.diskTrouble) fetchDrains(present).catch(() => {});
-      return collectFigures(driver, present);
+      if (current.diskTrouble) fetchDrains(current).catch(() => {});
+      return collectFigures(driver, current);
     },
     async close(isForGood) {
       // A leader hands over to a reachable voter, so that the cluster need not wait for an election.
@@ -211,7 +217,7 @@ async function applyWholeLog({ log }: Raft, store: Store, replica: RaftReplica):
  * The parts depend on each other in circles, so some get functions that refer to parts created further down.
  * The connections come last, and `peers` is null until then.
  */
-async function assemble(data: Data, context: ThreadContext) {
+async function assemble(data: RaftThreadData, context: ThreadContext) {
   const { name, cluster } = data;
   const { store, storeFile, log, board, post, bulk } = context;
   const { state } = store;
@@ -221,15 +227,23 @@ async function assemble(data: Data, context: ThreadContext) {
   const { file, origin, raft } = await openRaft(data, state.index, board.synced, disk);
   const catchUp = createCatchUp(raft);
 
-  // What this server knows of itself and of the others.
+  // The status of this server and of the others.
   let peers: Peers | null = null;
-  const present = () => ({
+  const readLiveState = () => ({
     peers,
     vantage: vantages.own(),
     stage: services.rollout.own(),
     store: storeStanding(storeFile),
   });
-  const knowledge = createKnowledge({ ...data, state, raft, origin, log, disk, present });
+  const knowledge = createKnowledge({
+    ...data,
+    state,
+    raft,
+    origin,
+    log,
+    disk,
+    present: readLiveState,
+  });
   const { view, own, passes } = knowledge;
   const { files } = cluster;
   const peerTime = createPeerTime(name, view, () => peers);
@@ -283,9 +297,9 @@ async function assemble(data: Data, context: ThreadContext) {
     decides: () => leads(raft),
   });
 
-  const install = async (message: Message): Promise<void> => {
-    const from = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
-    await inTurn(() => disk.persist(() => installFrom(from, store).then(notifier.all)));
+  const installSnapshot = async (message: Message): Promise<void> => {
+    const askSender = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
+    await inTurn(() => disk.persist(() => installFrom(askSender, store).then(notifier.all)));
     driver.step(message);
   };
 
@@ -297,7 +311,16 @@ async function assemble(data: Data, context: ThreadContext) {
   const parts = { driver, gather, takePart, store, vantages, view, own, publishing, replica, bulk };
   const answering = { ...context, ...parts, vault: openRaftVault(data.stateFolder, view, ask) };
   const joins = openJoins(data, context, { replica, view }, services.changes);
-  const connecting = { ...joins, knowledge, publishing, install, log, catchUp, disk, notifier };
+  const connecting = {
+    ...joins,
+    knowledge,
+    publishing,
+    install: installSnapshot,
+    log,
+    catchUp,
+    disk,
+    notifier,
+  };
   peers = await connect(data, answering, connecting);
   peers.follow(knowledge.connected());
   connected.resolve(peers);
@@ -311,7 +334,7 @@ async function assemble(data: Data, context: ThreadContext) {
 
 /** Admits servers that join with a token. Empty if the operator provides the certificates. */
 function openJoins(
-  { name, stateFolder, signingSecretFile = "", cluster: { roster } }: Data,
+  { name, stateFolder, signingSecretFile = "", cluster: { roster } }: RaftThreadData,
   { storeFile, log, post }: ThreadContext,
   parts: { readonly replica: RaftReplica; readonly view: () => ClusterView },
   changes: ChangeService,
@@ -343,7 +366,7 @@ interface Joins {
 }
 
 function openReplica(
-  { stateFolder }: Data,
+  { stateFolder }: RaftThreadData,
   { storeFile: file, log }: ThreadContext,
   { persist }: Disk,
   parts: Pick<RaftReplicaOptions, "driver" | "leadership" | "view" | "ask" | "peers">,
@@ -364,7 +387,7 @@ interface Connecting extends Joins {
 
 /** Listens to the other servers and to followers. */
 async function connect(
-  { name, cluster }: Data,
+  { name, cluster }: RaftThreadData,
   answering: Answering,
   { knowledge, publishing, install, log, catchUp, disk, notifier, admission, onEnrol }: Connecting,
 ): Promise<Peers> {
@@ -385,7 +408,8 @@ async function connect(
     movedTo: () => knowledge.moves.ownAddress(),
     onMoved(voter, address) {
       knowledge.moves.add(voter, address);
-      // Switch at once. Over the old connection the cluster could agree on a new address that nobody reaches.
+      // Switch at once. Over the old connection, the cluster could agree on a new address that no
+      // server can reach.
       peers.follow(knowledge.connected());
     },
     onPortTrouble: (text) =>
@@ -421,7 +445,7 @@ async function connect(
 
 /** Creates the Raft core from the log on disk. `applied`: the index of the saved state. */
 async function openRaft(
-  { name, cluster, stateFolder }: Data,
+  { name, cluster, stateFolder }: RaftThreadData,
   applied: number,
   onSync: (ms: number) => void,
   disk: Disk,

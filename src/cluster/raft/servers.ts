@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The intended members of the cluster: the servers in the configurations of the machines, with
- * later changes by operators.
+ * Computes the intended members of a Raft cluster: the servers in the configuration, with the later
+ * changes by `azimuth fleet add` and `remove`. It also checks whether such a change is allowed.
  *
  * A removed server stays connected until its vote is no longer needed. So it receives the entry
  * with its removal, and can be the leader until then.
@@ -16,21 +16,24 @@ import type { ServerOptions } from "../../state/revision/documents.ts";
 
 export type ClusterServer = RaftCluster["servers"][number];
 
-/** All servers of the cluster. */
+/** Lists the intended servers, sorted by name. */
 export function currentServers(
   configured: readonly ClusterServer[],
   changes: readonly ServerChange[],
 ): readonly ClusterServer[] {
-  const changed = new Map(changes.map((one) => [one.name, one]));
+  const changed = new Map(changes.map((change) => [change.name, change]));
   const retained = configured.filter(({ name }) => !changed.has(name));
-  const others = changes.flatMap(({ name, address, removed }) => {
+  const added = changes.flatMap(({ name, address, removed }) => {
     const parsed = removed ? null : peerAddress(address);
     return parsed === null ? [] : [{ name, address: parsed }];
   });
-  return [...retained, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));
+  return [...retained, ...added].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Those and the ones that are still members, though they were removed. */
+/**
+ * Lists the servers to stay connected to: the intended ones, and removed ones that are still
+ * members of Raft.
+ */
 export function connectedServers(
   configured: readonly ClusterServer[],
   changes: readonly ServerChange[],
@@ -45,50 +48,61 @@ export function connectedServers(
   return [...currentServers(configured, changes), ...leaving];
 }
 
-/** The input of the guards. */
+/** The current state of the cluster, against which a change of servers is checked. */
 export interface Present {
   readonly servers: readonly ClusterServer[];
   readonly changes: readonly ServerChange[];
   readonly raft: Raft;
-  /** Names of those that answer, this one too. */
+  /** Names of the reachable servers, including this one. */
   readonly reachable: ReadonlySet<string>;
 }
 
-/** The address that is meant; throws with the reason if the request is refused. */
-export function checkServerOptions(options: ServerOptions, present: Present): string {
+/**
+ * Checks a request to add or remove a server, and returns that server's address. Throws the reason
+ * if it is refused.
+ */
+export function checkServerOptions(options: ServerOptions, cluster: Present): string {
   const { name, removed } = options;
-  const { servers, changes } = present;
-  const known = servers.find((one) => one.name === name);
+  const { servers, changes } = cluster;
+  const known = servers.find((server) => server.name === name);
+
   if (removed) {
     if (known === undefined) {
-      const names = servers.map((one) => one.name).join(", ");
+      const names = servers.map((server) => server.name).join(", ");
       throw new Error(`there is no server ${name} in the cluster: it has ${names}`);
     }
-    refuseLoss(name, present);
+    checkQuorumWithout(name, cluster);
     return listenText(known.address);
   }
-  const before = changes.find((one) => one.name === name)?.address;
-  const text = options.address || (known === undefined ? before : listenText(known.address));
+
+  const previousAddress = changes.find((change) => change.name === name)?.address;
+  const text =
+    options.address || (known === undefined ? previousAddress : listenText(known.address));
   if (text === undefined) throw new Error(`${name} needs an address, such as 192.0.2.1:5301`);
   const address = peerAddress(text);
   if (address === null) {
     throw new Error(`${text} is not an address with a port that the others can reach`);
   }
+
   if (known !== undefined && listenText(known.address) === listenText(address)) {
     throw new Error(`${name} is in the cluster already, at ${listenText(address)}`);
   }
   return listenText(address);
 }
 
-/** Those that are left have to be able to decide without it (Q3 of src/state/raft/members.ts). */
-function refuseLoss(name: string, { raft, reachable }: Present): void {
-  const rest = membersOf(raft.log)
+/**
+ * Throws unless the remaining voters have a reachable majority without this server (Q3 of
+ * src/state/raft/members.ts).
+ */
+function checkQuorumWithout(name: string, { raft, reachable }: Present): void {
+  const remaining = membersOf(raft.log)
     .voters.map(serverOf)
-    .filter((one) => one !== name);
-  if (rest.length === 0)
+    .filter((voter) => voter !== name);
+  if (remaining.length === 0)
     throw new Error(`${name} is the only server of the cluster, and cannot be removed`);
-  const missing = rest.filter((one) => !reachable.has(one));
-  if ((rest.length - missing.length) * 2 > rest.length) return;
+
+  const missing = remaining.filter((voter) => !reachable.has(voter));
+  if ((remaining.length - missing.length) * 2 > remaining.length) return;
   throw new Error(
     `without ${name} the cluster would have no majority, because ${missing.join(", ")} cannot be reached. First start or remove ${missing.join(", ")}`,
   );

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Servers that a recovery has left outside: they call with a valid certificate, are refused, and go on answering with
- * old data. A server that an operator has removed is not among them.
+ * Tracks the servers that `azimuth fleet recover` has shut out, so that the operator can be warned.
+ * They connect with a valid certificate, are refused, and keep answering queries with old data. A
+ * server that an operator has removed does not count.
  */
 import type { SavedCluster } from "../../state/revision/changes.ts";
 import type { Roster } from "../identity/roster.ts";
 
-/** A refused server calls far more often. After this time it counts as stopped. Milliseconds. */
+/**
+ * A refused server retries far more often than this. After so long a silence it counts as stopped.
+ */
 const REMEMBERED_MS = 120_000;
 const CALLERS_MAX = 1000;
 
@@ -25,6 +28,7 @@ export function createShutOut(
   const isShutOut = ({ name, key, isVoter }: RefusedCaller): boolean => {
     if (state.recoveredTerm === undefined) return false;
     if (roster?.accepts(name, key, isVoter)) return false;
+    // The roster does not have its key, so it joined after the backup that was recovered.
     if (roster && roster.members.get(name)?.key !== key) return true;
 
     const change = state.servers.find((server) => server.name === name);
@@ -40,7 +44,7 @@ export function createShutOut(
 
   return {
     list,
-    /** True if it is shut out, and was not known to be. */
+    /** Records a refused caller. Returns true if it is shut out and was not listed yet. */
     add(caller: RefusedCaller): boolean {
       const isNew = !callers.has(caller.name);
       if (!isShutOut(caller) || (isNew && callers.size >= CALLERS_MAX)) return false;

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Agreement by the log of the servers: the present leader makes the entries. */
+/**
+ * Submits changes of the cluster state through Raft; it implements `Agreement`. It sends the
+ * commands to the current leader, waits until this server has applied them, and resends them if the
+ * leader changes.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { encode } from "@msgpack/msgpack";
 import {
@@ -11,35 +15,46 @@ import {
 import type { Agreement } from "../thread/agreement.ts";
 import type { Disk } from "../thread/disk.ts";
 
-/** Commands that are sent at once. */
+/** The most commands in one proposal. */
 const PARTS_AT_ONCE = 16;
-/** The longest that a change waits for a leader, and for its result. Milliseconds. */
+/** How long a change waits for a leader, and for its result. */
 const LEADER_WAIT_MS = 5000;
 const RESULT_WAIT_MS = 15_000;
-/** After this a change is sent again: its leader may have lost its place. */
+/**
+ * Without a result after this time, a change is resent, because its leader may have been replaced.
+ */
 const RESEND_MS = 4000;
 const POLL_MS = 20;
 
 /** How changes reach the leader, which may be this server. */
 export interface Leadership {
-  /** "" while there is none that a majority follows. */
+  /** The name of the leader; "" while there is none that a majority follows. */
   leader(): string;
-  /** False if that server does not lead any more, or has more than the state with the index `base`. */
+  /**
+   * Returns false if that server is no longer the leader, or its state has moved past the index
+   * `base`.
+   */
   propose(leader: string, data: readonly Uint8Array[], base?: number): Promise<boolean>;
   /** The same for a batch of the store. */
   proposeBatch(leader: string, data: readonly Uint8Array[]): Promise<boolean>;
   /** The state that this server has applied. */
   state(): Pick<ClusterState, "index" | "revisions">;
-  /** The last entry that was committed before; null if that server cannot confirm it. */
+  /**
+   * Returns the leader's commit index (ReadIndex); null if that server cannot confirm that it
+   * leads.
+   */
   read(leader: string): Promise<number | null>;
-  /** Resolves when everything is applied that was committed before; false if that cannot be confirmed. */
+  /**
+   * Resolves when this server has applied everything that was committed before the call; false if
+   * that cannot be confirmed.
+   */
   catchUp(leader: string): Promise<boolean>;
-  /** Why there is no leader, for people. */
+  /** Explains to the operator why there is no leader. */
   trouble(): string;
 }
 
 export interface Submitter extends Agreement {
-  /** The outcome of an entry. */
+  /** Delivers the outcome of an applied entry to the request that waits for it. */
   settle(outcome: Outcome): void;
 }
 
@@ -49,43 +64,50 @@ export function createSubmitter(
 ): Submitter {
   const waiting = new Map<string, (outcome: Outcome) => void>();
 
-  /** The leader, after a majority has confirmed it and this server has all that was committed before. */
+  /**
+   * Returns the leader, once a majority has confirmed it and this server has applied all earlier
+   * commits.
+   */
   const confirmed = async (): Promise<string> => {
-    const until = performance.now() + LEADER_WAIT_MS;
+    const deadline = performance.now() + LEADER_WAIT_MS;
     do {
       const leader = leadership.leader();
       if (leader !== "" && (await leadership.catchUp(leader))) return leader;
       await pause(POLL_MS);
-    } while (performance.now() < until);
+    } while (performance.now() < deadline);
     throw new Error(leadership.trouble());
   };
 
-  /** Has these entries made; gives what came of the last one, which has this request. */
+  /**
+   * Proposes the commands, and returns the outcome of the last one, which carries the id `request`.
+   */
   const submit: Agreement["submit"] = async (commands, request, base) => {
-    const until = performance.now() + RESULT_WAIT_MS;
+    const deadline = performance.now() + RESULT_WAIT_MS;
     let isSent = false;
     try {
-      while (performance.now() < until) {
+      while (performance.now() < deadline) {
         const outcome = new Promise<Outcome>((resolve) => waiting.set(request, resolve));
         const leader = await confirmed();
         const state = leadership.state();
         if (base !== undefined && base !== state.index) {
-          // The change in between may be this one.
+          // The intervening change may be this very request, so its outcome takes precedence.
           const conflict = { kind: "conflict", request, current: currentNumber(state) } as const;
           return await Promise.race([outcome, conflict]);
         }
+
         isSent = true;
-        if (!(await sendAll(leadership, leader, commands, base))) continue;
-        const found = await Promise.race([outcome, pause(RESEND_MS, null)]);
-        if (found !== null && found.kind !== "incomplete") return found;
+        if (!(await proposeCommands(leadership, leader, commands, base))) continue;
+        const result = await Promise.race([outcome, pause(RESEND_MS, null)]);
+        if (result !== null && result.kind !== "incomplete") return result;
       }
     } catch (error) {
       if (!isSent) throw error;
     } finally {
       waiting.delete(request);
     }
+
     const cause = disk.trouble() && `. This server cannot confirm it, because ${disk.trouble()}`;
-    // A1.
+    // The change was sent, so its outcome is unknown (A1 of ../thread/agreement.ts).
     throw new Error(
       `the change was sent, but no majority has confirmed it: it may still be made${cause}. Look at \`azimuth history\` before you repeat it`,
     );
@@ -101,8 +123,8 @@ export function createSubmitter(
   };
 }
 
-/** False if the leader has lost its place, or cannot be reached any more. */
-async function sendAll(
+/** Returns false if that server is no longer the leader, or cannot be reached. */
+async function proposeCommands(
   leadership: Pick<Leadership, "propose">,
   leader: string,
   commands: readonly Command[],
@@ -110,10 +132,11 @@ async function sendAll(
 ): Promise<boolean> {
   // Each forced state changes the index, so `base` would not hold for a second batch of them.
   const batchSize = commands[0]?.kind === "forced" ? commands.length : PARTS_AT_ONCE;
-  for (let at = 0; at < commands.length; at += batchSize) {
-    const some = commands.slice(at, at + batchSize).map((one) => encode(one));
-    const isTaken = await leadership.propose(leader, some, base).catch(() => false);
-    if (isTaken) continue;
+
+  for (let start = 0; start < commands.length; start += batchSize) {
+    const batch = commands.slice(start, start + batchSize).map((command) => encode(command));
+    const isAccepted = await leadership.propose(leader, batch, base).catch(() => false);
+    if (isAccepted) continue;
     await pause(POLL_MS);
     return false;
   }
