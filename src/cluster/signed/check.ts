@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies the DNSKEY and SOA of a received zone. Its sender is trusted, so this guards against accidents:
- * a server of another cluster with the same authority, or a fault of the program.
+ * Verifies the signatures of the DNSKEY and SOA sets of a signed zone that was received from
+ * another server. The sender is trusted, so this only guards against accidents: a server of another
+ * cluster with the same certificate authority, or a bug.
  */
 
 import { Type } from "../../dns/protocol/iana.ts";
@@ -20,7 +21,10 @@ import { apexShard, zoneNode } from "../../serving/table/zone-records.ts";
 import { readKeyRow } from "../../state/store/key-rows.ts";
 import type { StoreReader } from "../../state/store/reader.ts";
 
-/** A store that cannot be read must not keep signatures from being renewed. */
+/**
+ * Returns a lookup of a zone's keys in the store. It returns null on an error, because an
+ * unreadable store must not block fresh signatures.
+ */
 export function specReader(reader: Pick<StoreReader, "get">): (apex: string) => SigningSpec | null {
   return (apex) => {
     try {
@@ -33,8 +37,9 @@ export function specReader(reader: Pick<StoreReader, "get">): (apex: string) => 
 }
 
 /**
- * Why the zone must not be served; "" if it may. The zone and the row of its keys come by different ways.
- * While they are of different steps, the zone's own DNSKEY set counts.
+ * Returns why the zone must not be served; "" if it may. The zone and the row of its keys (`spec`)
+ * travel separately. While they are at different steps of a key rollover, the zone's own DNSKEY set
+ * is used.
  */
 export function signatureTrouble(
   built: BuiltZone,
@@ -42,24 +47,29 @@ export function signatureTrouble(
   spec: SigningSpec | null,
 ): string {
   const { step, windows } = built.signing!.facts;
-  const own = spec?.step === step ? spec.keys : null;
-  if (windows.length === 0) return own?.length ? "it is not signed" : "";
-  const node = apexOf(built, inForce);
+  const storedKeys = spec?.step === step ? spec.keys : null;
+  if (windows.length === 0) return storedKeys?.length ? "it is not signed" : "";
+
+  const node = readApexNode(built, inForce);
   const dnskeys = node?.rrsets.get(Type.DNSKEY)?.rdatas ?? [];
-  const keys = own ?? dnskeys.map((one) => keyOfDnskey(one, digest));
+  const keys = storedKeys ?? dnskeys.map((dnskey) => keyOfDnskey(dnskey, digest));
   const verifier = createSigner(new Map());
+
   const isSigned = (type: number): boolean => {
     const rrset = node?.rrsets.get(type);
-    const rrsigs = node?.signatures.find((one) => coveredBy(one) === type)?.rdatas ?? [];
+    const rrsigs =
+      node?.signatures.find((signatures) => coveredBy(signatures) === type)?.rdatas ?? [];
     return rrsigs.some((rrsig) =>
       keys.some((key) => isOfKey(rrsig, key) && verifyAtApex(verifier, key, rrset!, rrsig)),
     );
   };
+
   if (!isSigned(Type.DNSKEY)) return "no key of the zone has signed its DNSKEY set";
   return isSigned(Type.SOA) ? "" : "no key of the zone has signed its SOA";
 }
 
-function apexOf(built: BuiltZone, inForce: ZoneInForce | null): ShardNode | null {
+/** Reads the apex from the received shards, or from the served zone if its shard was not sent. */
+function readApexNode(built: BuiltZone, inForce: ZoneInForce | null): ShardNode | null {
   const { apex, shards } = built;
   const octets = shardOctets(shards, apexShard(built));
   if (octets.length > 0) return readShardNode(viewsOf(octets), 0, apex, apex);

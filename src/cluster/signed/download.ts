@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The pieces of one version of a zone while they arrive. Each is checked as soon as it is whole. */
+/**
+ * Collects the pieces of one version of a signed zone as they arrive from another server. The
+ * outline lists the digests of all pieces, and each piece is verified as soon as it is complete.
+ */
 import { sha256 } from "../../base/system/digest.ts";
 import {
   isPiece,
@@ -12,28 +15,31 @@ import {
 
 export interface Download {
   readonly outline: Outline;
-  /** By key, as `pieces`. */
+  /** The pieces that are still missing. This map and `pieces` are keyed by `pieceKey`. */
   readonly lacking: Map<string, Piece>;
   readonly pieces: Map<string, Uint8Array>;
-  /** The first of `lacking`, if only `at` octets of it have come. */
+  /** The first of `lacking`, if only its first `at` octets have arrived. */
   cut: { readonly octets: Uint8Array; at: number } | null;
-  /** That of the table. */
+  /** The size of the table, which no piece can exceed. */
   readonly sizeMax: number;
-  /** Why a piece that its signer vouches for cannot be served; "" if all can. */
+  /** Why a piece with the right digest still cannot be served; "" if all can. */
   trouble: string;
 }
 
-/** More seldom fit into an answer. */
+/** The most pieces of one zone in a request. More seldom fit into a reply. */
 const ASKED_MAX = 64;
 
 export function nextPieces({ lacking }: Download): Piece[] {
   return lacking.values().take(ASKED_MAX).toArray();
 }
 
-/** False if the sender has one of them no more. Throws if it has sent other octets. */
+/**
+ * Adds the received `parts` to the download. Returns false if the sender no longer has one of the
+ * pieces. Throws if a part is not the requested piece.
+ */
 export function fill(
   download: Download,
-  asked: readonly Piece[],
+  requested: readonly Piece[],
   parts: readonly unknown[],
 ): boolean {
   for (const [i, part] of parts.entries()) {
@@ -41,17 +47,20 @@ export function fill(
     download.cut = null;
     if (part === null) return false;
     if (!(part instanceof Uint8Array) || part.length === 0) throw new Error(DAMAGED);
+
     const size = cut?.octets.length ?? pieceSize(part);
-    const from = cut?.at ?? 0;
-    if (size > download.sizeMax || from + part.length > size) throw new Error(DAMAGED);
-    // A copy, since the verification needs aligned words.
+    const offset = cut?.at ?? 0;
+    if (size > download.sizeMax || offset + part.length > size) throw new Error(DAMAGED);
+
+    // The part is copied, because the verification needs aligned words.
     const octets = cut?.octets ?? new Uint8Array(size);
-    octets.set(part, from);
-    if (from + part.length < size) {
-      download.cut = { octets, at: from + part.length };
+    octets.set(part, offset);
+    if (offset + part.length < size) {
+      download.cut = { octets, at: offset + part.length };
       return true;
     }
-    const piece = asked[i]!;
+
+    const piece = requested[i]!;
     if (!isPiece(piece, octets, sha256)) throw new Error(DAMAGED);
     download.trouble ||= pieceTrouble(download.outline, piece, octets);
     download.pieces.set(pieceKey(piece.digest), octets);

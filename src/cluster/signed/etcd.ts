@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Servers of one etcd have no connections to each other, and signed zones and databases are too large for
- * etcd. So a server that lacks them calls another one at its port for followers.
+ * Connects the servers of an etcd cluster for the transfer of signed zones and databases. These
+ * servers normally have no connections to each other, and such data is too large for etcd. So a
+ * server that lacks it connects to another one's port for followers.
  */
 import type { EtcdCluster } from "../../state/config/node/cluster.ts";
 import { createIdentity, type OtherServers } from "../publish/follower-port.ts";
@@ -19,22 +20,27 @@ export function createEtcdSigners(
 ): Signers & { close(): void } {
   const links = new Map<string, Link>();
   const troubles = new Map<string, string>();
-  const drop = (server: string): void => {
+
+  const dropLink = (server: string): void => {
     links.get(server)?.close();
     links.delete(server);
     troubles.delete(server);
   };
+
   return {
     statuses,
-    close: () => links.keys().forEach(drop),
+    close: () => links.keys().forEach(dropLink),
     async ask(server, question) {
-      for (const one of links.keys()) if (!statuses().has(one)) drop(one);
+      for (const linked of links.keys()) if (!statuses().has(linked)) dropLink(linked);
+
       const listen = statuses().get(server)?.listen;
       if (!publish || !listen) throw new Error(`${publish ? server : name} ${NEEDS}`);
-      // Its certificate is for its name.
+
+      // A server that listens on all addresses is reached by its name, which its certificate is
+      // for.
       const address = listen.every ? { ...listen, address: server } : listen;
       if (JSON.stringify(links.get(server)?.server) !== JSON.stringify({ name: server, address })) {
-        drop(server);
+        dropLink(server);
         const link = createLink(
           { name: server, address },
           {
@@ -48,6 +54,7 @@ export function createEtcdSigners(
         );
         links.set(server, link);
       }
+
       return links
         .get(server)!
         .ask(question)
@@ -58,12 +65,15 @@ export function createEtcdSigners(
   };
 }
 
-/** Other questions only keep the connection open. */
+/**
+ * Answers other servers on the port for followers. Any request other than for bulk data only keeps
+ * the connection open.
+ */
 export function asBulkPort(bulk: AskBulk, has: OtherServers["has"]): OtherServers {
   return {
     has,
-    async answer(sent) {
-      const question = sent as { readonly kind: string };
+    async answer(request) {
+      const question = request as { readonly kind: string };
       return isBulkQuestion(question) ? bulk(question) : true;
     },
   };

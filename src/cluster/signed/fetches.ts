@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Takes offers to the table: fetches the pieces that are lacking, checks them, and hands the zone to the loop.
+ * Downloads the signed zones that another server offers, for a server without private keys. For
+ * each offer, a job fetches the pieces of the zone that this server lacks, checks them, and hands
+ * the zone to the reconciler's loop. A "stamp" (revision of the configuration and version of the
+ * store) states how current a zone is.
  *
  * Invariants
- *   F1  A version that is begun is finished before a later one, so a zone that changes all the time arrives.
+ *   F1  A started download is finished before a later version is fetched, so even a zone that
+ *       changes all the time arrives.
  *   F2  Zones take turns, so a large one delays no other.
- *   F3  An offer waits while its zone is not wanted, while it is older than the zone here (order.ts), and while it
- *       is signed for other steering than this server has.
- *   F4  Pieces are kept until the table has them. None is fetched twice, whatever becomes of its offer.
+ *   F3  An offer waits while its zone is not wanted, while it is older than the served zone
+ *       (order.ts), and while it is signed for other pools or policies than this server has.
+ *   F4  Pieces are kept until the table has them. None is fetched twice, even if its offer is
+ *       replaced.
  */
 import { setImmediate as turn } from "node:timers/promises";
 import { fault } from "../../base/common/faults.ts";
@@ -26,19 +31,22 @@ import type { Offer, OfferPage, OfferStatus, OwnQuestion, Stamp } from "./messag
 import { isOlder, type Mark } from "./order.ts";
 
 export interface Fetches {
-  /** Resolves when nothing more can be fetched. */
+  /** Starts jobs for a page of offers. Resolves when nothing more can be fetched. */
   take(page: OfferPage): Promise<void>;
-  /** False if the zone was dropped after its offer, and has to be offered again. */
+  /**
+   * Resumes the job of a zone that is now wanted. Returns false if the zone was dropped after its
+   * offer, and must be offered again.
+   */
   want(apex: string): boolean;
-  /** What the zone is as of at least; without one, all zones. */
+  /** The stamp that this zone has at least reached; without `apex`, that of all zones. */
   stampOf(apex?: string): Stamp;
-  /** An offer of it was taken or refused. */
+  /** True if an offer of this zone was accepted or refused. */
   isOffered(apex: string): boolean;
-  /** That of its last offer. */
+  /** The status of the zone's last offer. */
   statusOf(apex: string): OfferStatus;
-  /** When pieces have last come of a zone that needs more. */
+  /** When pieces last arrived for a zone that needs more. */
   busyAt(): number;
-  /** Why the stamp does not rise. */
+  /** Why the stamp does not advance. */
   obstacle(): string;
   tick(): void;
   close(): void;
@@ -55,58 +63,68 @@ export interface FetchesOptions {
   readonly ask: (question: OwnQuestion) => Promise<unknown>;
   /** The revision that this server has loaded, and the version of its store. */
   readonly own: () => Stamp;
-  /** By the row of the zone's keys; null if there is none here. */
+  /** Reads the zone's keys from the store; null if it has no row for them. */
   readonly specOf: (apex: string) => SigningSpec | null;
   readonly now: () => number;
-  /** The caller settles such a zone. */
+  /** True if the caller waits for this zone, and reports its result to the loop itself. */
   readonly isAwaited: (apex: string) => boolean;
-  /** Resolves when it may be tried again. */
+  /** Called after a failed request. Resolves when it may be retried. */
   readonly onFailure: (error: unknown) => Promise<void>;
-  /** Stamps may have risen. `hasFailed`: pieces are needed, and the last question for them has failed. */
+  /**
+   * Called when stamps may have advanced. `hasFailed` is true if pieces are needed and the last
+   * request for them failed.
+   */
   readonly onDone: (hasFailed: boolean) => void;
 }
 
 interface Job {
   readonly offer: Offer;
+  /** The run id of the server that made the offer. */
   readonly life: string;
-  /** What the zone was as of before this offer, and before those that it has replaced. */
+  /** The zone's stamp before this offer, and before the offers that it has replaced. */
   readonly since: Stamp;
-  /** F1. Null until it is begun. */
+  /** Null until the download has started. */
   download: Download | null;
+  /** A later offer of the same zone, which waits for this download (F1). */
   next: Job | null;
-  /** F3: why it waits. */
+  /** Why the job waits (F3); "" if it does not. */
   obstacle: string;
-  /** The source does not send the pieces of this offer, so only another offer helps. */
+  /** The source no longer has the pieces of this offer, so only another offer helps. */
   isGone: boolean;
 }
 
-interface State extends FetchesOptions {
+interface FetchState extends FetchesOptions {
   readonly jobs: Map<string, Job>;
-  /** F2: of the jobs that can go on, in their order. */
+  /** The zones whose jobs can proceed, in the order of their turns (F2). */
   readonly ready: Set<string>;
-  /** F4 */
+  /** Downloaded pieces by zone, kept until the table has them (F4). */
   readonly pieces: Map<string, Map<string, Uint8Array>>;
+  /** Identifies the last accepted offer of each zone (order.ts). */
   readonly marks: Map<string, Mark>;
-  /** For zones without a mark. Without `isTrusted` the table is of a cluster that was set up anew. */
+  /**
+   * The oldest acceptable revision for zones without a mark. `isTrusted` is false if the table
+   * dates from before the cluster was rebuilt.
+   */
   floor: { readonly revision: number; readonly isTrusted: boolean };
   readonly statuses: Map<string, OfferStatus>;
   stamp: Stamp;
+  /** The revision and the run id of the latest page of offers. */
   page: Pick<OfferPage, "revision"> & { readonly life: string };
   running: Promise<void> | null;
   busyAt: number;
   isClosed: boolean;
 }
 
-/** Probes and plans need this thread too. Milliseconds. */
+/** The longest stretch of work without yielding, because probes and plans need this thread too. */
 const TURN_MS = 10;
-/** In one question. */
+/** The most pieces in one request. */
 const PIECES_MAX = 512;
-const SOUND: OfferStatus = { faults: [] };
+const NO_FAULTS: OfferStatus = { faults: [] };
 const GONE = "the server that offered the zone does not send it";
 
 export function createFetches(options: FetchesOptions): Fetches {
   const { loop, own } = options;
-  const s: State = {
+  const state: FetchState = {
     ...options,
     jobs: new Map(),
     ready: new Set(),
@@ -120,249 +138,301 @@ export function createFetches(options: FetchesOptions): Fetches {
     busyAt: 0,
     isClosed: false,
   };
-  loop.signing.onServed((apex) => s.jobs.has(apex) || s.pieces.delete(apex));
-  const wanted = () => s.jobs.entries().filter(([apex]) => isWanted(s, apex));
-  let last = own();
-  let inputs: readonly unknown[] = [];
+
+  loop.signing.onServed((apex) => state.jobs.has(apex) || state.pieces.delete(apex));
+  const listWantedJobs = () => state.jobs.entries().filter(([apex]) => isWanted(state, apex));
+  let lastOwnStamp = own();
+  let lastInputs: readonly unknown[] = [];
+
   return {
-    take: (page) => takePage(s, page),
+    take: (page) => takePage(state, page),
     want(apex) {
-      if (s.jobs.has(apex)) void resume(s, [apex]);
-      return s.jobs.has(apex) || !s.statuses.has(apex) || loop.received.isSigned(apex);
+      if (state.jobs.has(apex)) void resumeJobs(state, [apex]);
+      return state.jobs.has(apex) || !state.statuses.has(apex) || loop.received.isSigned(apex);
     },
     stampOf(apex) {
-      if (apex !== undefined) return least(s.stamp, s.jobs.get(apex)?.since);
-      return wanted().reduce((stamp, [, { since }]) => least(stamp, since), s.stamp);
+      if (apex !== undefined) return minStamp(state.stamp, state.jobs.get(apex)?.since);
+      return listWantedJobs().reduce((stamp, [, { since }]) => minStamp(stamp, since), state.stamp);
     },
-    isOffered: (apex) => s.statuses.has(apex),
-    statusOf: (apex) => s.statuses.get(apex) ?? SOUND,
-    busyAt: () => s.busyAt,
+    isOffered: (apex) => state.statuses.has(apex),
+    statusOf: (apex) => state.statuses.get(apex) ?? NO_FAULTS,
+    busyAt: () => state.busyAt,
     obstacle() {
-      const [apex, job] = wanted().find(([, { obstacle }]) => obstacle !== "") ?? [];
+      const [apex, job] = listWantedJobs().find(([, { obstacle }]) => obstacle !== "") ?? [];
       const { revision } = own();
-      if (s.page.revision < revision)
+      if (state.page.revision < revision)
         return `the signing server has not loaded revision ${revision}`;
       return job ? `${apex}: ${job.obstacle}` : "no server offers the latest changes";
     },
     tick() {
       const stamp = own();
-      if (stamp.revision < last.revision || stamp.version < last.version) {
-        s.marks.clear();
-        s.floor = { revision: stamp.revision, isTrusted: false };
+      // The numbers only go back if the cluster was rebuilt. Older offers must then be accepted.
+      if (stamp.revision < lastOwnStamp.revision || stamp.version < lastOwnStamp.version) {
+        state.marks.clear();
+        state.floor = { revision: stamp.revision, isTrusted: false };
       }
-      last = stamp;
+      lastOwnStamp = stamp;
+
       const { core } = loop;
-      const present = [core.desired, served(core), stamp.version, s.floor, s.page, s.stamp];
-      if (present.some((one, i) => one !== inputs[i])) void resume(s, s.jobs.keys());
-      inputs = present;
+      // Waiting jobs are retried whenever anything changes that their obstacles depend on.
+      const inputs = [
+        core.desired,
+        served(core),
+        stamp.version,
+        state.floor,
+        state.page,
+        state.stamp,
+      ];
+      if (inputs.some((input, i) => input !== lastInputs[i]))
+        void resumeJobs(state, state.jobs.keys());
+      lastInputs = inputs;
     },
     close() {
-      s.isClosed = true;
+      state.isClosed = true;
     },
   };
 }
 
-const least = (a: Stamp, b = a): Stamp => ({
+const minStamp = (a: Stamp, b = a): Stamp => ({
   revision: Math.min(a.revision, b.revision),
   version: Math.min(a.version, b.version),
 });
 
-const isWanted = ({ loop }: State, apex: string): boolean =>
+const isWanted = ({ loop }: FetchState, apex: string): boolean =>
   loop.received.has(apex) && loop.core.zones.get(apex)?.expired === false;
 
-const headerOf = ({ loop }: State, apex: string) =>
+const findServedZone = ({ loop }: FetchState, apex: string) =>
   signedTable(() => loop.publisher.image).zoneOf(apex);
 
-function takePage(s: State, { offers, next, revision, settled }: OfferPage): Promise<void> {
+function takePage(
+  state: FetchState,
+  { offers, next, revision, settled }: OfferPage,
+): Promise<void> {
   const { life } = next;
   for (const offer of offers) {
-    const old = s.jobs.get(offer.apex);
-    const isBegun = old?.download != null && old.obstacle === "";
-    const since = (isBegun ? old.next : old)?.since ?? s.stamp;
+    const current = state.jobs.get(offer.apex);
+    const isBegun = current?.download != null && current.obstacle === "";
+    const since = (isBegun ? current.next : current)?.since ?? state.stamp;
     const job = { offer, life, since, download: null, next: null, obstacle: "", isGone: false };
-    if (isBegun) old.next = job;
-    else s.jobs.set(offer.apex, job);
+    if (isBegun) current.next = job;
+    else state.jobs.set(offer.apex, job);
   }
-  s.page = { revision, life };
-  s.stamp = settled ?? s.stamp;
-  return resume(
-    s,
+
+  state.page = { revision, life };
+  state.stamp = settled ?? state.stamp;
+  return resumeJobs(
+    state,
     offers.map(({ apex }) => apex),
   );
 }
 
-function resume(s: State, apexes: Iterable<string>): Promise<void> {
-  for (const apex of apexes) if (!s.jobs.get(apex)?.isGone) s.ready.add(apex);
-  s.running ??= run(s);
-  return s.running;
+function resumeJobs(state: FetchState, apexes: Iterable<string>): Promise<void> {
+  for (const apex of apexes) if (!state.jobs.get(apex)?.isGone) state.ready.add(apex);
+  state.running ??= runJobs(state);
+  return state.running;
 }
 
-async function run(s: State): Promise<void> {
-  // The core may be in the middle of an event.
+/** Downloads in batches until no job can proceed. */
+async function runJobs(state: FetchState): Promise<void> {
+  // Wait a tick, because the steering core may be in the middle of an event.
   await Promise.resolve();
+
   let hasFailed = false;
   do {
-    const batch = gather(s);
-    s.onDone(hasFailed && s.ready.size > 0);
+    const batch = collectBatch(state);
+    state.onDone(hasFailed && state.ready.size > 0);
     try {
-      if (batch.length > 0) await download(s, batch);
-      else if (s.ready.size > 0) await turn();
+      if (batch.length > 0) await requestPieces(state, batch);
+      else if (state.ready.size > 0) await turn();
       hasFailed = false;
     } catch (error) {
       hasFailed = true;
-      await s.onFailure(error);
+      await state.onFailure(error);
     }
-  } while (s.ready.size > 0 && !s.isClosed);
-  s.running = null;
+  } while (state.ready.size > 0 && !state.isClosed);
+  state.running = null;
 }
 
-/** Finishes what needs no pieces, and gives the jobs for the next question. */
-function gather(s: State): Job[] {
-  const until = performance.now() + TURN_MS;
+/** Finishes the jobs that need no pieces, and returns the jobs for the next request. */
+function collectBatch(state: FetchState): Job[] {
+  const deadline = performance.now() + TURN_MS;
   const batch: Job[] = [];
-  let count = 0;
-  for (const apex of s.ready) {
-    if (s.isClosed || count >= PIECES_MAX || performance.now() > until) break;
-    const job = advance(s, apex);
-    if (job === null) s.ready.delete(apex);
-    // Only the first piece of a question can be continued.
-    else if (batch.length > 0 && job.download!.cut !== null) break;
-    else {
-      batch.push(job);
-      count += nextPieces(job.download!).length;
+  let pieceCount = 0;
+  for (const apex of state.ready) {
+    if (state.isClosed || pieceCount >= PIECES_MAX || performance.now() > deadline) break;
+
+    const job = advanceJob(state, apex);
+    if (job === null) {
+      state.ready.delete(apex);
+      continue;
     }
+
+    // A partly received piece can only be continued as the first of a request.
+    if (batch.length > 0 && job.download!.cut !== null) break;
+    batch.push(job);
+    pieceCount += nextPieces(job.download!).length;
   }
   return batch;
 }
 
-/** Gives the job if it needs pieces. */
-function advance(s: State, apex: string): Job | null {
-  const job = s.jobs.get(apex);
+/**
+ * Advances the job of a zone as far as it goes without a request. Returns the job if it needs
+ * pieces.
+ */
+function advanceJob(state: FetchState, apex: string): Job | null {
+  const job = state.jobs.get(apex);
   if (job === undefined) return null;
   if (job.download !== null && job.obstacle === "" && job.download.lacking.size > 0) return job;
+
   try {
-    if (!attempt(s, job)) return job.obstacle === "" ? job : replace(s, job);
+    if (!tryToFinish(state, job)) return job.obstacle === "" ? job : skipToNextOffer(state, job);
   } catch (error) {
-    refuse(s, apex, reasonOf(error));
+    refuseOffer(state, apex, reasonOf(error));
   }
-  if (job.next === null) s.jobs.delete(apex);
-  else s.jobs.set(apex, job.next);
-  return advance(s, apex);
+
+  if (job.next === null) state.jobs.delete(apex);
+  else state.jobs.set(apex, job.next);
+  return advanceJob(state, apex);
 }
 
-/** A job that waits gives way to a later one. */
-function replace(s: State, { offer: { apex }, next, since }: Job): Job | null {
+/** Replaces a waiting job by the next offer, if there is one. */
+function skipToNextOffer(state: FetchState, { offer: { apex }, next, since }: Job): Job | null {
   if (next === null) return null;
-  s.jobs.set(apex, { ...next, since });
-  return advance(s, apex);
+  state.jobs.set(apex, { ...next, since });
+  return advanceJob(state, apex);
 }
 
-/** True if the job is done. Throws if the zone must not be served. */
-function attempt(s: State, job: Job): boolean {
+/**
+ * Hands the zone to the loop if it is complete. Returns true if the job is done. Throws if the zone
+ * must not be served.
+ */
+function tryToFinish(state: FetchState, job: Job): boolean {
   const { apex, outline, sequence } = job.offer;
   const status = JSON.parse(job.offer.status) as OfferStatus;
+
+  // An offer with neither a zone nor a fault withdraws the zone.
   if (outline === null && status.faults.length === 0 && status.signingFault === undefined) {
-    for (const list of [s.statuses, s.pieces, ...(isWanted(s, apex) ? [] : [s.marks])])
-      list.delete(apex);
+    for (const byZone of [
+      state.statuses,
+      state.pieces,
+      ...(isWanted(state, apex) ? [] : [state.marks]),
+    ])
+      byZone.delete(apex);
     return true;
   }
-  if (!job.isGone) job.obstacle = obstacleOf(s, job, status);
+
+  if (!job.isGone) job.obstacle = findObstacle(state, job, status);
   if (job.obstacle !== "") return false;
-  const built = outline && complete(s, job, outline);
+
+  const built = outline && assembleZone(state, job, outline);
   if (outline !== null && built === null) return false;
+
   if (built !== null) {
     const version = status.basis?.version ?? 0;
-    s.marks.set(apex, { life: job.life, sequence, revision: s.page.revision, version });
+    state.marks.set(apex, { life: job.life, sequence, revision: state.page.revision, version });
   }
-  s.loop.received.put(apex, built, status);
-  setStatus(s, apex, status);
+  state.loop.received.put(apex, built, status);
+  setStatus(state, apex, status);
   return true;
 }
 
-/** Null while pieces are lacking. The table may have changed since the download began. */
-function complete(s: State, job: Job, outline: Outline) {
+/**
+ * Assembles and verifies the zone; null while pieces are missing. It recomputes the missing ones,
+ * because the table may have changed since the download began.
+ */
+function assembleZone(state: FetchState, job: Job, outline: Outline) {
   const { apex } = job.offer;
-  const inForce = headerOf(s, apex);
+  const inForce = findServedZone(state, apex);
   const lacking = lackingPieces(outline, inForce?.header ?? null);
-  const known = s.pieces.get(apex)?.entries() ?? [];
-  const pieces = new Map([...known].filter(([key]) => lacking.delete(key)));
-  s.pieces.set(apex, pieces);
-  const sizeMax = s.loop.publisher.image.views.u8.length;
+  const downloaded = state.pieces.get(apex)?.entries() ?? [];
+  const pieces = new Map([...downloaded].filter(([key]) => lacking.delete(key)));
+  state.pieces.set(apex, pieces);
+
+  const sizeMax = state.loop.publisher.image.views.u8.length;
   job.download = { outline, lacking, pieces, cut: null, sizeMax, trouble: "" };
   if (lacking.size > 0) return null;
+
   const built = joinPieces(outline, pieces);
-  const trouble = pieces.size === 0 ? "" : signatureTrouble(built, inForce, s.specOf(apex));
+  const trouble = pieces.size === 0 ? "" : signatureTrouble(built, inForce, state.specOf(apex));
   if (trouble !== "") throw new Error(trouble);
   return built;
 }
 
-/** F3 */
-function obstacleOf(s: State, { offer, life }: Job, { basis }: OfferStatus): string {
+/** Returns why an offer must wait (F3); "" if it need not. */
+function findObstacle(state: FetchState, { offer, life }: Job, { basis }: OfferStatus): string {
   const { apex, outline, sequence } = offer;
-  if (!isWanted(s, apex))
+  if (!isWanted(state, apex))
     return "this server does not expect a signed copy of the zone, or the zone has expired";
   if (outline === null) return "";
+
   const facts = decodeFacts(outline.facts);
-  const isOwn = life === s.page.life;
+  const isOfCurrentSource = life === state.page.life;
   const offered = {
     ...facts,
     life,
     sequence,
     serial: outline.zone.serial,
     version: basis?.version ?? 0,
-    revision: isOwn ? s.page.revision : 0,
-    settled: isOwn ? s.stamp.revision : 0,
+    revision: isOfCurrentSource ? state.page.revision : 0,
+    settled: isOfCurrentSource ? state.stamp.revision : 0,
   };
-  const mark = s.marks.get(apex);
-  const header = mark !== undefined || s.floor.isTrusted ? headerOf(s, apex)?.header : undefined;
+
+  const mark = state.marks.get(apex);
+  const header =
+    mark !== undefined || state.floor.isTrusted ? findServedZone(state, apex)?.header : undefined;
   const inForce = header?.signing ? { ...header.signing.facts, serial: header.serial } : null;
-  const first = { life: "", sequence: 0, revision: s.floor.revision, version: null };
-  if (isOlder(offered, mark ?? first, inForce, s.specOf(apex)?.step ?? 0))
+  const initialMark = { life: "", sequence: 0, revision: state.floor.revision, version: null };
+  if (isOlder(offered, mark ?? initialMark, inForce, state.specOf(apex)?.step ?? 0))
     return "the version that is offered is older than the one here";
-  const fits = canBeServed(s.loop.core, outline.policies, facts.versions);
+
+  const fits = canBeServed(state.loop.core, outline.policies, facts.versions);
   return fits ? "" : "it is signed for other pools or policies than this server has";
 }
 
-function refuse(s: State, apex: string, reason: string): void {
+function refuseOffer(state: FetchState, apex: string, reason: string): void {
   const detail = `zone ${apex}: the version that was sent is refused: ${reason}`;
   const faults = [fault("DNSSEC_NOT_RECEIVED", { file: "", line: 0, column: 0 }, detail)];
-  s.pieces.delete(apex);
-  setStatus(s, apex, { faults, lag: detail });
+  state.pieces.delete(apex);
+  setStatus(state, apex, { faults, lag: detail });
 }
 
-function setStatus(s: State, apex: string, { faults, lag }: OfferStatus): void {
-  s.statuses.set(apex, faults.length === 0 && lag === undefined ? SOUND : { faults, lag });
-  if (!s.isAwaited(apex)) s.loop.received.settle(apex, faults);
+function setStatus(state: FetchState, apex: string, { faults, lag }: OfferStatus): void {
+  state.statuses.set(apex, faults.length === 0 && lag === undefined ? NO_FAULTS : { faults, lag });
+  if (!state.isAwaited(apex)) state.loop.received.settle(apex, faults);
 }
 
-async function download(s: State, batch: readonly Job[]): Promise<void> {
-  const asked = batch.map((job) => nextPieces(job.download!));
+async function requestPieces(state: FetchState, batch: readonly Job[]): Promise<void> {
+  const requested = batch.map((job) => nextPieces(job.download!));
   const zones = batch.map(({ offer: { apex, sequence } }, i) => {
-    return { apex, sequence, digests: joinDigests(asked[i]!.map(({ digest }) => digest)) };
+    return { apex, sequence, digests: joinDigests(requested[i]!.map(({ digest }) => digest)) };
   });
-  const at = batch[0]!.download!.cut?.at ?? 0;
-  const answer = await s.ask({ kind: "zone-pieces", zones, at });
-  if (!Array.isArray(answer) || answer.length === 0)
+  const resumeOffset = batch[0]!.download!.cut?.at ?? 0;
+
+  const reply = await state.ask({ kind: "zone-pieces", zones, at: resumeOffset });
+  if (!Array.isArray(reply) || reply.length === 0)
     throw new Error("the other server sent no zone data");
-  let from = 0;
+
+  let nextPart = 0;
   for (const [i, job] of batch.entries()) {
-    const parts = answer.slice(from, from + asked[i]!.length);
-    if (parts.length === 0 || s.isClosed) return;
-    from += parts.length;
+    const parts = reply.slice(nextPart, nextPart + requested[i]!.length);
+    if (parts.length === 0 || state.isClosed) return;
+    nextPart += parts.length;
+
     const { apex } = job.offer;
-    if (!fill(job.download!, asked[i]!, parts)) {
+    if (!fill(job.download!, requested[i]!, parts)) {
       job.obstacle = GONE;
       job.isGone = true;
-    } else if (job.download!.trouble !== "") drop(s, job);
-    else if (job.download!.lacking.size > 0) s.busyAt = s.now();
-    // F2
-    s.ready.delete(apex);
-    s.ready.add(apex);
+    } else if (job.download!.trouble !== "") abandonDownload(state, job);
+    else if (job.download!.lacking.size > 0) state.busyAt = state.now();
+
+    // Move the zone to the end of the queue, so that zones take turns (F2).
+    state.ready.delete(apex);
+    state.ready.add(apex);
   }
 }
 
-function drop(s: State, { offer: { apex }, download, next }: Job): void {
-  refuse(s, apex, download!.trouble);
-  if (next === null) s.jobs.delete(apex);
-  else s.jobs.set(apex, next);
+function abandonDownload(state: FetchState, { offer: { apex }, download, next }: Job): void {
+  refuseOffer(state, apex, download!.trouble);
+  if (next === null) state.jobs.delete(apex);
+  else state.jobs.set(apex, next);
 }

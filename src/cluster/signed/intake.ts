@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the signed zones of a server without keys up to date. It reads the offers of another server, the source,
- * has the zones fetched (fetches.ts), and tracks how current they are.
+ * Keeps the signed zones of a server without private keys up to date. It reads the offers of
+ * another server, the source, passes them to fetches.ts for download, and tracks how current the
+ * zones are. "The core" is the reconciler's, which decides which zones this server needs.
  *
  * Progress is measured in stamps: a revision and a version of the store. Example: this server loads revision 8 while
  * its store has version 120, and the core asks for example.org. That zone is settled when the source has offered it
@@ -52,22 +53,22 @@ const TIMES = {
   again: 300,
   /** A failure is reported after this time. A follower finds another server sooner. */
   failing: 5000,
-  /** T2: a zone that the core waits for gets a fault after this time. */
+  /** A zone that the core waits for gets a fault after this time (T2). */
   awaited: 10_000,
   /** A source that lags is reported after this time. Signing millions of records takes tens of seconds. */
   behind: 60_000,
-  /** T3: the shortest and the longest pause between switches. */
+  /** The shortest and the longest pause between switches of the source (T3). */
   switchMin: 10_000,
   switchMax: 300_000,
   /** The next page of offers waits this long for the downloads of the last, so that it gathers more changes. */
   fetching: 250,
 };
 
-interface State extends IntakeOptions {
+interface IntakeState extends IntakeOptions {
   readonly pause: (ms: number) => Promise<void>;
   readonly fetches: Fetches;
   cursor: Cursor;
-  /** T1: the zones that the core has asked for, by apex. */
+  /** The zones that the core has asked for, by apex (T1). */
   readonly awaited: Map<string, Awaited>;
   /** The stamp that all zones should reach next. */
   goal: Goal;
@@ -75,11 +76,11 @@ interface State extends IntakeOptions {
   /** The trouble that the source has reported of itself, and the revision that it had then. */
   sourceTrouble: string;
   sourceRevision: number;
-  /** T3: the earliest time of the next switch to another source, and the pause that has led to it. */
+  /** The earliest time of the next switch to another source, and the pause before it (T3). */
   nextSwitch: { readonly at: number; readonly waitMs: number } | null;
   /** By apex: the earliest time at which the basis of the zone is requested again. */
   readonly basesAsked: Map<string, number>;
-  /** T2: the zone whose fault makes the core refuse the new steering. */
+  /** The zone whose fault makes the core refuse the new steering (T2). */
   refusal: { readonly apex: string; readonly fault: Fault } | null;
   loggedTrouble: string;
   isClosed: boolean;
@@ -100,9 +101,9 @@ interface Awaited extends Goal {
   readonly isSaved: boolean;
   /** When the source first reached the stamp of this goal. */
   reachedAt?: number;
-  /** The reason of the fault that the zone has got; "" for none. */
+  /** The reason of the fault that the zone was given; "" for none. */
   reason: string;
-  /** That reason names a cause, and does not only say that the zone is late. */
+  /** True if that reason names a cause, instead of only stating that the zone is late. */
   hasCause: boolean;
 }
 
@@ -114,15 +115,15 @@ export function createIntake(options: IntakeOptions): Intake {
   const createGoal = (): Goal => ({ ...own(), since: now() });
   const fetches = createFetches({
     ...options,
-    isAwaited: (apex) => s.awaited.get(apex)?.isSaved === false,
-    onFailure: (error) => noteFailure(s, "pieces", error),
+    isAwaited: (apex) => state.awaited.get(apex)?.isSaved === false,
+    onFailure: (error) => noteFailure(state, "pieces", error),
     onDone(hasFailed) {
-      if (!hasFailed) s.failures.delete("pieces");
-      settleAwaited(s);
+      if (!hasFailed) state.failures.delete("pieces");
+      settleAwaited(state);
     },
   });
 
-  const s: State = {
+  const state: IntakeState = {
     pause: (ms) => pause(ms, undefined, { ref: false }),
     ...options,
     fetches,
@@ -139,60 +140,65 @@ export function createIntake(options: IntakeOptions): Intake {
     isClosed: false,
   };
 
-  void readOffers(s);
+  void readOffers(state);
   return {
     want(apex, isAwaited) {
-      s.awaited.set(apex, { ...createGoal(), isSaved: !isAwaited, reason: "", hasCause: false });
-      if (!fetches.want(apex)) s.cursor = FIRST_CURSOR;
+      state.awaited.set(apex, {
+        ...createGoal(),
+        isSaved: !isAwaited,
+        reason: "",
+        hasCause: false,
+      });
+      if (!fetches.want(apex)) state.cursor = FIRST_CURSOR;
     },
     lagOf(apex, version) {
-      const trouble = findRowsTrouble(s, apex);
+      const trouble = findRowsTrouble(state, apex);
       if (trouble !== "") return { reason: notReceived(trouble), isOfDisk: true };
       const { lag } = fetches.statusOf(apex);
       return lag !== undefined && fetches.stampOf(apex).version >= version ? { reason: lag } : null;
     },
-    obstacleOf: (...question) => findChangeObstacle(s, ...question),
+    obstacleOf: (...question) => findChangeObstacle(state, ...question),
     isCurrent: () => fetches.stampOf().revision >= own().revision,
-    trouble: () => findTrouble(s),
-    warning: () => describeTrouble(s),
+    trouble: () => findTrouble(state),
+    warning: () => describeTrouble(state),
     tick() {
       fetches.tick();
-      if (isGoalOver(s) || !reaches(own(), s.goal)) s.goal = createGoal();
-      settleAwaited(s);
-      refuseSteering(s);
-      judgeSource(s);
-      logTrouble(s);
+      if (isGoalOver(state) || !reaches(own(), state.goal)) state.goal = createGoal();
+      settleAwaited(state);
+      refuseSteering(state);
+      judgeSource(state);
+      logTrouble(state);
     },
     close() {
-      s.isClosed = true;
+      state.isClosed = true;
       fetches.close();
     },
   };
 }
 
 /** Reads pages of offers until the intake is closed. The source holds each request until it has news. */
-async function readOffers(s: State): Promise<void> {
-  while (!s.isClosed) {
+async function readOffers(state: IntakeState): Promise<void> {
+  while (!state.isClosed) {
     try {
-      const { cursor } = s;
-      const failure = s.failures.get("offers");
+      const { cursor } = state;
+      const failure = state.failures.get("offers");
       // After a failure, ask from one step earlier. That is answered at once, and shows that the failure is over.
       const after = failure?.reason ? { ...cursor, sequence: cursor.sequence - 1 } : cursor;
-      const page = checkPage((await s.ask({ kind: "zone-offers", after })) as OfferPage, after);
-      if (s.isClosed) return;
+      const page = checkPage((await state.ask({ kind: "zone-offers", after })) as OfferPage, after);
+      if (state.isClosed) return;
 
       // `want` may have reset the cursor meanwhile, to get all offers again.
-      if (s.cursor === cursor) s.cursor = page.next;
-      if (!sameValue(page.next, cursor)) s.failures.delete("offers");
+      if (state.cursor === cursor) state.cursor = page.next;
+      if (!sameValue(page.next, cursor)) state.failures.delete("offers");
       else if (failure !== undefined) failure.reason = "";
 
-      s.sourceTrouble = page.trouble;
-      s.sourceRevision = page.revision;
+      state.sourceTrouble = page.trouble;
+      state.sourceRevision = page.revision;
 
-      const fetched = s.fetches.take(page);
-      await Promise.race([fetched, s.pause(TIMES.fetching)]);
+      const fetched = state.fetches.take(page);
+      await Promise.race([fetched, state.pause(TIMES.fetching)]);
     } catch (error) {
-      await noteFailure(s, "offers", error);
+      await noteFailure(state, "offers", error);
     }
   }
 }
@@ -205,80 +211,87 @@ function checkPage(page: OfferPage, after: Cursor): OfferPage {
 }
 
 /** Resolves when the request may be repeated. */
-function noteFailure(s: State, what: "offers" | "pieces", error: unknown): Promise<void> {
-  const { since = s.now() } = s.failures.get(what) ?? {};
-  s.failures.set(what, { reason: reasonOf(error), since });
-  if (!s.isClosed && s.now() - since > TIMES.failing / 2) switchSource(s);
-  return s.pause(TIMES.again);
+function noteFailure(
+  state: IntakeState,
+  request: "offers" | "pieces",
+  error: unknown,
+): Promise<void> {
+  const { since = state.now() } = state.failures.get(request) ?? {};
+  state.failures.set(request, { reason: reasonOf(error), since });
+  if (!state.isClosed && state.now() - since > TIMES.failing / 2) switchSource(state);
+  return state.pause(TIMES.again);
 }
 
-/** T3. Leaves a source that does not deliver. A healthy source resets the pause between switches. */
-function judgeSource(s: State): void {
-  if (s.sourceTrouble !== "" || behindMs(s) > TIMES.switchMin || lacksKey(s)) {
-    switchSource(s);
+/**
+ * Leaves a source that does not deliver (T3). A healthy source resets the pause between switches.
+ */
+function judgeSource(state: IntakeState): void {
+  if (state.sourceTrouble !== "" || behindMs(state) > TIMES.switchMin || lacksKey(state)) {
+    switchSource(state);
     return;
   }
 
-  const isHealthy = s.failures.size === 0 && behindMs(s) === 0;
-  if (isHealthy && s.now() > (s.nextSwitch?.at ?? 0)) s.nextSwitch = null;
+  const isHealthy = state.failures.size === 0 && behindMs(state) === 0;
+  if (isHealthy && state.now() > (state.nextSwitch?.at ?? 0)) state.nextSwitch = null;
 }
 
-/** T3. Asks the cluster thread for another source, unless the last switch was too recent. */
-function switchSource(s: State): void {
-  if (s.nextSwitch !== null && s.now() < s.nextSwitch.at) return;
+/** Asks the cluster thread for another source, unless the last switch was too recent (T3). */
+function switchSource(state: IntakeState): void {
+  if (state.nextSwitch !== null && state.now() < state.nextSwitch.at) return;
 
   const waitMs = Math.min(
-    s.nextSwitch === null ? TIMES.switchMin : 2 * s.nextSwitch.waitMs,
+    state.nextSwitch === null ? TIMES.switchMin : 2 * state.nextSwitch.waitMs,
     TIMES.switchMax,
   );
-  s.nextSwitch = { at: s.now() + waitMs, waitMs };
-  s.ask({ kind: "turn" }).catch(() => {});
+  state.nextSwitch = { at: state.now() + waitMs, waitMs };
+  state.ask({ kind: "turn" }).catch(() => {});
 }
 
-/** T3. A signer without the key cannot renew the zone, but another signer may have the key. */
-function lacksKey({ loop }: State): boolean {
+/** A signer without the key cannot renew the zone, but another signer may have the key (T3). */
+function lacksKey({ loop }: IntakeState): boolean {
   const isKeyFault = ({ key }: Fault): boolean => key.startsWith("DNSSEC_KEY_");
   return loop.core.signingFaults.values().some(isKeyFault);
 }
 
 /** The time without progress towards the goal. A large zone may take any time while its pieces keep coming. */
-function behindMs(s: State): number {
-  const { goal, fetches, now } = s;
-  return isGoalOver(s) ? 0 : now() - Math.max(goal.since, fetches.busyAt());
+function behindMs(state: IntakeState): number {
+  const { goal, fetches, now } = state;
+  return isGoalOver(state) ? 0 : now() - Math.max(goal.since, fetches.busyAt());
 }
 
 /** A goal also ends with a later revision. That may repair the cause of the delay, so it gets its own time. */
-function isGoalOver({ goal, fetches, own }: State): boolean {
+function isGoalOver({ goal, fetches, own }: IntakeState): boolean {
   return reaches(fetches.stampOf(), goal) || own().revision > goal.revision;
 }
 
 /** A lasting failure of requests, or else the trouble of a source that has our revision; "" for neither. */
-function findFailure(s: State): string {
-  for (const { reason, since } of s.failures.values())
-    if (reason !== "" && s.now() - since > TIMES.failing) return reason;
-  return s.sourceRevision >= s.own().revision ? s.sourceTrouble : "";
+function findFailure(state: IntakeState): string {
+  for (const { reason, since } of state.failures.values())
+    if (reason !== "" && state.now() - since > TIMES.failing) return reason;
+  return state.sourceRevision >= state.own().revision ? state.sourceTrouble : "";
 }
 
 /** As `findFailure`, but a source that stays behind for too long counts too. */
-function findTrouble(s: State): string {
-  return findFailure(s) || (behindMs(s) > TIMES.behind ? s.fetches.obstacle() : "");
+function findTrouble(state: IntakeState): string {
+  return findFailure(state) || (behindMs(state) > TIMES.behind ? state.fetches.obstacle() : "");
 }
 
 /** Why the changed records of one zone do not arrive. A signer that is late with one large zone still sends the others. */
-function findRowsTrouble(s: State, apex: string): string {
-  const isFollowed = !s.awaited.has(apex) && s.fetches.stampOf(apex).version >= s.goal.version;
-  return isFollowed ? findFailure(s) : findTrouble(s);
+function findRowsTrouble(state: IntakeState, apex: string): string {
+  const isUpToDate =
+    !state.awaited.has(apex) && state.fetches.stampOf(apex).version >= state.goal.version;
+  return isUpToDate ? findFailure(state) : findTrouble(state);
 }
 
 const notReceived = (reason: string): string => `signed zones are not received: ${reason}`;
 
 const NAMED_MAX = 5;
 
-function describeTrouble(s: State): string {
-  const trouble = findTrouble(s);
+function describeTrouble(state: IntakeState): string {
+  const trouble = findTrouble(state);
   if (trouble === "") return "";
 
-  const { core, received } = s.loop;
+  const { core, received } = state.loop;
   const unserved = core.zones.unsettled
     .values()
     .filter(({ zone, inForce }) => !inForce && received.has(zone.apex))
@@ -288,28 +301,32 @@ function describeTrouble(s: State): string {
   return `${notReceived(trouble)}${named}`;
 }
 
-function logTrouble(s: State): void {
-  const trouble = findTrouble(s);
-  if (trouble !== "" && s.loggedTrouble === "") s.log.warn(notReceived(trouble));
-  else if (trouble === "" && s.loggedTrouble !== "") s.log.info("signed zones are received again");
-  s.loggedTrouble = trouble;
+function logTrouble(state: IntakeState): void {
+  const trouble = findTrouble(state);
+  if (trouble !== "" && state.loggedTrouble === "") state.log.warn(notReceived(trouble));
+  else if (trouble === "" && state.loggedTrouble !== "")
+    state.log.info("signed zones are received again");
+  state.loggedTrouble = trouble;
 }
 
-/** T1, T2, T4: ends the wait for each zone that has arrived, is unsigned, or has taken too long. */
-function settleAwaited(s: State): void {
-  const { awaited, fetches, loop } = s;
+/**
+ * Ends the wait for each zone that has arrived (T1), has taken too long (T2), or is unsigned (T4).
+ */
+function settleAwaited(state: IntakeState): void {
+  const { awaited, fetches, loop } = state;
   if (awaited.size === 0) return;
 
-  const trouble = findTrouble(s);
-  const own = s.own();
+  const trouble = findTrouble(state);
+  const ownStamp = state.own();
   for (const [apex, goal] of awaited) {
     const { faults } = fetches.statusOf(apex);
     // If this server's own stamp has fallen below the goal, the cluster was set up anew, and the goal is void.
-    const target = reaches(own, goal) ? goal : own;
+    const target = reaches(ownStamp, goal) ? goal : ownStamp;
     const isReached = reaches(fetches.stampOf(apex), target);
     const hasArrived = isReached && fetches.isOffered(apex);
 
-    // T1
+    // The wait is over if the zone is no longer wanted, or has arrived with the stamp of its goal
+    // (T1).
     const isOver =
       !loop.received.has(apex) ||
       (hasArrived && (goal.isSaved || loop.received.settle(apex, faults)));
@@ -317,17 +334,19 @@ function settleAwaited(s: State): void {
       awaited.delete(apex);
       continue;
     }
-    if (isReached) goal.reachedAt ??= s.now();
+    if (isReached) goal.reachedAt ??= state.now();
 
-    // T4. Before the first revision every stamp is reached, even without a source, and that proves nothing.
-    const hasRevision = Math.min(goal.revision, own.revision) > 0;
+    // A zone that the source has not offered is unsigned (T4). Before the first revision every
+    // stamp is reached, even without a source, and that proves nothing.
+    const hasRevision = Math.min(goal.revision, ownStamp.revision) > 0;
     const isNotOffered = isReached && !hasArrived && hasRevision && trouble === "";
-    if (isNotOffered && s.specOf(apex) === null && !loop.received.isSigned(apex))
+    if (isNotOffered && state.specOf(apex) === null && !loop.received.isSigned(apex))
       loop.received.markUnsigned(apex);
 
-    // T2. The first specific reason stays. Only the general one, NOT_ARRIVED, may be replaced.
+    // Give the zone a fault if it is overdue (T2). The first specific reason stays; only the
+    // general one, NOT_ARRIVED, may be replaced.
     if (goal.hasCause) continue;
-    const reason = findFaultReason(goal, trouble, s.now());
+    const reason = findFaultReason(goal, trouble, state.now());
     if (reason === "" || reason === goal.reason) continue;
 
     goal.reason = reason;
@@ -337,7 +356,7 @@ function settleAwaited(s: State): void {
   }
 }
 
-/** T2. "" while the zone may still wait. */
+/** Returns why an awaited zone gets a fault (T2); "" while it may still wait. */
 function findFaultReason(
   { isSaved, since, reachedAt }: Awaited,
   trouble: string,
@@ -347,57 +366,61 @@ function findFaultReason(
   return trouble || (now - since > TIMES.awaited ? NOT_ARRIVED : "");
 }
 
-/** T2. Refuses new steering by a fault on one zone that lacks its signatures. Its next offer replaces the fault. */
-function refuseSteering(s: State): void {
-  const { core, received } = s.loop;
-  const trouble = findTrouble(s);
+/**
+ * Refuses new steering by a fault on one zone that lacks its signatures (T2). The zone's next offer
+ * replaces the fault.
+ */
+function refuseSteering(state: IntakeState): void {
+  const { core, received } = state.loop;
+  const trouble = findTrouble(state);
 
-  if (s.refusal !== null) {
-    const { apex, fault } = s.refusal;
+  if (state.refusal !== null) {
+    const { apex, fault } = state.refusal;
     const isStillSet = core.signingFaults.get(apex) === fault;
     if (isStillSet && trouble !== "") return;
     if (isStillSet) received.put(apex, null, {});
-    s.refusal = null;
+    state.refusal = null;
   }
 
   const isRefused = core.steeringRefusal.length > 0;
-  if (trouble === "" || !s.loop.serving.hasNewSteering() || isRefused) return;
+  if (trouble === "" || !state.loop.serving.hasNewSteering() || isRefused) return;
   const apex = uncoveredZones(core).find(received.has);
   if (apex === undefined) return;
 
   const detail = `${apex} is not signed for the new pools and policies: ${trouble}`;
-  s.refusal = { apex, fault: fault("DNSSEC_NOT_RECEIVED", NOWHERE, detail) };
-  received.put(apex, null, { signingFault: s.refusal.fault });
+  state.refusal = { apex, fault: fault("DNSSEC_NOT_RECEIVED", NOWHERE, detail) };
+  received.put(apex, null, { signingFault: state.refusal.fault });
 }
 
 const NOWHERE = { file: "", line: 0, column: 0 } as const;
 
 /**
- * Why no change of the zone can be prepared: "" if one can, null if the caller must wait. A change that is prepared
- * against the file of an earlier revision would bring that file back, so it waits for the present one.
+ * Returns why no change of the zone can be prepared: "" if one can, null if the caller must wait. A
+ * change that is prepared against the zone file of an earlier revision would bring that file back,
+ * so it waits for the current one.
  */
 function findChangeObstacle(
-  s: State,
+  state: IntakeState,
   apex: string,
   hasBasis: boolean,
   isSameFile: () => boolean,
 ): string | null {
-  if (findFailure(s) !== "") return notReceived(findFailure(s));
+  if (findFailure(state) !== "") return notReceived(findFailure(state));
 
   // The stamp rises only when all zones of a revision are signed.
   const hasFile =
-    hasBasis && (s.fetches.stampOf(apex).revision >= s.own().revision || isSameFile());
-  const trouble = hasFile ? findRowsTrouble(s, apex) : findTrouble(s);
+    hasBasis && (state.fetches.stampOf(apex).revision >= state.own().revision || isSameFile());
+  const trouble = hasFile ? findRowsTrouble(state, apex) : findTrouble(state);
   if (trouble !== "") return notReceived(trouble);
 
   if (hasBasis) {
-    s.basesAsked.delete(apex);
+    state.basesAsked.delete(apex);
     return hasFile ? "" : null;
   }
 
-  if (s.now() >= (s.basesAsked.get(apex) ?? 0)) {
-    s.basesAsked.set(apex, s.now() + TIMES.failing);
-    s.ask({ kind: "zone-basis", apex }).catch(() => {});
+  if (state.now() >= (state.basesAsked.get(apex) ?? 0)) {
+    state.basesAsked.set(apex, state.now() + TIMES.failing);
+    state.ask({ kind: "zone-basis", apex }).catch(() => {});
   }
   return null;
 }

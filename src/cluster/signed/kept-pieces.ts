@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The pieces of offered versions, while the table moves on. A slow server can finish the version that it
- * has begun, however often the zone changes meanwhile.
+ * Keeps the pieces (segments of the table) of signed zones that were offered to other servers,
+ * after the table has replaced them. So a slow server can finish the version that it has begun,
+ * however often the zone changes meanwhile.
  *
  * Invariants
- *   K1  The table is held from one tick to the next, and never for another server. A piece that has left it
- *       is copied if an offer still needs it.
- *   K2  An offer is kept for some seconds after it was last used, and longer if its use has lasted long.
- *   K3  The copies of a zone are limited by its size. Beyond that the offers go that would end first.
+ *   K1  The table is held (its memory is not reused) only from one tick to the next, never for the
+ *       length of a download. A piece that has left the table is copied if an offer still needs it.
+ *   K2  An offer is kept for some seconds after it was last used, and longer if its download has
+ *       been running for long.
+ *   K3  The copies of a zone are limited in proportion to its size. Beyond that, the offers that
+ *       would expire first are dropped.
  */
 
 import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
@@ -22,15 +25,15 @@ import { segmentLength } from "../../serving/table/reader.ts";
 import { headerOf, readZoneHeader } from "../../serving/table/table-image.ts";
 import { pieceKey, pieceRefs } from "../../serving/table/zone-pieces.ts";
 
-/** K2. Milliseconds. */
+/** How long an offer is kept after its last use (K2). */
 const KEPT_MS = { min: 4000, max: 30_000 } as const;
-/** K3: octets beyond twice the size of the zone. */
+/** The copies of a zone may take this many octets plus twice its size (K3). */
 const SPARE_SIZE = 64 * 1024 * 1024;
 
 export interface KeptPieces {
-  /** The version in force is offered under this number. */
+  /** Records that the version in force is offered under this sequence number. */
   offer(apex: string, sequence: number): void;
-  /** Valid for this turn. Null if the piece is gone. */
+  /** Returns a piece, which is valid only until the next `await`; null if it is gone. */
   find(apex: string, sequence: number, key: string): Uint8Array | null;
   tick(): void;
 }
@@ -38,54 +41,60 @@ export interface KeptPieces {
 interface Piece {
   /** A view of the table, or a copy. */
   octets: Uint8Array;
-  /** How often the zone in force has it. */
+  /** How many times it occurs in the zone in force. */
   count: number;
-  /** It is in the offers after `from`, up to `to`. */
+  /** It belongs to the offers with sequence numbers above `from`, up to and including `to`. */
   readonly from: number;
   to: number;
 }
 
 interface KeptZone {
-  /** Where the header was that `keys` are of. */
+  /** The table offset of the zone header from which `keys` was read. */
   header: number;
-  /** Of the pieces in the table, by ref. */
+  /** The keys of the pieces in the table, by their offset (ref). */
   keys: Map<number, string>;
   readonly pieces: Map<string, Piece>;
   /** Keys of the pieces that have left the table. */
   readonly left: Set<string>;
+  /** Octets of the zone in force. */
   size: number;
-  /** By sequence. */
+  /** By sequence number: when each offer was first used, and when it expires. */
   readonly offers: Map<number, { readonly since: number; until: number }>;
+  /** The highest sequence number that was offered. */
   last: number;
 }
 
 export function createKeptPieces(publisher: Publisher, now: () => number): KeptPieces {
   const zones = new Map<string, KeptZone>();
   let hold: Hold | null = null;
-  const use = (apex: string, sequence: number): KeptZone => {
+
+  const touchOffer = (apex: string, sequence: number): KeptZone => {
     hold ??= takeHold(publisher);
     const zone = zones.get(apex) ?? newZone();
     zones.set(apex, zone);
-    follow(publisher, apex, zone);
+    syncWithTable(publisher, apex, zone);
+
     const { since = now() } = zone.offers.get(sequence) ?? {};
     const until = now() + Math.min(KEPT_MS.min + 4 * (now() - since), KEPT_MS.max);
     zone.offers.set(sequence, { since, until });
     zone.last = Math.max(zone.last, sequence);
     return zone;
   };
+
   return {
-    offer: (apex, sequence) => void use(apex, sequence),
-    find: (apex, sequence, key) => use(apex, sequence).pieces.get(key)?.octets ?? null,
+    offer: (apex, sequence) => void touchOffer(apex, sequence),
+    find: (apex, sequence, key) => touchOffer(apex, sequence).pieces.get(key)?.octets ?? null,
     tick() {
       for (const [apex, zone] of zones) {
         for (const [sequence, { until }] of zone.offers)
           if (until < now()) zone.offers.delete(sequence);
         if (zone.offers.size === 0) zones.delete(apex);
         else {
-          follow(publisher, apex, zone);
+          syncWithTable(publisher, apex, zone);
           prune(zone);
         }
       }
+
       if (hold !== null) releaseHold(publisher, hold);
       hold = zones.size === 0 ? null : takeHold(publisher);
     },
@@ -97,18 +106,24 @@ function newZone(): KeptZone {
   return { ...lists, header: 0, size: 0, last: 0 };
 }
 
-/** K1. No place is used again during a hold, so equal refs are equal segments. */
-function follow({ image }: Publisher, apex: string, zone: KeptZone): void {
+/**
+ * Updates the pieces of a zone to its current version in the table, and copies those that have left
+ * it (K1). No memory is reused during a hold, so equal refs are equal segments.
+ */
+function syncWithTable({ image }: Publisher, apex: string, zone: KeptZone): void {
   const { views } = image;
   const header = headerOf(image, nameFromText(apex)!);
   if (header === zone.header) return;
-  const { keys: before, pieces } = zone;
+
+  const { keys: previousKeys, pieces } = zone;
   zone.header = header;
   zone.keys = new Map();
+
   for (const ref of header === 0 ? [] : pieceRefs(readZoneHeader(views, header))) {
-    const key = before.get(ref) ?? pieceKey(views.u8, ref + SEGMENT_DIGEST);
+    const key = previousKeys.get(ref) ?? pieceKey(views.u8, ref + SEGMENT_DIGEST);
     zone.keys.set(ref, key);
-    if (before.delete(ref)) continue;
+    if (previousKeys.delete(ref)) continue;
+
     const octets = views.u8.subarray(ref, ref + segmentLength(views, ref));
     const piece = pieces.get(key) ?? { octets, count: 0, from: zone.last, to: 0 };
     pieces.set(key, piece);
@@ -116,11 +131,14 @@ function follow({ image }: Publisher, apex: string, zone: KeptZone): void {
     zone.size += octets.length;
     zone.left.delete(key);
   }
-  for (const key of before.values()) {
+
+  // The remaining previous keys belong to pieces that have left the table.
+  for (const key of previousKeys.values()) {
     const piece = pieces.get(key)!;
     piece.count -= 1;
     piece.to = zone.last;
     zone.size -= piece.octets.length;
+
     if (piece.count === 0 && !isOffered(zone, piece)) pieces.delete(key);
     else piece.octets = piece.octets.slice();
     if (piece.count === 0 && pieces.has(key)) zone.left.add(key);
@@ -131,7 +149,7 @@ function isOffered({ offers }: KeptZone, { from, to }: Piece): boolean {
   return offers.keys().some((sequence) => sequence > from && sequence <= to);
 }
 
-/** K3 */
+/** Drops the copies that no offer needs, and then offers, until the copies fit the limit (K3). */
 function prune(zone: KeptZone): void {
   const { pieces, offers, left } = zone;
   for (;;) {
@@ -139,10 +157,12 @@ function prune(zone: KeptZone): void {
     for (const key of left) {
       const piece = pieces.get(key)!;
       if (isOffered(zone, piece)) size += piece.octets.length;
-      else for (const list of [pieces, left]) list.delete(key);
+      else for (const collection of [pieces, left]) collection.delete(key);
     }
     if (size <= 2 * zone.size + SPARE_SIZE) return;
-    const byEnd = [...offers].sort(([, a], [, b]) => a.until - b.until);
-    for (const [sequence] of byEnd.slice(0, Math.ceil(byEnd.length / 2))) offers.delete(sequence);
+
+    const byExpiry = [...offers].sort(([, a], [, b]) => a.until - b.until);
+    for (const [sequence] of byExpiry.slice(0, Math.ceil(byExpiry.length / 2)))
+      offers.delete(sequence);
   }
 }

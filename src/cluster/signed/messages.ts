@@ -1,52 +1,62 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a server without keys asks for, and what it gets. The same over all kinds of connections. */
+/**
+ * The messages with which a server without private keys fetches signed zones from another server.
+ * It first polls for "offers", which describe the current version of each changed zone, and then
+ * requests the pieces that it lacks. They are the same on all kinds of connections.
+ */
 import type { Fault } from "../../base/common/faults.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import type { Outline } from "../../serving/table/zone-pieces.ts";
 
-/** A place in the changes of one control thread. */
+/** A position in the list of changes that one run of a control thread has numbered. */
 export interface Cursor {
-  /** Random; a new one for each control thread. */
+  /** The run id: random, and new for each start of the control thread. */
   readonly life: string;
   readonly sequence: number;
 }
 
 export const FIRST_CURSOR: Cursor = { life: "", sequence: 0 };
 
-/** How far a server has come with revisions, and with the store. */
+/** How current a server is: its revision of the configuration, and its version of the store. */
 export interface Stamp {
   readonly revision: number;
   readonly version: number;
 }
 
-/** Is answered with an `OfferPage` as soon as the sequence has passed the cursor. */
+/** A long poll. The reply is an `OfferPage`, sent as soon as the sequence has passed the cursor. */
 export interface OffersQuestion {
   readonly kind: "zone-offers";
   readonly after: Cursor;
 }
 
-/** The sequence rises so often even without news. So a relay cannot withhold news unnoticed. Milliseconds. */
+/**
+ * The sequence advances at this interval even without changes, so a relay cannot withhold changes
+ * unnoticed.
+ */
 export const OFFERS_WAIT_MS = 10_000;
 
 /**
- * Is answered with the pieces in this order, as far as there is room: the last one may be cut. One that the
- * server has no more is null.
+ * The reply has the pieces in this order, as many as fit; the last one may be incomplete. A piece
+ * that the server no longer has is null.
  */
 export interface PiecesQuestion {
   readonly kind: "zone-pieces";
-  /** `sequence` is that of the offer. `digests`: one behind the other. */
+  /** `sequence` is that of the offer, and `digests` are those of the pieces, concatenated. */
   readonly zones: readonly {
     readonly apex: string;
     readonly sequence: number;
     readonly digests: Uint8Array;
   }[];
-  /** So many octets of the first piece have come before. */
+  /** The number of octets of the first piece that were already received. */
   readonly at: number;
 }
 
 export type PiecesAnswer = readonly (Uint8Array | null)[];
 
-/** Has the zone offered again with its basis, which a signer finds only when it is needed. */
+/**
+ * Asks for a new offer of the zone that includes its basis, against which changes are prepared. A
+ * signer computes that only on demand.
+ */
 export interface BasisQuestion {
   readonly kind: "zone-basis";
   readonly apex: string;
@@ -56,21 +66,21 @@ export type ZonesQuestion = OffersQuestion | PiecesQuestion | BasisQuestion;
 
 export type AskZones = (question: ZonesQuestion) => Promise<unknown>;
 
-/** Control thread → cluster thread. `turn`: another server is to be asked from now on. */
+/** Control thread → cluster thread. `turn` means: switch to another source. */
 export type OwnQuestion = ZonesQuestion | { readonly kind: "turn" };
 
-/** The zones that have changed after a cursor; all of them after that of another life. */
+/** The zones that have changed after a cursor; all zones if the cursor is from another run. */
 export interface OfferPage {
   readonly format: number;
-  /** As it was asked for, so that a relay cannot pass one page off as another. */
+  /** The cursor of the request, so that a relay cannot pass one page off as another. */
   readonly after: Cursor;
   readonly next: Cursor;
   readonly offers: readonly Offer[];
-  /** The latest revision that its zones may be of. */
+  /** The latest revision that its zones may come from. */
   readonly revision: number;
-  /** With this page, all zones are as of this stamp at least. Null if more pages follow. */
+  /** With this page, all zones have reached at least this stamp. Null if more pages follow. */
   readonly settled: Stamp | null;
-  /** Why the server has no new versions itself; "" if it signs or gets them. */
+  /** Why the server itself gets no new versions; "" if it signs or receives them. */
   readonly trouble: string;
 }
 
@@ -85,9 +95,9 @@ export interface Offer {
 
 export interface OfferStatus {
   readonly basis?: ZoneBasis | undefined;
-  /** Of its last compilation. */
+  /** The faults of the zone's last compilation. */
   readonly faults: readonly Fault[];
-  /** Why it is not signed as it is wanted. */
+  /** Why the zone is not signed as configured. */
   readonly signingFault?: Fault | undefined;
   /** Why its latest rows are not served. */
   readonly lag?: string | undefined;

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Offers the signed zones of the table to servers without keys. It keeps nothing about them: each says how
- * far it has come in the list of changes. An offer is made when it is asked for, of the version then in force.
+ * Offers the signed zones in this server's table to servers without private keys (messages.ts). It
+ * numbers each change of a zone, and keeps no state for each receiver: a request carries the
+ * receiver's cursor in that list. An offer is built on request, from the version in force at that
+ * moment.
  */
 import { randomUUID } from "node:crypto";
 import { errorsFirst } from "../../base/common/faults.ts";
@@ -38,27 +40,30 @@ export interface OffersOptions {
     readonly signing: Pick<Loop["signing"], "onServed" | "factsOf">;
   };
   readonly now: () => number;
-  /** What each page says of this server. */
-  readonly standing: () => Standing;
+  /** Returns the progress of this server, which each page reports. */
+  readonly standing: () => SourceStatus;
 }
 
-type Standing = Pick<OfferPage, "revision" | "trouble"> & { readonly settled: Stamp };
+type SourceStatus = Pick<OfferPage, "revision" | "trouble"> & { readonly settled: Stamp };
 
-/** Of one zone; `azimuth check` has all. */
+/** The most faults in the offer of a zone; `azimuth check` lists all. */
 const FAULTS_MAX = 10;
-/** Octets of an offer beside its digests and its status. */
+/** The estimated octets of an offer, without its digests and its status. */
 const OFFER_SIZE = 600;
 
-interface State extends OffersOptions {
+interface OffersState extends OffersOptions {
+  /** The run id of this control thread. */
   readonly life: string;
   sequence: number;
   /** By apex: the sequence of its last change. */
   readonly latest: Map<string, number>;
-  /** Ascending. It has earlier changes too, until there are too many. */
+  /** The changes in ascending order. Superseded ones stay until there are too many. */
   changes: (readonly [sequence: number, apex: string])[];
-  /** By apex, of the zones that have any: the trouble that was last offered. */
+  /** The trouble that was last offered for each zone that has any, by apex. */
   troubles: Map<string, Trouble>;
-  last: Standing;
+  /** The status at the last tick. */
+  last: SourceStatus;
+  /** Requests for offers that have not been answered yet. */
   readonly waiting: Set<Waiting>;
   readonly kept: KeptPieces;
   readonly answerSoon: () => void;
@@ -73,7 +78,7 @@ interface Waiting {
 
 export function createOffers(options: OffersOptions): Offers {
   const { loop, now } = options;
-  const s: State = {
+  const state: OffersState = {
     ...options,
     life: randomUUID(),
     sequence: 0,
@@ -83,139 +88,163 @@ export function createOffers(options: OffersOptions): Offers {
     last: options.standing(),
     waiting: new Set(),
     kept: createKeptPieces(loop.publisher, now),
-    answerSoon: paced(() => answerNext(s)),
+    answerSoon: paced(() => answerNext(state)),
   };
-  for (const apex of tableOf(s).allSigned().keys()) note(s, apex);
-  noteTroubles(s);
-  loop.signing.onServed((apex) => note(s, apex));
-  loop.rows.onBasis((apex) => s.latest.has(apex) && note(s, apex));
-  let beatAt = 0;
+
+  for (const apex of openSignedTable(state).allSigned().keys()) recordChange(state, apex);
+  recordTroubles(state);
+  loop.signing.onServed((apex) => recordChange(state, apex));
+  loop.rows.onBasis((apex) => state.latest.has(apex) && recordChange(state, apex));
+
+  let nextHeartbeatAt = 0;
   return {
     async answer(question) {
-      if (question.kind === "zone-pieces") return piecesFor(s, question);
+      if (question.kind === "zone-pieces") return readPieces(state, question);
       if (question.kind === "zone-basis") {
-        if (s.latest.has(question.apex)) void loop.rows.basisOf(question.apex);
+        if (state.latest.has(question.apex)) void loop.rows.basisOf(question.apex);
         return null;
       }
+
       const { life, sequence } = question.after;
       if (typeof life !== "string" || !Number.isSafeInteger(sequence))
         throw new Error("the request for the list of signed zones has an invalid cursor");
       return new Promise((resolve) => {
-        s.waiting.add({ after: { life, sequence }, resolve });
-        s.answerSoon();
+        state.waiting.add({ after: { life, sequence }, resolve });
+        state.answerSoon();
       });
     },
     tick() {
-      s.kept.tick();
-      // Together, since the stamp vouches for the status of each zone.
-      noteTroubles(s);
-      const standing = options.standing();
-      if (now() >= beatAt || !sameValue(standing, s.last)) {
-        s.sequence += 1;
-        beatAt = now() + OFFERS_WAIT_MS;
+      state.kept.tick();
+
+      // Faults and the stamp are read in the same tick, because the stamp vouches for the status of
+      // each zone.
+      recordTroubles(state);
+      const status = options.standing();
+      if (now() >= nextHeartbeatAt || !sameValue(status, state.last)) {
+        state.sequence += 1;
+        nextHeartbeatAt = now() + OFFERS_WAIT_MS;
       }
-      s.last = standing;
-      if (s.waiting.size > 0) s.answerSoon();
+      state.last = status;
+      if (state.waiting.size > 0) state.answerSoon();
     },
   };
 }
 
-const tableOf = ({ loop }: State) => signedTable(() => loop.publisher.image);
+const openSignedTable = ({ loop }: OffersState) => signedTable(() => loop.publisher.image);
 
-function note(s: State, apex: string): void {
-  s.sequence += 1;
-  s.latest.set(apex, s.sequence);
-  s.changes.push([s.sequence, apex]);
-  if (s.changes.length > 2 * s.latest.size + 100)
-    s.changes = s.changes.filter(([sequence, one]) => s.latest.get(one) === sequence);
-  if (s.waiting.size > 0) s.answerSoon();
+function recordChange(state: OffersState, apex: string): void {
+  state.sequence += 1;
+  state.latest.set(apex, state.sequence);
+  state.changes.push([state.sequence, apex]);
+  if (state.changes.length > 2 * state.latest.size + 100)
+    state.changes = state.changes.filter(
+      ([sequence, changedApex]) => state.latest.get(changedApex) === sequence,
+    );
+  if (state.waiting.size > 0) state.answerSoon();
 }
 
-/** A zone that fails is not published, so nothing else would note it. */
-function noteTroubles(s: State): void {
-  const { core, rows } = s.loop;
-  const found = new Map<string, Trouble>();
+/**
+ * Records a change for each zone whose faults have changed. A zone that fails is not published, so
+ * nothing else would record it.
+ */
+function recordTroubles(state: OffersState): void {
+  const { core, rows } = state.loop;
+  const troubles = new Map<string, Trouble>();
   const add = (apex: string, part: Trouble): void => {
-    const isSigned = s.latest.has(apex) || core.zones.get(apex)?.zone.dnssec !== undefined;
-    if (isSigned) found.set(apex, { ...found.get(apex), ...part });
+    const isSigned = state.latest.has(apex) || core.zones.get(apex)?.zone.dnssec !== undefined;
+    if (isSigned) troubles.set(apex, { ...troubles.get(apex), ...part });
   };
+
   for (const { zone, phase, faults } of core.zones.unsettled.values())
     if (phase === "stale" || phase === "failed") add(zone.apex, { faults });
   for (const [apex, signingFault] of core.signingFaults) add(apex, { signingFault });
   for (const { scope, reason: lag } of rows.lags()) if (lag) add(apexOfScope(scope)!, { lag });
-  const before = s.troubles;
-  s.troubles = found;
-  for (const apex of new Set([...before.keys(), ...found.keys()])) {
-    const [a = {}, b = {}] = [before.get(apex), found.get(apex)];
-    if (a.faults !== b.faults || a.signingFault !== b.signingFault || a.lag !== b.lag)
-      note(s, apex);
+
+  const before = state.troubles;
+  state.troubles = troubles;
+  for (const apex of new Set([...before.keys(), ...troubles.keys()])) {
+    const [previous = {}, current = {}] = [before.get(apex), troubles.get(apex)];
+    if (
+      previous.faults !== current.faults ||
+      previous.signingFault !== current.signingFault ||
+      previous.lag !== current.lag
+    )
+      recordChange(state, apex);
   }
 }
 
-/** One page at a time: each may take some milliseconds. */
-function answerNext(s: State): void {
+/**
+ * Answers one waiting request for which there is news. Only one at a time, because each page may
+ * take some milliseconds.
+ */
+function answerNext(state: OffersState): void {
   const isDue = ({ after }: Waiting): boolean =>
-    after.life !== s.life || after.sequence < s.sequence;
-  const first = s.waiting.values().find(isDue);
+    after.life !== state.life || after.sequence < state.sequence;
+  const first = state.waiting.values().find(isDue);
   if (first === undefined) return;
-  s.waiting.delete(first);
-  first.resolve(pageAfter(s, first.after));
-  if (s.waiting.size > 0) setImmediate(s.answerSoon);
+
+  state.waiting.delete(first);
+  first.resolve(buildPage(state, first.after));
+  if (state.waiting.size > 0) setImmediate(state.answerSoon);
 }
 
-function pageAfter(s: State, after: Cursor): OfferPage {
-  const from = after.life === s.life ? after.sequence : 0;
+function buildPage(state: OffersState, after: Cursor): OfferPage {
+  const from = after.life === state.life ? after.sequence : 0;
   const offers: Offer[] = [];
   let size = 0;
-  let i = s.changes.findLastIndex(([sequence]) => sequence <= from) + 1;
-  for (; i < s.changes.length && size < PIECE_SIZE; i += 1) {
-    const [sequence, apex] = s.changes[i]!;
-    if (s.latest.get(apex) !== sequence) continue;
-    const offer = offerOf(s, apex, sequence);
+  let i = state.changes.findLastIndex(([sequence]) => sequence <= from) + 1;
+  for (; i < state.changes.length && size < PIECE_SIZE; i += 1) {
+    const [sequence, apex] = state.changes[i]!;
+    if (state.latest.get(apex) !== sequence) continue;
+
+    const offer = buildOffer(state, apex, sequence);
     const { shardDigests = [], denialDigests = [] } = offer.outline?.zone ?? {};
     size += OFFER_SIZE + offer.status.length + 2 * shardDigests.length + denialDigests.length;
     offers.push(offer);
   }
-  const isLast = i === s.changes.length;
-  const next = { life: s.life, sequence: isLast ? s.sequence : offers.at(-1)!.sequence };
-  const { revision, trouble } = s.standing();
-  const settled = isLast ? s.last.settled : null;
+
+  const isLast = i === state.changes.length;
+  const next = { life: state.life, sequence: isLast ? state.sequence : offers.at(-1)!.sequence };
+  const { revision, trouble } = state.standing();
+  const settled = isLast ? state.last.settled : null;
   return { format: PIECES_FORMAT, after, next, offers, revision, trouble, settled };
 }
 
-function offerOf(s: State, apex: string, sequence: number): Offer {
-  const { core, rows } = s.loop;
+function buildOffer(state: OffersState, apex: string, sequence: number): Offer {
+  const { core, rows } = state.loop;
   const record = core.zones.get(apex);
-  const zone = tableOf(s).zoneOf(apex);
+  const zone = openSignedTable(state).zoneOf(apex);
   const outline = zone && outlineOf(zone.header, zone.policies);
-  if (outline !== null) s.kept.offer(apex, sequence);
-  else if (record === undefined) s.latest.delete(apex);
+  if (outline !== null) state.kept.offer(apex, sequence);
+  else if (record === undefined) state.latest.delete(apex);
+
   const served = rows.served(apex);
   const rebase = served?.rebase?.isLarge ? undefined : served?.rebase;
   const status: OfferStatus = {
-    ...s.troubles.get(apex),
-    // A journal is a file of this server.
+    ...state.troubles.get(apex),
+    // The journal is left out, because it is a file of this server.
     basis: served === null ? undefined : ({ ...served, rebase, journal: undefined } as never),
     faults: errorsFirst(record?.faults ?? []).slice(0, FAULTS_MAX),
   };
   return { apex, sequence, outline, status: JSON.stringify(status) };
 }
 
-function piecesFor(s: State, { zones, at }: PiecesQuestion): PiecesAnswer {
-  const found: (Uint8Array | null)[] = [];
+function readPieces(state: OffersState, { zones, at }: PiecesQuestion): PiecesAnswer {
+  const parts: (Uint8Array | null)[] = [];
   let room = PIECE_SIZE;
   for (const { apex, sequence, digests } of zones) {
     for (let i = 0; i < digests.length && room > 0; i += DIGEST_SIZE) {
       const key = pieceKey(digests, i);
-      const piece = s.latest.has(apex)
-        ? s.kept.find(apex, Math.min(sequence, s.sequence), key)
+      const piece = state.latest.has(apex)
+        ? state.kept.find(apex, Math.min(sequence, state.sequence), key)
         : null;
-      const from = found.length === 0 ? at : 0;
-      // A piece is cut only if it is the first, so its head always comes whole.
-      if (found.length > 0 && piece !== null && piece.length > room) return found;
-      found.push(piece?.slice(from, from + room) ?? null);
-      room -= found.at(-1)?.length || DIGEST_SIZE;
+
+      const from = parts.length === 0 ? at : 0;
+      // Only the first piece may be split, so the header of a piece always arrives whole.
+      if (parts.length > 0 && piece !== null && piece.length > room) return parts;
+      parts.push(piece?.slice(from, from + room) ?? null);
+      room -= parts.at(-1)?.length || DIGEST_SIZE;
     }
   }
-  return found;
+  return parts;
 }

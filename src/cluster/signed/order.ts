@@ -1,33 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides whether an offer is older than the zone that a server has. The offers of one control thread are
- * numbered. Those of another one are compared by what they are made of, since signers go their own pace.
+ * Decides whether the offer of a signed zone is older than the version that this server already
+ * has. Offers from the same run of a control thread are compared by sequence number. Others are
+ * compared by their inputs (revision, rows, keys and serial), since each signer works at its own
+ * pace.
  */
 import { serialAdd, serialNewer } from "../../dns/zone/serial.ts";
 import type { Cursor } from "./messages.ts";
 
-/** What a version is made of. */
+/**
+ * The inputs of a signed version: its SOA serial, the step of its key rollover, and how much
+ * signing has added to the serial.
+ */
 export interface Making {
   readonly serial: number;
   readonly step: number;
   readonly serialOffset: number;
 }
 
-/** The last offer that was taken for a zone. */
+/** The last offer that was accepted for a zone. */
 export interface Mark extends Cursor {
   readonly revision: number;
-  /** Of its rows; null if it is not known, as after a start. */
+  /** The store version of its rows; null if unknown, as after a start. */
   readonly version: number | null;
 }
 
 export interface Offered extends Mark, Making {
-  /** The last revision that its sender has finished. */
+  /** The last revision that its sender has finished loading. */
   readonly settled: number;
 }
 
 /**
- * `inForce` is null if there is no signed version, or it says nothing. `rowStep` is that of the zone's keys
- * in the store, which begins again if the zone is deleted and made anew.
+ * `inForce` is null if no signed version is served, or if it cannot be trusted. `rowStep` is the
+ * step of the zone's keys in the store, which restarts if the zone is deleted and created again.
  */
 export function isOlder(
   offer: Offered,
@@ -36,20 +41,28 @@ export function isOlder(
   rowStep: number,
 ): boolean {
   if (offer.life === mark.life) return offer.sequence < mark.sequence;
-  const rows = offer.version ?? 0;
-  if (rows < (mark.version ?? 0)) return true;
-  if (offer.revision < mark.revision && !(inForce !== null && renews(offer, inForce))) return true;
+
+  const rowsVersion = offer.version ?? 0;
+  if (rowsVersion < (mark.version ?? 0)) return true;
+  const isRenewal = (): boolean => inForce !== null && renews(offer, inForce);
+  if (offer.revision < mark.revision && !isRenewal()) return true;
+
   if (inForce === null) return false;
   if (offer.step < Math.min(inForce.step, rowStep)) return true;
-  // A file or a primary may lower the serial, and a signer may be late with a renewal.
+
+  // A lower serial only counts if nothing else is ahead: a zone file or a primary may lower the
+  // serial, and a signer may be late with a renewal.
   const isAhead =
     offer.settled > mark.revision ||
-    rows > (mark.version ?? rows) ||
+    rowsVersion > (mark.version ?? rowsVersion) ||
     offer.serialOffset > inForce.serialOffset;
   return !isAhead && serialNewer(inForce.serial, offer.serial);
 }
 
-/** The same records with later signatures. A signer that has refused a revision still makes those. */
+/**
+ * True if the offer has the same records with fresher signatures. A signer that has refused a
+ * revision still makes those.
+ */
 function renews(offer: Making, inForce: Making): boolean {
   const gain = offer.serialOffset - inForce.serialOffset;
   return gain > 0 && offer.serial === serialAdd(inForce.serial, gain);

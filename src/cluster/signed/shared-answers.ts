@@ -1,36 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Followers that are equally far ask the same. So each answer is made once, passes the connection of a
- * relay once, and the control thread has one question for pieces at a time, however many followers wait.
+ * Merges identical requests for signed zones, since followers at the same position request the same
+ * data. Each reply is built once and crosses the connection of a relay once. The control thread
+ * gets one request for pieces at a time, however many followers wait.
  */
 import { hash } from "node:crypto";
 import { encode } from "@msgpack/msgpack";
 import { createTurns } from "../thread/notifier.ts";
 
-/** Of about 256 KiB each. */
+/** The most cached replies, of about 256 KiB each. */
 const ANSWERS_MAX = 64;
-/** Less than a sender keeps the pieces of an offer. Milliseconds. */
+/**
+ * How long a reply is cached. It is less than the time for which a sender keeps the pieces of an
+ * offer.
+ */
 const KEPT_MS = 1000;
 
 export function shareAnswers<Question extends { readonly kind: string }>(
   ask: (question: Question) => Promise<unknown>,
 ): typeof ask {
-  const open = new Map<string, Promise<unknown>>();
-  const kept = new Map<string, Promise<unknown>>();
+  const inFlight = new Map<string, Promise<unknown>>();
+  const cache = new Map<string, Promise<unknown>>();
   const inTurn = createTurns();
-  const keep = (key: string, answer: Promise<unknown>): void => {
-    kept.set(key, answer);
-    if (kept.size > ANSWERS_MAX) kept.delete(kept.keys().next().value!);
-    setTimeout(() => kept.get(key) === answer && kept.delete(key), KEPT_MS).unref();
+
+  const addToCache = (key: string, answer: Promise<unknown>): void => {
+    cache.set(key, answer);
+    if (cache.size > ANSWERS_MAX) cache.delete(cache.keys().next().value!);
+    setTimeout(() => cache.get(key) === answer && cache.delete(key), KEPT_MS).unref();
   };
+
   return async (question) => {
     const key = hash("sha256", encode(question));
-    const known = open.get(key) ?? kept.get(key);
-    if (known !== undefined) return known;
+    const shared = inFlight.get(key) ?? cache.get(key);
+    if (shared !== undefined) return shared;
+
     const answer = question.kind === "zone-pieces" ? inTurn(() => ask(question)) : ask(question);
-    open.set(key, answer);
-    await answer.finally(() => open.delete(key));
-    keep(key, answer);
+    inFlight.set(key, answer);
+    await answer.finally(() => inFlight.delete(key));
+    addToCache(key, answer);
     return answer;
   };
 }

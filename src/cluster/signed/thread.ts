@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The part of the cluster thread that passes signed zones on. It carries questions and answers, and signs or
- * verifies the offers; their digests vouch for the pieces. All else is done in the control thread.
+ * The cluster thread's part in passing signed zones between servers. It relays requests and replies
+ * between the network and the control thread, and signs or verifies the offers, whose digests vouch
+ * for the pieces. The control thread does everything else.
  */
 
 import { decode } from "@msgpack/msgpack";
@@ -19,41 +20,48 @@ import type { AskZones, OfferPage, OwnQuestion, ZonesQuestion } from "./messages
 import { shareAnswers } from "./shared-answers.ts";
 
 export interface ZonesPost {
-  /** For followers, and for servers of the cluster without keys. */
+  /** Answers followers, and servers of the cluster that have no private keys. */
   readonly answer: AskZones;
   close(): void;
 }
 
-/** The way to the other servers of the cluster. */
+/** Access to the other servers of the cluster. */
 export interface Signers {
-  /** Of those that can be reached. */
+  /** The status of each reachable server, by name. */
   statuses(): ReadonlyMap<string, Pick<ServerStatus, "report" | "subscribers">>;
   ask(server: string, question: BulkQuestion): Promise<unknown>;
 }
 
 const NO_SIGNER = "no server with node.signing.secretFile can be reached";
 
-/** A server of the cluster offers what its table has. If it has no keys, it asks one signer at a time. */
+/**
+ * For a server of the cluster: it offers the zones in its table. If it has no private keys, it
+ * fetches them from one signer at a time.
+ */
 export function openMemberPost(
   { name, stateFolder, cluster }: Pick<RaftData, "name" | "stateFolder" | "cluster">,
   others: Signers,
 ): ZonesPost {
-  // Without a certificate nobody can ask it.
+  // Without a certificate, no other server can connect to this one.
   const files = "etcd" in cluster ? cluster.publish?.files : cluster.files;
-  let current = "";
-  const signers = (): string[] =>
+
+  let currentSigner = "";
+  const listSigners = (): string[] =>
     [...others.statuses()].flatMap(([id, { report }]) => (report?.signing === "signer" ? id : []));
-  const turn = (): void => {
-    const all = signers().sort();
-    current = all.find((one) => one > current) ?? all[0] ?? "";
+  const switchSigner = (): void => {
+    const names = listSigners().sort();
+    currentSigner = names.find((signer) => signer > currentSigner) ?? names[0] ?? "";
   };
+
   const line = openLine<ZonesQuestion, OwnQuestion>(stateFolder, async (question) => {
-    if (question.kind === "turn") return turn();
-    if (!signers().includes(current)) turn();
-    if (current === "") throw new Error(NO_SIGNER);
-    const answer = await others.ask(current, question);
+    if (question.kind === "turn") return switchSigner();
+    if (!listSigners().includes(currentSigner)) switchSigner();
+    if (currentSigner === "") throw new Error(NO_SIGNER);
+
+    const answer = await others.ask(currentSigner, question);
     return question.kind === "zone-offers" ? decode((answer as Signed).payload) : answer;
   });
+
   const sign = files && createSigner(name, files, "offer");
   const answer = shareAnswers(async (question: ZonesQuestion) => {
     const value = await line.ask(question);
@@ -62,7 +70,10 @@ export function openMemberPost(
   return { answer, close: line.close };
 }
 
-/** A relay cannot sign offers. It fetches them for its followers, which verify them. */
+/**
+ * For a follower: it fetches offers from the server that it follows, and verifies them. A relay
+ * cannot sign offers, so it forwards the signed ones to its followers.
+ */
 export function openFollowerPost(
   {
     stateFolder,
@@ -70,22 +81,27 @@ export function openFollowerPost(
   }: { readonly stateFolder: string; readonly cluster: WithRoster<FollowCluster> },
   link: () => Pick<FollowLink, "server" | "ask" | "close"> | null,
 ): ZonesPost {
-  const authors = cluster.follow.map((one) => one.name);
+  const authors = cluster.follow.map((server) => server.name);
   const verify = createVerifier({ authors, ca: cluster.files.ca, roster: cluster.roster }, "offer");
+
   const answer = shareAnswers(async (question: ZonesQuestion) => {
     const server = link();
     if (server === null) throw new Error("the cluster cannot be reached");
     return server.ask(question).catch((error: Error) => {
-      const isEarlier = isUnknownQuestion(error);
-      throw isEarlier ? new Error(`${server.server} runs a version without signed zones`) : error;
+      const isEarlierVersion = isUnknownQuestion(error);
+      throw isEarlierVersion
+        ? new Error(`${server.server} runs a version without signed zones`)
+        : error;
     });
   });
+
   const line = openLine<never, OwnQuestion>(stateFolder, async (question) => {
     if (question.kind === "turn") return link()?.close();
     if (question.kind !== "zone-offers") return answer(question);
+
     const signed = { ...((await answer(question)) as Signed) };
-    const wrong = verify(signed);
-    if (wrong !== "") throw new Error(wrong);
+    const signatureFault = verify(signed);
+    if (signatureFault !== "") throw new Error(signatureFault);
     return decode(signed.payload);
   });
   return { answer, close: line.close };
