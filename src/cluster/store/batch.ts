@@ -1,26 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Transactions as the bytes that servers agree on. The cluster thread passes them on without reading
- * them: to decode a large batch would delay its heartbeats.
+ * Encodes a batch of store transactions as the bytes that the servers replicate. The cluster thread
+ * passes them on without reading them, because decoding a large batch would delay its heartbeats.
  */
 import { promisify } from "node:util";
 import { deflateRaw, inflateRawSync } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
 import type { Transaction } from "../../state/store/transaction.ts";
 
-/** Bytes of a change after compression. Every version takes that in one message. */
+/** The most bytes of a batch after compression. Every version accepts that much in one message. */
 export const BATCH_SIZE_MAX = 8 * 1024 * 1024;
-/** Bytes of a piece of it in a log. */
+/** The most bytes of a batch in one log entry. */
 export const PIECE_SIZE = 256 * 1024;
 const COMPRESSED_SIZE_MIN = 16 * 1024;
-/** The first byte. */
+/** The first byte of a batch states its encoding. */
 const PLAIN = 0;
 const COMPRESSED = 1;
 
 /** A batch at its place in the log. */
 export interface Batch {
   readonly pieces: readonly Uint8Array[];
-  /** The revision in force there; null if it may be another one than its transactions name. */
+  /**
+   * The revision in force at that place; null if it may differ from the one that its transactions
+   * name.
+   */
   readonly revision: number | null;
 }
 
@@ -33,11 +36,14 @@ export async function encodeBatch(transactions: readonly Transaction[]): Promise
 
 export function decodeBatch(pieces: Batch["pieces"]): readonly Transaction[] {
   const bytes = Buffer.concat(pieces);
-  const rest = bytes.subarray(1);
-  return decode(bytes[0] === COMPRESSED ? inflateRawSync(rest) : rest) as Transaction[];
+  const body = bytes.subarray(1);
+  return decode(bytes[0] === COMPRESSED ? inflateRawSync(body) : body) as Transaction[];
 }
 
-/** They are copies: a view would take all its memory along to another thread. */
+/**
+ * Splits a batch into pieces. They are copies, because a view would take its whole buffer along to
+ * another thread.
+ */
 export function piecesOf(bytes: Uint8Array): readonly Uint8Array[] {
   return Array.from(
     { length: Math.ceil(bytes.length / PIECE_SIZE) },

@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The store over etcd (etcd-keys.ts). A watch brings the entries and what the other servers serve.
+ * Replicates the store through etcd (etcd-keys.ts); it implements `Replica`. A watch delivers the
+ * entries of the log, and the reports on how much of the store the other servers serve. This file
+ * connects that watch to the applier (etcd-applier.ts) and to the requests that add entries
+ * (etcd-requests.ts).
  *
  * Invariants
- *   X1  A silent watch is no proof that nothing has changed: it is compared with the tip now and then.
- *   X2  No change is made while another server is known to have later ones than etcd. It writes them back.
+ *   X1  A silent watch does not prove that nothing has changed, so it is compared with the tip
+ *       periodically.
+ *   X2  No change is made while another server is known to have later changes than etcd. That
+ *       server writes them back.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
@@ -24,8 +29,8 @@ import { absenceOf, type Replica } from "./replica.ts";
 import { createServing, type Report, type Serving } from "./serving.ts";
 import { CHECK_MS, coalesce, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./waiting.ts";
 
-/** X1. Milliseconds. */
-const BEAT_MS = 3000;
+/** How often the watch is compared with the tip (X1). */
+const REFRESH_MS = 3000;
 const RETRY_MS = 1000;
 
 export interface EtcdReplicaOptions extends Pick<EtcdApplierOptions, "onEarlier"> {
@@ -35,10 +40,13 @@ export interface EtcdReplicaOptions extends Pick<EtcdApplierOptions, "onEarlier"
   readonly prefix: string;
   readonly file: StoreFile;
   readonly log: Log;
-  /** The other servers, with the status of those that are there. */
+  /** The other servers by name, with the status of those that are alive. */
   readonly others: () => ReadonlyMap<string, Served | undefined>;
   readonly isConnected: () => boolean;
-  /** Why this server keeps its store as it is; "" if it takes part. */
+  /**
+   * Why this server no longer follows the store, namely its removal from the cluster; "" if it
+   * takes part.
+   */
   readonly removal: () => string;
 }
 
@@ -58,20 +66,22 @@ export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
     signal: stopped.signal,
     isInDoubt: () => !options.isConnected(),
   };
-  let snapshot: Promise<void> | null = null;
+
+  let runningSnapshot: Promise<void> | null = null;
   const applier = createEtcdApplier({
     ...parts,
     onResults: (id, results) => requests.onResults(id, results),
     onReplaced: () => requests.onReplaced(),
     leaveFork: async () => (await import("./etcd-fork.ts")).leaveFork(parts),
   });
+
   const turns = createFileTurns(options, applier);
   const requests = createEtcdRequests({
     ...parts,
     applier,
     inTurn: turns.inTurn,
     onGrown(tip) {
-      snapshot ??= snapshotIfDue(parts, tip)
+      runningSnapshot ??= snapshotIfDue(parts, tip)
         .catch((error) =>
           log.warn(
             { reason: reasonOf(error) },
@@ -79,19 +89,24 @@ export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
           ),
         )
         .finally(() => {
-          snapshot = null;
+          runningSnapshot = null;
         });
     },
   });
-  const others = () => new Map([...options.others()].map(([name, one]) => [name, absenceOf(one)]));
+
+  const others = () =>
+    new Map([...options.others()].map(([name, status]) => [name, absenceOf(status)]));
   const serving = createServing({ file, others });
   const publish = createPublisher(parts, serving);
+
   const refresh = async (): Promise<void> => {
     publish();
     await turns.inTurn(applier.catchUp);
   };
+
   serving.onChange(publish);
   const watching = keepWatching(parts, { serving, refresh, take: turns.take }, stopped.signal);
+
   return {
     serving,
     apply: requests.apply,
@@ -99,7 +114,7 @@ export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
     diskTrouble: turns.diskTrouble,
     async close() {
       stopped.abort();
-      await Promise.all([watching, turns.close(), snapshot]);
+      await Promise.all([watching, turns.close(), runningSnapshot]);
     },
   };
 }
@@ -107,16 +122,18 @@ export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
 type Parts = EtcdReplicaOptions & { readonly keys: StoreKeys };
 type InTurn = ReturnType<typeof createTurns>;
 
-/** Lets the writes of the file take turns. Each turn begins with the entries that have arrived. */
+/** Serialises the writes to the file. Each turn first applies the entries that have arrived. */
 function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: EtcdApplier) {
-  const next = createTurns();
+  const enqueue = createTurns();
   const arrived: LogEntry[] = [];
   let diskTrouble = "";
   let isClosed = false;
+
   const inTurn: InTurn = (act) =>
-    next(async () => {
+    enqueue(async () => {
       const entries = arrived.splice(0);
       if (isClosed || removal() !== "") throw new Error(removal() || "the server is stopping");
+
       try {
         await file.check();
         if (!(await applier.take(entries))) await applier.catchUp();
@@ -131,8 +148,10 @@ function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: Et
         throw new Error(`this server accepts no changes, because ${diskTrouble}`);
       }
     });
-  // What fails is done again with the next beat.
+
+  // A failure is repaired by the next periodic refresh.
   const drain = coalesce(() => inTurn(async () => {}).catch(() => {}));
+
   return {
     inTurn,
     diskTrouble: (): string => diskTrouble,
@@ -142,38 +161,45 @@ function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: Et
     },
     close(): Promise<void> {
       isClosed = true;
-      return next(async () => {});
+      return enqueue(async () => {});
     },
   };
 }
 
-async function positionInEtcd({ client, keys }: Parts) {
-  const { keys: found, revision } = await client.get(keys.tip);
-  return { position: found[0] ? (decode(found[0].value) as Tip).position : 0, revision };
+async function readTipPosition({ client, keys }: Parts) {
+  const { keys: tipKeys, revision } = await client.get(keys.tip);
+  return { position: tipKeys[0] ? (decode(tipKeys[0].value) as Tip).position : 0, revision };
 }
 
+/**
+ * Resolves when the file has everything that etcd had at the time of the call. It retries for
+ * REFUSAL_MS, and then rejects.
+ */
 async function confirm(parts: Parts, applier: EtcdApplier, inTurn: InTurn): Promise<void> {
   const { file } = parts;
   const elapsed = stopwatch();
   const attempt = async (): Promise<void> => {
     const others = [...parts.others()];
     const before = file.head().position;
-    const found = await unless(positionInEtcd(parts), () => elapsed() > REFUSAL_MS + 500);
-    if (found === null) throw new Error("etcd does not answer in time");
-    const isThere = (): boolean =>
-      applier.end() !== null && before <= found.position && found.position <= file.head().position;
-    if (parts.removal() !== "" || !isThere()) {
-      const caughtUp = inTurn(async () => (isThere() ? undefined : applier.catchUp()));
+    const tip = await unless(readTipPosition(parts), () => elapsed() > REFUSAL_MS + 500);
+    if (tip === null) throw new Error("etcd does not answer in time");
+
+    const isUpToDate = (): boolean =>
+      applier.end() !== null && before <= tip.position && tip.position <= file.head().position;
+    if (parts.removal() !== "" || !isUpToDate()) {
+      const caughtUp = inTurn(async () => (isUpToDate() ? undefined : applier.catchUp()));
       if ((await unless(caughtUp, () => elapsed() > RESULT_MS)) === null) {
         throw new Error(`the store of ${parts.name} is not up to date: it is catching up`);
       }
     }
-    // X2.
-    const isAhead = (one?: Served): boolean =>
-      one?.store?.isShared === true && one.store.version > file.head().version;
-    const [ahead] = others.find(([, one]) => isAhead(one)) ?? [];
+
+    // Refuse while another server has changes that etcd lacks (X2).
+    const isAhead = (status?: Served): boolean =>
+      status?.store?.isShared === true && status.store.version > file.head().version;
+    const [ahead] = others.find(([, status]) => isAhead(status)) ?? [];
     if (ahead !== undefined) throw new Error(`etcd lacks changes that ${ahead} has: try again`);
   };
+
   for (; ; await pause(CHECK_MS)) {
     try {
       return await attempt();
@@ -190,51 +216,65 @@ interface Watcher {
   refresh(): Promise<void>;
 }
 
-/** Resolves when it is stopped. */
+/** Watches etcd, and restarts the watch whenever it fails. Resolves when it is stopped. */
 async function keepWatching(parts: Parts, watcher: Watcher, stopped: AbortSignal): Promise<void> {
   const { client, keys, log } = parts;
-  let logged = "";
-  let watched = 0;
+  let loggedReason = "";
+  let watchedPosition = 0;
+
   const takeReport = ({ key, value }: Pick<EtcdEvent, "key" | "value">): void =>
     watcher.serving.take(key.slice(keys.served.length), decode(value) as Report);
   const onEvents = (events: readonly EtcdEvent[]): void => {
     for (const { key, value } of events.filter(({ isRemoved }) => !isRemoved)) {
-      if (key === keys.tip) watched = (decode(value) as Tip).position;
+      if (key === keys.tip) watchedPosition = (decode(value) as Tip).position;
       else if (key.startsWith(keys.log)) watcher.take(decode(value) as LogEntry);
       else takeReport({ key, value });
     }
   };
+
   const onFailure = (error: unknown): void => {
     const reason = reasonOf(error);
     // The session reports what is wrong with etcd.
-    const isNew = reason !== logged && parts.isConnected() && !stopped.aborted;
+    const isNew = reason !== loggedReason && parts.isConnected() && !stopped.aborted;
     if (isNew) log.warn({ reason }, "the store is not up to date");
-    logged = reason;
+    loggedReason = reason;
   };
-  const beat = async (signal: AbortSignal): Promise<void> => {
-    for (let due = 0; watched >= due; await pause(BEAT_MS, null, { signal })) {
+
+  // Refreshes the file periodically. It returns if the watch has not reported a position that the
+  // file had at the previous refresh, which restarts the watch (X1).
+  const refreshWhileWatchWorks = async (signal: AbortSignal): Promise<void> => {
+    for (
+      let expectedPosition = 0;
+      watchedPosition >= expectedPosition;
+      await pause(REFRESH_MS, null, { signal })
+    ) {
       await watcher.refresh().catch(onFailure);
-      due = parts.file.isShared() ? parts.file.head().position : 0;
+      expectedPosition = parts.file.isShared() ? parts.file.head().position : 0;
     }
   };
+
   while (!stopped.aborted) {
     const ended = new AbortController();
     const signal = AbortSignal.any([stopped, ended.signal]);
     try {
-      const { position, revision } = await positionInEtcd(parts);
-      watched = position;
-      // A request that changes nothing causes no new reports.
-      for (const one of (await client.list(keys.served)).keys) takeReport(one);
-      await Promise.race([client.watch(keys.live, revision + 1, onEvents, signal), beat(signal)]);
+      const { position, revision } = await readTipPosition(parts);
+      watchedPosition = position;
+      // Read the existing reports too, because a request that changes nothing causes no new ones.
+      for (const report of (await client.list(keys.served)).keys) takeReport(report);
+      await Promise.race([
+        client.watch(keys.live, revision + 1, onEvents, signal),
+        refreshWhileWatchWorks(signal),
+      ]);
     } catch {
-      // It begins again.
+      // The loop restarts the watch.
     }
+
     ended.abort();
     await pause(RETRY_MS, null, { signal: stopped }).catch(() => {});
   }
 }
 
-/** Returns the function that writes the own report if it has changed. */
+/** Returns a function that writes this server's progress report to etcd if it has changed. */
 function createPublisher({ name, client, keys }: Parts, serving: Serving): () => void {
   let written = serving.own();
   const write = coalesce(async () => {
@@ -243,6 +283,6 @@ function createPublisher({ name, client, keys }: Parts, serving: Serving): () =>
     await client.change({ puts: [{ key: `${keys.served}${name}`, value: encode(report) }] });
     written = report;
   });
-  // It is written again with the next beat.
+  // A failed write is repeated by the next periodic refresh.
   return () => void write().catch(() => {});
 }

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the batches of this server to the log in etcd.
+ * Appends this server's batches of store changes to the log in etcd (etcd-keys.ts), and waits for
+ * their results. If another server appends first, this one catches up and tries again.
  *
  * Invariant
- *   R1  An entry is added by a transaction that compares the tip, and the state of the revisions. So it
- *       names the revision in force, and of all attempts to add one batch only one succeeds: the next one
- *       compares another tip only after the file has got the entries up to there.
+ *   R1  An entry is added by a transaction that compares both the tip of the log and the state of
+ *       the revisions. So the entry names the revision in force. And only one attempt to add a
+ *       batch can succeed, because the next attempt compares a later tip only after the file has
+ *       applied the entries up to it.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
@@ -28,53 +30,63 @@ import {
   WRITE_MS,
 } from "./waiting.ts";
 
-/** What an entry takes in etcd beside its batch, generously. Bytes. */
+/** A generous estimate of the bytes that an entry takes in etcd, without its batch. */
 const ENTRY_SIZE = 1024;
 
 export interface EtcdRequestsOptions extends SnapshotOptions {
   readonly applier: EtcdApplier;
-  /** Of the state of the revisions. */
+  /** The key of the cluster state, which has the revisions. */
   readonly stateKey: string;
-  /** Runs it after the entries that have arrived were applied, and before any other write of the file. */
+  /**
+   * Runs `act` after the entries that have arrived were applied, and before any other write to the
+   * file.
+   */
   readonly inTurn: <T>(act: () => Promise<T>) => Promise<T>;
-  /** The last contact with etcd has failed. */
+  /** True if the last contact with etcd has failed. */
   readonly isInDoubt: () => boolean;
-  /** The log has grown by another `SNAPSHOT_STEP`. */
+  /** Called when the log has grown by another `SNAPSHOT_STEP`. */
   readonly onGrown: (tip: Tip) => void;
 }
 
-/** A batch on its way. */
-interface Sending {
+/** A batch that is being appended. */
+interface PendingBatch {
   readonly id: string;
   readonly batch: Uint8Array;
-  /** Of pieces that are in etcd. */
+  /**
+   * For a large batch: where its pieces were uploaded, and a comparison that holds until a snapshot
+   * removes them.
+   */
   pieces: { readonly position: number; readonly unchanged: EtcdComparison } | null;
-  /** An attempt had no answer. */
+  /** An attempt may have succeeded without this server knowing. */
   mayBeMade: boolean;
+  /** The batch is in the log. */
   isAgreed: boolean;
+  /** No further attempt is to be made. */
   isOver: boolean;
   results: readonly Result[] | null;
 }
 
 export function createEtcdRequests(options: EtcdRequestsOptions) {
   const { applier, inTurn } = options;
-  const sendings = new Map<string, Sending>();
+  const pendingById = new Map<string, PendingBatch>();
   const { attempt, append } = createAppender(options);
-  const send = async (sending: Sending): Promise<void> => {
+
+  const appendWithRetries = async (pending: PendingBatch): Promise<void> => {
     const elapsed = stopwatch();
-    while (sending.results === null && !sending.isOver) {
+    while (pending.results === null && !pending.isOver) {
       try {
-        await inTurn(() => attempt(sending));
+        await inTurn(() => attempt(pending));
       } catch (error) {
         if (error instanceof EtcdError || elapsed() > REFUSAL_MS) throw error;
         await pause(CHECK_MS);
       }
     }
   };
+
   return {
     async apply(batch: Uint8Array): Promise<readonly Result[]> {
       const id = randomBytes(8).toString("hex");
-      const sending: Sending = {
+      const pending: PendingBatch = {
         id,
         batch,
         pieces: null,
@@ -83,96 +95,121 @@ export function createEtcdRequests(options: EtcdRequestsOptions) {
         isOver: false,
         results: null,
       };
+
       const elapsed = stopwatch();
       let failure: unknown = new Error("etcd is too slow, or too busy: try again");
-      sendings.set(id, sending);
+      pendingById.set(id, pending);
       const isLate = (): boolean =>
-        elapsed() > (sending.isAgreed ? WRITE_MS : RESULT_MS) + transportMs(batch);
-      await unless(send(sending), isLate).catch((error) => {
+        elapsed() > (pending.isAgreed ? WRITE_MS : RESULT_MS) + transportMs(batch);
+      await unless(appendWithRetries(pending), isLate).catch((error) => {
         failure = error;
       });
-      sending.isOver = true;
-      sendings.delete(id);
-      if (sending.results !== null) return sending.results;
-      throw sending.mayBeMade ? new Error(MAY_BE_MADE, { cause: failure }) : failure;
+
+      pending.isOver = true;
+      pendingById.delete(id);
+      if (pending.results !== null) return pending.results;
+      throw pending.mayBeMade ? new Error(MAY_BE_MADE, { cause: failure }) : failure;
     },
-    /** False if another server was faster. */
+    /**
+     * Appends an entry that raises the version of the store. Returns false if another server was
+     * faster.
+     */
     raise: (version: number): Promise<boolean> =>
       inTurn(async () => {
         const entry = await append({ kind: "raise", version }, 0, []);
         return entry !== null && applier.take([entry]);
       }),
     onResults(id: string, results: readonly Result[]): void {
-      if (sendings.has(id)) sendings.get(id)!.results = results;
+      if (pendingById.has(id)) pendingById.get(id)!.results = results;
     },
+    /**
+     * The file skips entries, so the result of a batch that may be in the log will never be known.
+     */
     onReplaced(): void {
-      for (const one of sendings.values()) one.isOver ||= one.mayBeMade;
+      for (const pending of pendingById.values()) pending.isOver ||= pending.mayBeMade;
     },
   };
 }
 
 function createAppender(options: EtcdRequestsOptions) {
   const { client, keys, applier, stateKey } = options;
-  let state: { readonly revision: number; readonly unchanged: EtcdComparison } | null = null;
-  /** Of the tip that the last attempt has failed with. */
+  let revisionState: { readonly revision: number; readonly unchanged: EtcdComparison } | null =
+    null;
+  /** The position of the tip at which the last attempt failed; -1 for none. */
   let failedAt = -1;
   let failures = 0;
+
   const readState = async () => {
-    const [found] = (await client.get(stateKey)).keys;
-    const saved = found === undefined ? NOTHING_SAVED : (decode(found.value) as SavedCluster);
-    const unchanged = { key: stateKey, modified: found?.modified ?? 0 };
+    const [stateEntry] = (await client.get(stateKey)).keys;
+    const saved =
+      stateEntry === undefined ? NOTHING_SAVED : (decode(stateEntry.value) as SavedCluster);
+    const unchanged = { key: stateKey, modified: stateEntry?.modified ?? 0 };
     return { revision: currentNumber(saved), unchanged };
   };
-  /** Null if a comparison has failed. */
+
+  /** Appends an entry after the tip. Returns null if a comparison has failed. */
   const append = async (content: Content, size: number, alsoCompare: readonly EtcdComparison[]) => {
     const end = applier.end();
     if (end === null) return null;
-    const { history, position: previous, total: before } = end.tip;
-    const [position, total] = [positionAfter(previous), before + size + ENTRY_SIZE];
+
+    const { history, position: previous, total: previousTotal } = end.tip;
+    const [position, total] = [positionAfter(previous), previousTotal + size + ENTRY_SIZE];
     const entry: LogEntry = { history, position, total, previous, content };
     const puts = [
       { key: keys.tip, value: encodeTip(entry) },
       { key: keys.entry(position), value: encode(entry) },
     ];
+
+    // Count the attempt as failed until etcd confirms it.
     [failedAt, failures] = [previous, failures + 1];
     if (!(await client.change({ compare: end.unchanged, alsoCompare, puts }))) return null;
     [failedAt, failures] = [-1, 0];
     return entry;
   };
-  const prepare = async (sending: Sending): Promise<void> => {
+
+  // Catches up with etcd if necessary, and uploads the pieces of a large batch.
+  const prepare = async (pending: PendingBatch): Promise<void> => {
     const position = applier.end()?.tip.position ?? failedAt;
-    // Mostly the entry that was faster has arrived already. It may hide that the revisions have changed.
-    if (failures % 3 === 2) state = await readState();
-    if (state === null || position === failedAt || options.isInDoubt()) {
-      [state] = await Promise.all([readState(), applier.catchUp()]);
+    // After a conflict, the winning entry has usually arrived already. That may hide a change of
+    // the revisions, so they are reread after every third failure.
+    if (failures % 3 === 2) revisionState = await readState();
+    if (revisionState === null || position === failedAt || options.isInDoubt()) {
+      [revisionState] = await Promise.all([readState(), applier.catchUp()]);
     }
-    if (sending.results !== null || sending.batch.length <= PIECE_SIZE) return;
+
+    if (pending.results !== null || pending.batch.length <= PIECE_SIZE) return;
     const { unchanged } = await readSnapshot(options);
-    if (JSON.stringify(unchanged) === JSON.stringify(sending.pieces?.unchanged)) return;
-    // Z1 of etcd-snapshot.ts.
-    const at = positionAfter(options.file.head().position);
-    await putPieces(client, keys.pieces(at), sending.batch);
-    sending.pieces = { position: at, unchanged };
+    if (JSON.stringify(unchanged) === JSON.stringify(pending.pieces?.unchanged)) return;
+
+    // A new snapshot may have removed the pieces of an earlier upload (Z1 of etcd-snapshot.ts).
+    const piecesPosition = positionAfter(options.file.head().position);
+    await putPieces(client, keys.pieces(piecesPosition), pending.batch);
+    pending.pieces = { position: piecesPosition, unchanged };
   };
+
   return {
     append,
-    async attempt(sending: Sending): Promise<void> {
-      await prepare(sending);
-      const { id, batch, pieces, mayBeMade } = sending;
-      if (sending.results !== null || sending.isOver) return;
-      const { revision, unchanged } = state!;
+    async attempt(pending: PendingBatch): Promise<void> {
+      await prepare(pending);
+      const { id, batch, pieces, mayBeMade } = pending;
+      if (pending.results !== null || pending.isOver) return;
+
+      const { revision, unchanged } = revisionState!;
       const data = pieces?.position ?? batch;
       const content = { kind: "batch", id, revision, data, isUpgraded: true } as const;
-      sending.mayBeMade = true;
-      const compared = pieces === null ? [unchanged] : [unchanged, pieces.unchanged];
-      const entry = await append(content, batch.length, compared).catch((error) => {
-        if (error instanceof EtcdError) sending.mayBeMade = mayBeMade;
+
+      pending.mayBeMade = true;
+      const comparisons = pieces === null ? [unchanged] : [unchanged, pieces.unchanged];
+      const entry = await append(content, batch.length, comparisons).catch((error) => {
+        if (error instanceof EtcdError) pending.mayBeMade = mayBeMade;
         throw error;
       });
-      // It may have been made all the same, at another endpoint (E2 of ../etcd/client.ts).
+
+      // The entry may still have been added, through another endpoint (E2 of ../etcd/client.ts).
       if (entry === null) return;
-      sending.isAgreed = true;
+      pending.isAgreed = true;
       if (!(await applier.take([entry]))) await applier.catchUp();
+
       const steps = (total: number): number => Math.floor(total / SNAPSHOT_STEP);
       if (steps(entry.total) > steps(entry.total - batch.length - ENTRY_SIZE))
         options.onGrown(entry);

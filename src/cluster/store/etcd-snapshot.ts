@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Snapshots of the store in etcd. They let a new server start, and old entries go.
+ * Writes and reads snapshots of the store in etcd (etcd-keys.ts). A new server starts from the
+ * snapshot, and the log entries that it covers can be removed.
  *
  * Invariants
- *   Z1  Pages and pieces are removed only in a transaction that replaces the snapshot. So whatever has
- *       put some compares the snapshot when it begins to count.
- *   Z2  A snapshot is made when the log has grown by as much as the last one has. So its cost for each
- *       change does not grow with the store, and etcd keeps about three times the size of the store.
- *   Z3  The entries since the snapshot before stay, for servers that are a little behind.
+ *   Z1  Pages and pieces are removed only in a transaction that replaces the snapshot. So a
+ *       transaction that relies on uploaded ones checks that the snapshot is unchanged.
+ *   Z2  A snapshot is made when the log has grown by the size of the last one. So the cost for each
+ *       change does not grow with the store, and etcd holds about three times the size of the
+ *       store.
+ *   Z3  The entries since the previous snapshot are kept, for servers that are slightly behind.
  */
 import { randomBytes } from "node:crypto";
 import { decode, encode } from "@msgpack/msgpack";
@@ -20,7 +22,7 @@ import type { StoreFile } from "./file.ts";
 /** The least growth of the log between two snapshots. Bytes. */
 export const SNAPSHOT_STEP = 1024 * 1024;
 
-const NONE: Snapshot = {
+const NO_SNAPSHOT: Snapshot = {
   id: "",
   position: 0,
   version: 0,
@@ -34,45 +36,55 @@ export interface SnapshotOptions {
   readonly client: EtcdClient;
   readonly keys: StoreKeys;
   readonly file: StoreFile;
-  /** Ends the transfer of a snapshot. */
+  /** Aborts the transfer of a snapshot. */
   readonly signal: AbortSignal;
 }
 
+/**
+ * Returns the description of the snapshot, and an etcd comparison that holds until it is replaced.
+ */
 export async function readSnapshot({ client, keys }: SnapshotOptions) {
-  const [found] = (await client.get(keys.snapshot)).keys;
-  const snapshot = found === undefined ? NONE : (decode(found.value) as Snapshot);
-  return { snapshot, unchanged: { key: keys.snapshot, modified: found?.modified ?? 0 } };
+  const [entry] = (await client.get(keys.snapshot)).keys;
+  const snapshot = entry === undefined ? NO_SNAPSHOT : (decode(entry.value) as Snapshot);
+  return { snapshot, unchanged: { key: keys.snapshot, modified: entry?.modified ?? 0 } };
 }
 
-/** Replaces the file. Rejects if the snapshot is replaced meanwhile. */
+/** Replaces the file by the snapshot. Rejects if the snapshot is replaced meanwhile. */
 export async function installSnapshot(
   { client, keys, file, signal }: SnapshotOptions,
   { id, position, version, digest }: Snapshot,
 ): Promise<void> {
-  const own = file.head();
-  if (own.version === version && own.digest === digest) return file.renumber(version, position);
+  const localHead = file.head();
+  if (localHead.version === version && localHead.digest === digest)
+    return file.renumber(version, position);
+
   const head = { version, digest, position, resets: 0 };
-  let count = 0;
+  let pageNumber = 0;
   await file.replace(async () => {
     signal.throwIfAborted();
     if (id === "") return { rows: [], head, next: null };
-    const pieces = await getPieces(client, `${keys.pages}${id}/${count}/`);
+
+    const pieces = await getPieces(client, `${keys.pages}${id}/${pageNumber}/`);
     if (pieces.length === 0) throw new Error("etcd has lost or replaced the snapshot of the store");
-    count += 1;
+    pageNumber += 1;
     return { ...(decode(Buffer.concat(pieces)) as Page), head };
   });
 }
 
-/** Z2. The file may change meanwhile. */
+/** Makes a snapshot if the log has grown enough (Z2). The file may change meanwhile. */
 export async function snapshotIfDue(options: SnapshotOptions, { total }: Tip): Promise<void> {
-  const { snapshot: before, unchanged } = await readSnapshot(options);
-  if (total - before.total < before.size) return;
-  const snapshot = { ...(await upload(options)), total, removed: before.position };
-  const change = replacing(options.keys, snapshot, snapshot.removed);
+  const { snapshot: previous, unchanged } = await readSnapshot(options);
+  if (total - previous.total < previous.size) return;
+
+  const snapshot = { ...(await uploadPages(options)), total, removed: previous.position };
+  const change = buildReplacement(options.keys, snapshot, snapshot.removed);
   await options.client.change({ ...change, compare: unchanged });
 }
 
-/** Makes the file the store in etcd, with `tip` in place of `expected`. False if another server was faster. */
+/**
+ * Makes the file the store in etcd, and replaces the tip, if `expected` still holds. Returns false
+ * if another server was faster.
+ */
 export async function startFromFile(
   options: SnapshotOptions,
   tip: Tip,
@@ -81,45 +93,50 @@ export async function startFromFile(
   const { client, keys } = options;
   const { position, total } = tip;
   const { unchanged } = await readSnapshot(options);
-  const snapshot = { ...(await upload(options)), position, total, removed: position };
-  const change = replacing(keys, snapshot, Number.MAX_SAFE_INTEGER - 1);
+  const snapshot = { ...(await uploadPages(options)), position, total, removed: position };
+  const change = buildReplacement(keys, snapshot, Number.MAX_SAFE_INTEGER - 1);
   const puts = [...change.puts, { key: keys.tip, value: encodeTip(tip) }];
   return client.change({ ...change, puts, compare: expected, alsoCompare: [unchanged] });
 }
 
-/** Equal tips have equal bytes, which transactions compare. */
+/** Encodes a tip so that equal tips have equal bytes, which transactions compare. */
 export function encodeTip({ history, position, total }: Tip): Uint8Array {
   return encode({ history, position, total });
 }
 
-async function upload({ client, keys, file, signal }: SnapshotOptions) {
+async function uploadPages({ client, keys, file, signal }: SnapshotOptions) {
   const id = randomBytes(8).toString("hex");
   const { resets } = file.head();
   let size = 0;
   let after: Cursor = 0;
-  for (let count = 0; ; count += 1) {
+
+  for (let pageNumber = 0; ; pageNumber += 1) {
     signal.throwIfAborted();
     const page = readPage(file.reader, after);
     const { version, digest, position } = page.head;
     if (page.head.resets !== resets || version < file.head().version) {
       throw new Error("the store was replaced while it was sent to etcd");
     }
+
     const bytes = encode(page);
     size += bytes.length;
-    await putPieces(client, `${keys.pages}${id}/${count}/`, bytes);
+    await putPieces(client, `${keys.pages}${id}/${pageNumber}/`, bytes);
     if (page.next === null) return { id, position, version, digest, size };
     after = page.next;
   }
 }
 
-/** Z1. `removed`: the last entry that goes. */
-function replacing(keys: StoreKeys, snapshot: Snapshot, removed: number): EtcdChange {
-  const own = `${keys.pages}${snapshot.id}/`;
+/**
+ * Builds the transaction that installs a snapshot, and removes all other pages and the entries up
+ * to `removed` (Z1).
+ */
+function buildReplacement(keys: StoreKeys, snapshot: Snapshot, removed: number): EtcdChange {
+  const pagesPrefix = `${keys.pages}${snapshot.id}/`;
   return {
     puts: [{ key: keys.snapshot, value: encode(snapshot) }],
     removedRanges: [
-      [keys.pages, own],
-      [keyAfter(own), keyAfter(keys.pages)],
+      [keys.pages, pagesPrefix],
+      [keyAfter(pagesPrefix), keyAfter(keys.pages)],
       [keys.log, keys.entry(removed + 1)],
       [keys.pieces(0), keys.pieces(removed + 1)],
     ],

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The file of the store in the cluster thread, which is its only writer in a cluster.
+ * Owns the SQLite file of the store in the cluster thread, which is its only writer in a cluster.
+ * It applies batches, copies the store from other servers, and notices a damaged or replaced file.
+ * The file is "shared" while it is known to be the store of the cluster.
  *
  * Invariant
- *   F1  A file that was damaged, removed or replaced stops being shared at once. Nothing is applied to
- *       it or copied from it until it is known to be that of the cluster again.
+ *   F1  A file that was damaged, removed or replaced stops being shared at once. Nothing is applied
+ *       to it or copied from it until it is shared again.
  */
 import { existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -31,46 +33,58 @@ import { syncPath } from "../thread/files.ts";
 import type { Batch } from "./batch.ts";
 import { type CallWrites, openWrites } from "./writes.ts";
 
-/** Below the state folder: the last file that SQLite has found damaged. */
+/** The name in the state folder under which the last damaged file is kept. */
 export const DAMAGED_FILE = "store.damaged.db";
-/** Result codes of SQLite. The first ones end when the disk is repaired (../thread/disk.ts). */
+/**
+ * SQLite's result codes for disk errors, with the matching system codes. They end when the disk is
+ * repaired (../thread/disk.ts).
+ */
 const DISK_CODES: Readonly<Record<number, string>> = {
   8: "EROFS",
   10: "EIO",
   13: "ENOSPC",
   14: "EACCES",
 };
+/** SQLITE_CORRUPT and SQLITE_NOTADB. */
 const DAMAGE_CODES: ReadonlySet<number> = new Set([11, 26]);
 
-/** Its methods that write are to be called one after the other. */
+/** Calls of its writing methods must not overlap. */
 export interface StoreFile {
   readonly reader: StoreReader;
   head(): LocalHead;
-  /** It is known to be the store of the cluster, as of some place in its log. */
+  /** True if the file is known to be the store of the cluster, as of some position in its log. */
   isShared(): boolean;
   setShared(isShared: boolean): void;
-  /** It has all that the cluster has. So if it is empty, it is served as it is. */
+  /**
+   * Declares that the file has everything that the cluster has. So if it is empty, it may be served
+   * as empty.
+   */
   markComplete(): void;
-  /** Called after each write, and when `isShared` changes. */
+  /** The listener is called after each write, and when `isShared` changes. */
   onChange(listener: () => void): void;
   apply(batches: readonly Batch[], position: number): Promise<Result[][]>;
-  /** For another server. */
+  /** Reads a page of rows for another server. */
   page(after: Cursor): Promise<Page>;
-  /** An earlier file was damaged, and is still there. */
+  /** True if an earlier, damaged file is still in the state folder. */
   hasDamaged(): boolean;
   /** Gives the same rows another version and position. */
   renumber(version: number, position: number): Promise<void>;
-  /** Makes it equal to the source. Changes that a single server has made are set aside first. */
+  /**
+   * Makes the file equal to the source. Changes that it got as a single server are set aside first.
+   */
   copy(source: PageSource): Promise<LocalHead>;
-  /** The same, for a source that can only give all its pages. */
+  /** Like `copy`, for a source that can only send all its pages. */
   replace(source: PageSource): Promise<LocalHead>;
   /** Keeps a copy of the file, whose changes the cluster may lack. */
   setAside(): Promise<void>;
-  /** A store in another folder, which is not served. */
+  /** Opens a store in another folder, which is not served. */
   openOther(folder: string): StoreFile;
   /** Forces what was written to disk. */
   sync(): Promise<void>;
-  /** F1. To be called now and then, and before writes that rely on the head. */
+  /**
+   * Detects a damaged or replaced file (F1). Call it periodically, and before writes that rely on
+   * the head.
+   */
   check(): Promise<void>;
   close(): Promise<void>;
 }
@@ -84,6 +98,7 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
   const { stateFolder } = options;
   const call = openWrites(stateFolder, options.storeEntry);
   const { write, guarded, ...state } = watchFile(options, call);
+
   const target: CopyTarget = {
     merge: (...values) => call("merge", ...values),
     async beginCopy() {
@@ -94,24 +109,31 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
       };
     },
   };
-  /** The head of the last one, so that a copy that fails again and again does not fill the disk. */
-  let aside = "";
+
+  /**
+   * The head of the last copy that was set aside, so that repeated failures do not fill the disk
+   * with copies.
+   */
+  let lastAsideHead = "";
   const setAside = async (): Promise<void> => {
     const { version, digest } = state.head();
-    if (aside === `${version} ${digest}`) return;
+    if (lastAsideHead === `${version} ${digest}`) return;
+
     const path = await write(() => call("setAside"));
     await syncPath(path);
-    aside = `${version} ${digest}`;
+    lastAsideHead = `${version} ${digest}`;
     options.log.warn(
       { path },
       "the store has changes that the cluster may lack; they are saved in a separate file",
     );
   };
-  const isOwn = (): boolean => state.head().position === 0 && state.head().version > 0;
+
+  const isOfSingleServer = (): boolean => state.head().position === 0 && state.head().version > 0;
   const replace: StoreFile["replace"] = async (source) => {
-    if (isOwn()) await setAside();
+    if (isOfSingleServer()) await setAside();
     return write(() => copyAll(source, target));
   };
+
   return {
     ...state,
     setAside,
@@ -124,9 +146,10 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
       const { digest } = state.head();
       await write(() => call("merge", [], { version, digest }, position));
     },
-    copy: (source) => (isOwn() ? replace(source) : write(() => copyStore(source, state, target))),
+    copy: (source) =>
+      isOfSingleServer() ? replace(source) : write(() => copyStore(source, state, target)),
     async sync() {
-      // SQLite has forced all to disk that is not in this file, and has no locks on it.
+      // SQLite has already synced everything outside its WAL file, and holds no locks on that one.
       await syncPath(join(stateFolder, `${STORE_FILE}-wal`));
       await syncPath(stateFolder);
     },
@@ -137,42 +160,52 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
   };
 }
 
-/** The head of the file, and whether it is still the same file. */
+/**
+ * Tracks the head of the file, and reopens the file if it is damaged or replaced. `guarded` and
+ * `write` wrap each access to it.
+ */
 function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrites) {
   const path = join(stateFolder, STORE_FILE);
   const reader = openStoreReader(stateFolder);
   const listeners: (() => void)[] = [];
-  const inodeNow = (): number => statSync(path, { throwIfNoEntry: false })?.ino ?? 0;
+  const readInode = (): number => statSync(path, { throwIfNoEntry: false })?.ino ?? 0;
+
   let head = EMPTY_HEAD;
   let inode = 0;
   let isRead = false;
   let isShared = false;
+
   const setShared = (next: boolean): void => {
     isShared = next;
     for (const listener of listeners) listener();
   };
-  const used = createUsedMark(stateFolder, post);
-  const read = (): void => {
-    inode ||= inodeNow();
+
+  const usedMark = createUsedMark(stateFolder, post);
+  const readHead = (): void => {
+    inode ||= readInode();
     head = reader.head();
-    if (head.version > 0) used.set();
+    if (head.version > 0) usedMark.set();
     isRead = true;
   };
+
   const reopen = async (reason: string, isDamaged: boolean): Promise<void> => {
     log.error(`${path} ${reason}; it is fetched again from the cluster`);
     [head, inode] = [EMPTY_HEAD, 0];
     setShared(false);
     reader.close();
     await call("close");
+
     if (isDamaged) renameSync(path, join(stateFolder, DAMAGED_FILE));
-    // They belong to the earlier file.
+    // These files belong to the old database.
     for (const ending of ["-wal", "-shm"]) rmSync(`${path}${ending}`, { force: true });
-    read();
+    readHead();
   };
+
   const check = async (): Promise<void> => {
-    if (!isRead) await guarded(async () => read());
-    if (inode !== 0 && inode !== inodeNow()) await reopen("was removed or replaced", false);
+    if (!isRead) await guarded(async () => readHead());
+    if (inode !== 0 && inode !== readInode()) await reopen("was removed or replaced", false);
   };
+
   const guarded = async <T>(work: () => Promise<T>): Promise<T> => {
     try {
       return await work();
@@ -183,25 +216,29 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
       throw error;
     }
   };
+
   const write = <T>(work: () => Promise<T>): Promise<T> =>
     guarded(async () => {
       const result = await work();
-      read();
+      readHead();
       post({ kind: "store-changed" });
+      // The value stays the same; this notifies the listeners.
       setShared(isShared);
       return result;
     });
+
   try {
-    read();
+    readHead();
   } catch {
-    // The first check meets the same error, and deals with it.
+    // The first `check` hits the same error, and handles it.
   }
+
   return {
     reader,
     head: () => head,
     isShared: () => isShared,
     setShared,
-    markComplete: () => (head.version === 0 ? used.remove() : undefined),
+    markComplete: () => (head.version === 0 ? usedMark.remove() : undefined),
     onChange: (listener: () => void): void => void listeners.push(listener),
     check,
     write,
@@ -209,10 +246,14 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
   };
 }
 
-/** A disk that refuses is tried again with the next call. */
+/**
+ * Maintains the marker file which shows that the store has had content. After a disk error, the
+ * next call tries again.
+ */
 function createUsedMark(stateFolder: string, post: StoreFileOptions["post"]) {
   const path = join(stateFolder, STORE_USED_FILE);
   let exists = existsSync(path);
+
   const change = (wanted: boolean): void => {
     if (exists === wanted) return;
     try {
@@ -221,13 +262,17 @@ function createUsedMark(stateFolder: string, post: StoreFileOptions["post"]) {
     } catch {
       return;
     }
+
     exists = wanted;
     if (!wanted) post({ kind: "store-changed" });
   };
   return { set: () => change(true), remove: () => change(false) };
 }
 
-/** Above every version that a store has had before: one version never stands for two contents. */
+/**
+ * Returns a version above every one that a store has had before, so that one version never refers
+ * to two contents.
+ */
 export function raisedVersion(version: number): number {
   return Math.max(version + 1, Date.now() * 100);
 }

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The small file that ties the store to a history. A position in the store means nothing without it: the
- * log may be a new one, and an empty store has no file at all.
+ * Reads and writes the mark: a small file that records which log ("history") the store file belongs
+ * to, and how much of it is on disk. The position in the store means nothing without it, because
+ * the log may be a new one, and an empty store has no file at all.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { writeDurable } from "../thread/files.ts";
 
-/** Below the state folder. */
+/** Relative to the state folder. */
 export const STORE_MARK_FILE = "cluster/store";
 
 export interface Mark {
@@ -16,7 +17,7 @@ export interface Mark {
   /** The store on disk has all entries up to here, and at least this version. */
   readonly position: number;
   readonly version: number;
-  /** See raft-entries.ts. */
+  /** The index of the last entry that may have changed the revision (raft-entries.ts). */
   readonly fence: number;
 }
 
@@ -37,6 +38,6 @@ export function removeMark(stateFolder: string): void {
   try {
     rmSync(join(stateFolder, STORE_MARK_FILE), { force: true });
   } catch {
-    // On a read-only disk neither the log nor the store changes, so it stays invalid.
+    // On a read-only disk neither the log nor the store changes, so the mark stays invalid.
   }
 }

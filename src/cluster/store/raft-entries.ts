@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The entries of the store in the Raft log. They look like parts of a file that do not fit into it, which
- * every version passes on and the list of revisions ignores (src/state/revision/changes.ts).
+ * Encodes and reads the store's entries in the Raft log. They are disguised as invalid parts of a
+ * revision's file (`kind: "part"`), because every version replicates those, and the list of
+ * revisions ignores them (src/state/revision/changes.ts).
  *
- * The fence is the last entry that may have changed the revision in force, or begun the store. An entry
- * names the last one that its sender had applied, and so shows whether it has missed such a change.
+ * The "fence" is the index of the last entry that may have changed the revision in force, or begun
+ * the store. Each entry carries `seen`, the last index that its sender had applied. If that is
+ * below the fence, the sender has missed such a change.
  *
  * Invariants
  *   N1  What an entry means depends on the log and the fence alone, not on the saved revisions, which may
  *       be ahead of the store after a restart or a snapshot.
- *   N2  The pieces of a batch follow each other. A batch whose leader was replaced in between is void.
- *   N3  A batch counts only in the term for which it was sent. So its sender knows that it is lost when
- *       an entry of a later term is applied, and can send it again.
+ *   N2  The pieces of a batch are adjacent. A batch whose leader was replaced in between is void.
+ *   N3  A batch is valid only in the term for which it was sent. So its sender knows that it is
+ *       lost when an entry of a later term is applied, and can resend it.
  */
 import { decode, encode } from "@msgpack/msgpack";
 import type { Log } from "../../state/raft/log.ts";
@@ -28,7 +30,10 @@ export interface BatchOrigin {
   readonly revision: number;
 }
 
-/** From here on the store of the cluster is the one with this head, under a new `version`. */
+/**
+ * Begins the store of a cluster: from this entry on it is the file with this head, under the new
+ * `version`.
+ */
 export interface Begin {
   readonly seen: number;
   readonly head: Head;
@@ -47,25 +52,28 @@ export interface Place {
 
 export interface Reading extends Place {
   readonly batches: readonly (Batch & { readonly id: string; readonly index: number })[];
-  /** It follows the batches, at `position`. */
+  /** A valid `begin` entry that follows the batches, at `position`. */
   readonly begin: Begin | null;
 }
 
-function entryOf(store: StoreCommand, data: Uint8Array): Uint8Array {
+function encodeEntry(store: StoreCommand, data: Uint8Array): Uint8Array {
   return encode({ kind: "part", digest: "", at: 1, size: 0, data, store });
 }
 
 export function batchEntries(origin: BatchOrigin, batch: Uint8Array): readonly Uint8Array[] {
   return piecesOf(batch).map((data, piece, { length: pieces }) =>
-    entryOf({ kind: "batch", piece, pieces, ...origin }, data),
+    encodeEntry({ kind: "batch", piece, pieces, ...origin }, data),
   );
 }
 
 export function beginEntry(begin: Begin): Uint8Array {
-  return entryOf({ kind: "begin", ...begin }, new Uint8Array(0));
+  return encodeEntry({ kind: "begin", ...begin }, new Uint8Array(0));
 }
 
-/** Reads on to `last`. Stops after a begin that counts, and before a batch whose end is still to come. */
+/**
+ * Reads the entries after `from`, up to `last`. It stops after a valid `begin` entry, and before a
+ * batch whose last piece is still to come.
+ */
 export function readEntries(
   { entries, snapshot }: Pick<Log, "entries" | "snapshot">,
   from: Place,
@@ -73,20 +81,22 @@ export function readEntries(
 ): Reading {
   const batches: Reading["batches"][number][] = [];
   let { position, fence } = from;
-  let open: { readonly id: string; readonly pieces: Uint8Array[] } | null = null;
+  let unfinished: { readonly id: string; readonly pieces: Uint8Array[] } | null = null;
   const end = Math.max(position, last) - snapshot.index;
+
   for (const entry of entries.slice(position - snapshot.index, end)) {
     const { index, term } = entry;
-    const { kind, store, data } = commandOf(entry);
+    const { kind, store, data } = decodeCommand(entry);
     if (store?.kind === "batch" && store.term === term) {
       const { id, piece, pieces, seen } = store;
-      if (piece === 0) open = { id, pieces: [] };
-      if (open?.id === id) open.pieces.push(new Uint8Array(data!));
-      if (open?.id === id && piece + 1 < pieces) continue;
+      if (piece === 0) unfinished = { id, pieces: [] };
+      if (unfinished?.id === id) unfinished.pieces.push(new Uint8Array(data!));
+      if (unfinished?.id === id && piece + 1 < pieces) continue;
       const revision = fence <= seen ? store.revision : null;
-      if (open?.id === id) batches.push({ ...open, index, revision });
+      if (unfinished?.id === id) batches.push({ ...unfinished, index, revision });
     }
-    open = null;
+
+    unfinished = null;
     position = index;
     if (store?.kind === "begin" && fence <= store.seen) {
       return { position, fence: index, batches, begin: store };
@@ -96,7 +106,7 @@ export function readEntries(
   return { position, fence, batches, begin: null };
 }
 
-function commandOf(entry: Entry) {
+function decodeCommand(entry: Entry) {
   type Fields = { kind?: Command["kind"]; store?: StoreCommand; data?: Uint8Array };
   return (entry.kind === "data" ? decode(entry.data) : {}) as Fields;
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The store over Raft. Batches are entries of the same log as revisions, and each server applies them to
- * its file. A server whose file is not that of the cluster copies it from another one, whoever leads: the
- * leader may run a version without the store.
+ * Replicates the store through Raft; it implements `Replica`. Batches are entries of the same log
+ * as revisions, and each server applies them to its file. A server whose file is not "shared"
+ * (known to be the cluster's store) copies it from any other server, not necessarily the leader,
+ * which may run a version without the store.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { currentNumber } from "../../state/revision/changes.ts";
@@ -25,7 +26,7 @@ import { absenceOf, type Replica } from "./replica.ts";
 import { createServing, type Report, type Serving } from "./serving.ts";
 import { coalesce, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./waiting.ts";
 
-/** Between two searches for the store. Milliseconds. */
+/** The pause between two searches for a copy of the store. */
 const SEARCH_MS = 100;
 
 export interface RaftReplicaOptions extends SeekerOptions, Pick<ApplierOptions, "stateFolder"> {
@@ -34,17 +35,17 @@ export interface RaftReplicaOptions extends SeekerOptions, Pick<ApplierOptions, 
 }
 
 export interface RaftReplica extends Replica {
-  /** The entries up to here are committed, and no later one is known to be. */
+  /** Reports the latest known commit index. */
   committed(index: number): void;
-  /** Resolves when a shared file has those entries. */
+  /** Resolves when the file has all committed entries; at once if it is not shared. */
   settled(): Promise<void>;
-  /** Up to where the log may be compacted, after `save`. */
+  /** The index up to which the log may be compacted, after `save`. */
   finished(): number;
   save(): Promise<void>;
   /** Applies the entries up to here to the file on disk, committed or not. */
   finish(last: number): Promise<void>;
   answer(from: string, question: StoreQuestion): Promise<unknown>;
-  /** To be called every second. */
+  /** Call this every second. */
   poll(): void;
   close(): Promise<void>;
 }
@@ -53,6 +54,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
   const { file, driver, leadership, view } = options;
   const { raft } = driver;
   const inTurn = createTurns();
+
   const requests = createRequests({
     leadership,
     hasDiskTrouble: () => Boolean(view().diskTrouble),
@@ -65,18 +67,21 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
   });
   const applier = createApplier({ ...options, ...requests, log: raft.log, history: raft.id });
   const loop = createLoop(options, applier, inTurn);
-  const serving = createServing({ file, others: () => othersOf(view()) });
+
+  const serving = createServing({ file, others: () => listOtherServers(view()) });
   const push = createPusher(options, serving);
   const warnOfFewCopies = createCopiesWarning(options);
   serving.onChange(push);
   file.onChange(() => file.isShared() || requests.onLost());
-  const page = async (after: Cursor): Promise<PlacedPage> => {
+
+  const readPlacedPage = async (after: Cursor): Promise<PlacedPage> => {
     const place = applier.place();
-    // After a start the file is ahead until the log was read again.
+    // After a start, the file is ahead of the place until the log has been read again.
     const isAtPlace = file.isShared() && place.position >= file.head().position;
     if (!isAtPlace) throw new Error("its store is not up to date");
     return { ...(await file.page(after)), place };
   };
+
   return {
     confirm: requests.confirm,
     apply: requests.apply,
@@ -84,12 +89,13 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
     committed: loop.committed,
     settled: async () => (file.isShared() ? loop.reach() : undefined),
     finished: () => (file.isShared() ? applier.place().position : Number.POSITIVE_INFINITY),
-    // A copy may take long, and needs nothing of the log.
+    // A file that is not shared needs nothing from the log, and a running copy could block this for
+    // long.
     save: async () => (file.isShared() ? inTurn(applier.save) : undefined),
     finish: (last) => inTurn(() => applier.advance(last).then(applier.save)),
     async answer(from, question) {
       if (question.kind === "store-report") return serving.take(from, question.report);
-      if (question.kind === "store-page") return inTurn(() => page(question.after));
+      if (question.kind === "store-page") return inTurn(() => readPlacedPage(question.after));
       return fileState(file, applier);
     },
     poll() {
@@ -101,9 +107,10 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
   };
 }
 
-function othersOf({ name, servers, statuses }: ClusterView): ReadonlyMap<string, string> {
-  const others = servers.filter((one) => one.name !== name);
-  return new Map(others.map((one) => [one.name, absenceOf(statuses.get(one.name))]));
+/** Maps each other server to the reason why changes do not wait for it, or to "". */
+function listOtherServers({ name, servers, statuses }: ClusterView): ReadonlyMap<string, string> {
+  const others = servers.filter((server) => server.name !== name);
+  return new Map(others.map((server) => [server.name, absenceOf(statuses.get(server.name))]));
 }
 
 function createCopiesWarning({ view, log }: RaftReplicaOptions): () => void {
@@ -111,8 +118,10 @@ function createCopiesWarning({ view, log }: RaftReplicaOptions): () => void {
   return () => {
     if (isLogged) return;
     const { name, own, servers, statuses } = view();
-    const all = servers.map((one) => (one.name === name ? own : statuses.get(one.name)));
-    isLogged = hasFewCopies(all);
+    const allStatuses = servers.map((server) =>
+      server.name === name ? own : statuses.get(server.name),
+    );
+    isLogged = hasFewCopies(allStatuses);
     if (isLogged) log.warn(FEW_COPIES);
   };
 }
@@ -129,8 +138,9 @@ function createLoop(
   let committed = 0;
   let isClosed = false;
   let failure = "";
-  let again: NodeJS.Timeout | undefined;
-  const work = async (): Promise<void> => {
+  let searchTimer: NodeJS.Timeout | undefined;
+
+  const catchUp = async (): Promise<void> => {
     if (isClosed) return;
     await file.check();
     await applier.advance(committed);
@@ -138,18 +148,22 @@ function createLoop(
     if (file.isShared() && committed > 0) file.markComplete();
     failure = "";
   };
+
   const onFailure = (error: unknown): void => {
     const reason = reasonOf(error);
     if (reason !== failure && !isClosed) log.warn({ reason }, "the store is not up to date");
     failure = reason;
   };
+
   const run = coalesce(async () => {
-    await inTurn(work).catch(onFailure);
+    await inTurn(catchUp).catch(onFailure);
     for (const check of waiters) check();
-    clearTimeout(again);
+    clearTimeout(searchTimer);
+
     const isSeeking = !file.isShared() && driver.raft.leader !== "" && failure === "";
-    if (isSeeking && !isClosed && seeker.trouble() === "") again = setTimeout(run, SEARCH_MS);
+    if (isSeeking && !isClosed && seeker.trouble() === "") searchTimer = setTimeout(run, SEARCH_MS);
   });
+
   return {
     committed(index: number): void {
       committed = Math.max(committed, index);
@@ -157,40 +171,47 @@ function createLoop(
     },
     poll: (): void => void run(),
     async reach(index = committed): Promise<void> {
-      const isThere = (): boolean => file.isShared() && applier.place().position >= index;
-      if (isThere()) return;
+      const isReached = (): boolean => file.isShared() && applier.place().position >= index;
+      if (isReached()) return;
+
       const { promise, resolve } = Promise.withResolvers<void>();
-      const check = (): void => (isThere() ? resolve() : undefined);
+      const check = (): void => (isReached() ? resolve() : undefined);
       const elapsed = stopwatch();
       const isHopeless = (): boolean => failure !== "" || seeker.trouble() !== "";
       waiters.add(check);
       await unless(promise, () => elapsed() > (isHopeless() ? REFUSAL_MS : RESULT_MS));
       waiters.delete(check);
-      if (isThere()) return;
+      if (isReached()) return;
+
       const reason = seeker.trouble() || failure || "it is catching up";
       throw new Error(`the store of ${options.view().name} is not up to date: ${reason}`);
     },
     async close(): Promise<void> {
       isClosed = true;
-      clearTimeout(again);
+      clearTimeout(searchTimer);
       await run();
     },
   };
 }
 
-/** Returns the function that sends the own report to the servers that lack it. */
+/** Returns a function that sends this server's progress report to each server that lacks it. */
 function createPusher({ peers }: RaftReplicaOptions, serving: Serving): () => void {
-  const first = serving.own();
-  /** `since` tells connections apart: a report may be lost with one, and a restart forgets all. */
+  const initialReport = serving.own();
+  /**
+   * `since` identifies the connection. A report is resent on a new one, because it may have been
+   * lost, or the server restarted.
+   */
   const sent = new Map<string, { readonly report: Report; readonly since: number | undefined }>();
+
   return () => {
-    const [report, now] = [serving.own(), peers()];
-    if (report === first || now === null) return;
-    for (const name of now.statuses.keys()) {
-      const [last, since] = [sent.get(name), now.since.get(name)];
+    const [report, connections] = [serving.own(), peers()];
+    if (report === initialReport || connections === null) return;
+
+    for (const name of connections.statuses.keys()) {
+      const [last, since] = [sent.get(name), connections.since.get(name)];
       if (last?.report === report && last.since === since) continue;
       const question: StoreQuestion = { kind: "store-report", report };
-      if (now.tell(name, question)) sent.set(name, { report, since });
+      if (connections.tell(name, question)) sent.set(name, { report, since });
     }
   };
 }

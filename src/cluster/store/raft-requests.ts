@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sends the batches of this server to the leader, and confirms that its file is up to date. */
+/**
+ * Proposes this server's batches of store changes to the Raft leader, and waits until they are
+ * applied to the local file. It resends a batch that a change of leader has lost. It also confirms,
+ * for reads, that the file is up to date.
+ */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Result } from "../../state/store/transaction.ts";
@@ -24,19 +28,22 @@ export interface RequestsOptions {
   readonly reach: (index: number) => Promise<void>;
 }
 
-/** `again`: it was not made. `unknown`: this server has missed entries. */
+/**
+ * `again`: the batch was not applied, and can be resent. `unknown`: this server has missed entries,
+ * so it cannot tell.
+ */
 type Outcome = readonly Result[] | "again" | "unknown";
 
-interface Sent {
+interface PendingBatch {
   readonly term: number;
   isAgreed: boolean;
   resolve(outcome: Outcome): void;
 }
 
 export function createRequests({ leadership, origin, reach, hasDiskTrouble }: RequestsOptions) {
-  const sent = new Map<string, Sent>();
+  const sent = new Map<string, PendingBatch>();
 
-  /** Repeats `attempt` with the present leader until it gives a value. */
+  /** Repeats `attempt` with the current leader until it returns a value other than null. */
   const withLeader = async <T>(attempt: (leader: string) => Promise<T | null>): Promise<T> => {
     const elapsed = stopwatch();
     for (; ; await pause(CHECK_MS)) {
@@ -48,28 +55,34 @@ export function createRequests({ leadership, origin, reach, hasDiskTrouble }: Re
       }
     }
   };
+
+  // Proposes a batch once. Returns null if it must be resent, and throws if its outcome is unknown.
   const send = async (leader: string, batch: Uint8Array): Promise<readonly Result[] | null> => {
-    const about = { ...origin(), id: randomBytes(8).toString("hex") };
+    const batchOrigin = { ...origin(), id: randomBytes(8).toString("hex") };
     const { promise, resolve } = Promise.withResolvers<Outcome>();
     const elapsed = stopwatch();
     let isInDoubt = false;
-    const own: Sent = { term: about.term, isAgreed: false, resolve };
-    sent.set(about.id, own);
-    leadership.proposeBatch(leader, batchEntries(about, batch)).then(
-      (isTaken) => isTaken || resolve("again"),
+    const pending: PendingBatch = { term: batchOrigin.term, isAgreed: false, resolve };
+    sent.set(batchOrigin.id, pending);
+
+    leadership.proposeBatch(leader, batchEntries(batchOrigin, batch)).then(
+      (isAccepted) => isAccepted || resolve("again"),
       () => {
         isInDoubt = true;
       },
     );
-    const limit = (): number => {
-      if (own.isAgreed && !hasDiskTrouble()) return WRITE_MS;
+
+    const chooseTimeoutMs = (): number => {
+      if (pending.isAgreed && !hasDiskTrouble()) return WRITE_MS;
       return isInDoubt || leadership.leader() === "" ? REFUSAL_MS : RESULT_MS;
     };
-    const outcome = await unless(promise, () => elapsed() > limit() + transportMs(batch));
-    sent.delete(about.id);
+    const outcome = await unless(promise, () => elapsed() > chooseTimeoutMs() + transportMs(batch));
+    sent.delete(batchOrigin.id);
+
     if (outcome === null || outcome === "unknown") throw new Error(MAY_BE_MADE);
     return outcome === "again" ? null : outcome;
   };
+
   return {
     async confirm(): Promise<void> {
       const elapsed = stopwatch();
@@ -86,13 +99,16 @@ export function createRequests({ leadership, origin, reach, hasDiskTrouble }: Re
       if (sent.has(id)) sent.get(id)!.isAgreed = true;
     },
     onResults: (id: string, results: readonly Result[]): void => sent.get(id)?.resolve(results),
-    /** N3 of raft-entries.ts. */
+    /**
+     * A batch of an earlier term that has no result by now is lost, and can be resent (N3 of
+     * raft-entries.ts).
+     */
     onTerm(term: number): void {
-      for (const one of sent.values()) if (one.term < term) one.resolve("again");
+      for (const pending of sent.values()) if (pending.term < term) pending.resolve("again");
     },
-    /** The file is no longer shared, so the results of those that were sent may never come. */
+    /** The file is no longer shared, so the results of pending batches may never arrive. */
     onLost(): void {
-      for (const one of sent.values()) one.resolve("unknown");
+      for (const pending of sent.values()) pending.resolve("unknown");
     },
   };
 }

@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gets the store of the cluster for a file that is not shared: by a copy, or by beginning it (raft-source.ts). */
+/**
+ * Obtains the store of a Raft cluster for a server whose file is not "shared" (known to be the
+ * cluster's store). It asks the other servers about their files, and raft-source.ts decides. Then
+ * it either copies the store from one of them, or proposes a `begin` entry that makes its own file
+ * the store of the cluster.
+ */
 
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { Page } from "../../state/store/copy.ts";
@@ -14,12 +19,15 @@ import { type FileState, type Other, type Source, sourceOf } from "./raft-source
 import type { Report } from "./serving.ts";
 import { REFUSAL_MS, stopwatch, unless } from "./waiting.ts";
 
-/** A server that has not answered for so long is not just connecting. Milliseconds. */
+/** A server that has been unreachable for this long is away, and not merely connecting. */
 const AWAY_MS = 3000;
-/** Between two begins: one that is sent before the last is applied is void, and voids the next. */
+/**
+ * The least time between two `begin` entries. One that is sent before the last is applied is void,
+ * and voids the next.
+ */
 const BEGIN_MS = 1000;
 
-/** Earlier versions answer each with null. */
+/** Earlier versions reply to each with null. */
 export type StoreQuestion =
   | { readonly kind: "store-file" }
   | { readonly kind: "store-page"; readonly after: Cursor }
@@ -45,15 +53,18 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
   const { file, leadership, view, ask, log, persist } = options;
   let trouble = "";
   let begunAt = Number.NEGATIVE_INFINITY;
-  const stateOf = async (name: string, { statuses, since }: ClusterView): Promise<Other> => {
+
+  const askFileState = async (name: string, { statuses, since }: ClusterView): Promise<Other> => {
     const elapsed = stopwatch();
-    const asked = statuses.has(name) ? ask(name, { kind: "store-file" }) : Promise.reject();
-    const answered = asked.then((state) => (state as FileState | null) ?? "earlier");
-    const state = await unless(answered, () => elapsed() > REFUSAL_MS).catch(() => null);
+    const request = statuses.has(name) ? ask(name, { kind: "store-file" }) : Promise.reject();
+    const reply = request.then((state) => (state as FileState | null) ?? "earlier");
+    const state = await unless(reply, () => elapsed() > REFUSAL_MS).catch(() => null);
+
     const isAway = !statuses.has(name) && Date.now() - (since.get(name) ?? 0) > AWAY_MS;
     return { name, state: state ?? (isAway ? "away" : "silent") };
   };
-  const copy = async (from: string, isClosed: () => boolean): Promise<void> => {
+
+  const copyFrom = async (from: string, isClosed: () => boolean): Promise<void> => {
     let place = applier.place();
     const source = async (after: Cursor): Promise<Page> => {
       if (isClosed()) throw new Error("the server is stopping");
@@ -61,56 +72,66 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
       place = page.place;
       return page;
     };
+
     const isEmpty = file.head().version === 0 && (await source(0)).head.version === 0;
     // An empty store needs no file.
     if (!isEmpty || file.head().position > 0) await persist(() => file.copy(source));
     await applier.share(place);
     if (!isEmpty) log.info({ from, version: file.head().version }, "the store was copied");
   };
-  const begin = async (leader: string, seen: number): Promise<void> => {
+
+  const proposeBegin = async (leader: string, seen: number): Promise<void> => {
     const { version, digest, position } = file.head();
     if (performance.now() < begunAt + BEGIN_MS) return;
     begunAt = performance.now();
-    // A single server brings its store along, which no other has seen.
+
+    // The first store of a cluster keeps its version, because no other server has seen different
+    // rows under it.
     const isFirst = (applier.isNew() && position === 0) || !applier.hadChanges();
-    const next = isFirst ? version : raisedVersion(version);
+    const newVersion = isFirst ? version : raisedVersion(version);
     if (!isFirst)
       log.warn(
         { version },
         "no server has a store that matches the Raft log; the store of this server is used",
       );
+
     const elapsed = stopwatch();
-    const entry = beginEntry({ seen, head: { version, digest }, version: next });
+    const entry = beginEntry({ seen, head: { version, digest }, version: newVersion });
     await unless(leadership.propose(leader, [entry]), () => elapsed() > REFUSAL_MS);
   };
+
   return {
     /** What an operator has to do before the file can be shared; "" for nothing. */
     trouble: (): string => (file.isShared() ? "" : trouble),
-    /** True if the file is shared now. */
+    /** Makes one attempt. Returns true if the file is shared afterwards. */
     async seek(isClosed: () => boolean): Promise<boolean> {
-      const [leader, now, own] = [leadership.leader(), view(), fileState(file, applier)];
-      if (leader === "" || own.position === 0) return false;
-      const names = now.servers.map(({ name }) => name).filter((name) => name !== now.name);
-      const others = await Promise.all(names.map((name) => stateOf(name, now)));
-      const source = sourceOf({ own, isNew: applier.isNew(), leader, others });
-      const before = trouble;
-      trouble = troubleOf(source, others, own.version === 0 && file.hasDamaged());
-      if (trouble !== before && trouble !== "")
+      const [leader, cluster, ownFile] = [leadership.leader(), view(), fileState(file, applier)];
+      if (leader === "" || ownFile.position === 0) return false;
+
+      const names = cluster.servers.map(({ name }) => name).filter((name) => name !== cluster.name);
+      const others = await Promise.all(names.map((name) => askFileState(name, cluster)));
+      const source = sourceOf({ own: ownFile, isNew: applier.isNew(), leader, others });
+
+      const previousTrouble = trouble;
+      trouble = describeTrouble(source, others, ownFile.version === 0 && file.hasDamaged());
+      if (trouble !== previousTrouble && trouble !== "")
         log.error(`the store is not up to date: ${trouble}`);
       if (trouble !== "") return false;
-      if (source.kind === "copy") await copy(source.from, isClosed);
-      else if (source.kind === "begin") await begin(leader, own.position);
+
+      if (source.kind === "copy") await copyFrom(source.from, isClosed);
+      else if (source.kind === "begin") await proposeBegin(leader, ownFile.position);
       return file.isShared();
     },
   };
 }
 
-function troubleOf(source: Source, others: readonly Other[], isDamaged: boolean): string {
+function describeTrouble(source: Source, others: readonly Other[], isDamaged: boolean): string {
   if (source.kind === "begin" && isDamaged) {
     return `it was damaged, and no other server has a copy. Restore a backup, or remove ${DAMAGED_FILE} from the state folder to continue without the changes`;
   }
+
   const isAway = (name: string): boolean =>
-    others.some((one) => one.name === name && one.state === "away");
+    others.some((other) => other.name === name && other.state === "away");
   const away = source.kind === "wait" ? source.missing.filter(isAway) : [];
   if (away.length === 0) return "";
   return `it may lack changes that only ${away.join(", ")} can have. Start that server, or give its changes up with \`azimuth fleet remove\``;

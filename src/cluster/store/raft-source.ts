@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides where a server gets the store from while its file is not shared.
+ * Decides where a server gets the store from while its file is not "shared" (known to be the
+ * cluster's store). It copies it from another server, or "begins" the cluster's store with its own
+ * file, or waits.
  *
  * Invariant
- *   O1  A store is begun only if no server can have a shared one: the log shows that there never was one,
- *       or all servers have answered. Otherwise changes that were acknowledged could be lost, so a
- *       server that reaches no shared store takes no changes.
+ *   O1  A store is begun only if no server can have a shared one: either the log shows that there
+ *       never was one, or all servers have answered. Otherwise acknowledged changes could be lost.
+ *       So a server that reaches no shared store accepts no changes.
  */
 
-/** The answer of a server about its file. */
+/** A server's report about its file. */
 export interface FileState {
   readonly isShared: boolean;
   /** How far it has read the log. */
@@ -18,13 +20,16 @@ export interface FileState {
 
 export interface Other {
   readonly name: string;
-  /** `earlier`: it runs a version without the store. `away`: it has been silent for some seconds. */
+  /**
+   * `earlier`: it runs a version without the store. `silent`: it has not answered. `away`: it has
+   * been unreachable for some seconds.
+   */
   readonly state: FileState | "earlier" | "silent" | "away";
 }
 
 export interface Situation {
   readonly own: Omit<FileState, "isShared">;
-  /** See `Applier`. */
+  /** The log shows that no store was ever begun (see `Applier`). */
   readonly isNew: boolean;
   readonly leader: string;
   readonly others: readonly Other[];
@@ -40,14 +45,19 @@ export function sourceOf({ own, isNew, leader, others }: Situation): Source {
   const files = others.flatMap(({ name, state }) =>
     typeof state === "string" ? [] : [{ name, ...state }],
   );
-  const [best] = files.filter((one) => one.isShared).sort((a, b) => b.position - a.position);
+
+  const [best] = files.filter((file) => file.isShared).sort((a, b) => b.position - a.position);
   const wait = { kind: "wait", missing: [] } as const;
-  // One that is behind would take changes back that this server may serve already.
+  // A copy from a server that is behind would undo changes that this server may already serve.
   if (best) return best.position >= own.position ? { kind: "copy", from: best.name } : wait;
+
   const missing = others.filter(({ state }) => state === "silent" || (state === "away" && !isNew));
   if (missing.length > 0) return { kind: "wait", missing: missing.map(({ name }) => name) };
-  // Its file may turn out to be shared when it has read as much.
+
+  // Another server's file may turn out to be shared once it has read the log as far as this one.
   if (!isNew && files.some(({ position }) => position < own.position)) return wait;
+
+  // The file with the highest version begins the store. In a tie, the leader's wins.
   const isBetter = ({ name, version }: (typeof files)[number]): boolean =>
     version > own.version || (version === own.version && name === leader);
   return files.some(isBetter) ? wait : { kind: "begin" };

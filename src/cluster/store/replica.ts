@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The store of a cluster as the transfer thread asks it, over Raft (raft-replica.ts) or etcd (etcd-replica.ts). */
+/**
+ * The interface through which the transfer thread uses the replicated store of a cluster.
+ * raft-replica.ts implements it for Raft, and etcd-replica.ts for etcd.
+ */
 import type { StoreStanding } from "../../state/revision/served.ts";
 import { type Made, servedUpTo } from "../../state/store/progress.ts";
 import type { Result } from "../../state/store/transaction.ts";
@@ -15,7 +18,10 @@ export type ReplicaCall =
   | { readonly method: "apply"; readonly batch: Uint8Array }
   | { readonly method: "served"; readonly change: Made };
 
-/** Over the socket of the cluster. The reply has the same id, and may overtake others. */
+/**
+ * A request on the socket of the cluster thread. The reply has the same id, and may overtake
+ * others.
+ */
 export interface ReplicaQuestion {
   readonly kind: "store";
   readonly id: number;
@@ -23,7 +29,9 @@ export interface ReplicaQuestion {
 }
 
 export interface Replica {
+  /** Resolves when the local file has every change that was committed before the call. */
   confirm(): Promise<void>;
+  /** Commits a batch, and returns the result of each of its transactions. */
   apply(batch: Uint8Array): Promise<readonly Result[]>;
   readonly serving: Serving;
 }
@@ -33,13 +41,13 @@ export function answerCall(replica: Replica, call: ReplicaCall): Promise<unknown
   return call.method === "apply" ? replica.apply(call.batch) : replica.serving.served(call.change);
 }
 
-/** For the status of this server. */
+/** Describes the file for the status of this server. */
 export function storeStanding(file: Pick<StoreFile, "head" | "isShared">): StoreStanding {
   const { version, digest } = file.head();
   return { version, digest: digest.toString(16).padStart(12, "0"), isShared: file.isShared() };
 }
 
-/** Why a server with this status is not waited for; "" if it is. */
+/** Returns why changes do not wait for a server with this status; "" if they do. */
 export function absenceOf(status: Served | undefined): string {
   if (status === undefined) return UNREACHABLE;
   if (status.store === undefined)

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Waits until the other servers and all followers serve a change. Each server sends its report to all others whenever that
- * changes, so nothing is asked for a single change.
+ * Waits until the other servers and all followers serve a change of the store, and lists those that
+ * do not. Each server pushes its progress report to all others whenever it changes, so a change
+ * needs no requests of its own.
  *
  * Invariants
- *   G1  A server or follower that does not take a change in time is named as late, and is not waited for
- *       again until it has that change.
- *   late-after-its-server  The time of a follower begins when its server serves the change. Steering may
- *       take seconds on both, for a map or for the first probe of a new machine.
+ *   G1  A server or follower that does not apply a change in time is reported as late. Later changes do
+ *       not wait for it until it has that change.
+ *   late-after-its-server  The timeout of a follower starts when its server serves the change. Steering
+ *       may take seconds on both, for a map or for the first probe of a new machine.
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import {
@@ -28,27 +29,30 @@ import {
 import type { StoreFile } from "./file.ts";
 import { stopwatch, unless } from "./waiting.ts";
 
-/** Until another server has begun to bring a change into force, or a follower serves it. Milliseconds. */
+/** How long another server has to start compiling a change, and a follower to serve it. */
 const TAKEN_MS = 2000;
-/** A server names its late followers before that, unless it has stalled itself. */
+/**
+ * How long a change waits for a server's report on its followers. The server reports late ones
+ * sooner, unless it has stalled itself.
+ */
 const FOLLOWED_MS = 5000;
 
 export interface Report {
   readonly progress: Progress;
-  /** Not given as long as it has had no follower. */
+  /** Absent until the server has had a follower. */
   readonly followers?: FollowersProgress;
 }
 
 export interface Serving {
   own(): Report;
-  /** Called when the own report is another one. */
+  /** The listener is called when this server's report has changed. */
   onChange(listener: () => void): void;
-  /** From the control thread. */
+  /** Takes this server's progress from the control thread. */
   progressed(progress: Progress): void;
-  /** Of the followers of this server. */
+  /** Takes the progress of this server's followers. */
   followed(followers: FollowersProgress): void;
   take(name: string, report: Report): void;
-  /** Servers and followers that do not serve it, without this one. */
+  /** Waits for a change, and returns the other servers and the followers that do not serve it. */
   served(change: Made): Promise<readonly Unserved[]>;
   /** Servers and followers that are known to be disconnected. It asks and awaits none of them. */
   unreachable(): readonly string[];
@@ -62,21 +66,29 @@ export interface ServingOptions {
   readonly others: () => ReadonlyMap<string, string>;
 }
 
-/** Gives the followers of a server that do not serve a change; null while they are awaited. */
+/**
+ * Returns a function that lists the followers of a server that do not serve a change, or returns
+ * null while the change must wait for them.
+ */
 function createFollowerJudge() {
-  /** G1: by server and follower, the change that was not served in time. */
+  /** By server and follower: the change that was not served in time (G1). */
   const missed = new Map<string, Made>();
 
-  /** `ms`: since the server serves the change. */
+  /** `ms` is the time since the server began to serve the change. */
   return (server: string, followers: FollowersProgress, change: Made, ms: number) => {
-    const found = unservedFollowers(followers, change);
-    if (found === null) {
+    const unserved = unservedFollowers(followers, change);
+    if (unserved === null) {
       const reason = "they have not reported";
-      const all = { name: `followers of ${server}`, reason, isAbsent: true, isLate: true } as const;
-      return ms < FOLLOWED_MS ? null : [all];
+      const allFollowers = {
+        name: `followers of ${server}`,
+        reason,
+        isAbsent: true,
+        isLate: true,
+      } as const;
+      return ms < FOLLOWED_MS ? null : [allFollowers];
     }
 
-    const newlyLate = found.filter(({ name, isLate }) => {
+    const newlyLate = unserved.filter(({ name, isLate }) => {
       const earlier = missed.get(`${server} ${name}`);
       const { progress } = followers.exceptions.find((follower) => follower.name === name)!;
       return isLate && (earlier === undefined || servingOf(progress, earlier) !== false);
@@ -84,13 +96,16 @@ function createFollowerJudge() {
     if (newlyLate.length > 0 && ms < TAKEN_MS) return null;
 
     for (const { name } of newlyLate) missed.set(`${server} ${name}`, change);
-    return found;
+    return unserved;
   };
 }
 
-/** Gives why another server does not serve a change: nothing if it does, and null while it is awaited. */
+/**
+ * Returns a function that checks whether another server serves a change. Its result is empty if so,
+ * null while the change must wait, and otherwise has the reason.
+ */
 function createServerJudge() {
-  /** G1: by name, the version that was not taken. */
+  /** By server: the version that it did not apply in time (G1). */
   const missed = new Map<string, number>();
 
   return (name: string, progress: Progress, change: Made, ms: number): Unserved[] | null => {
@@ -98,11 +113,13 @@ function createServerJudge() {
     if (serving === true) return [];
     if (serving !== false)
       return [{ name, reason: serving, isAbsent: failsOfDisk(progress, change) }];
+
     if (progress.version >= change.version) {
       return ms < compileMsOf(change)
         ? null
         : [{ name, reason: "it is still being compiled", isAbsent: false }];
     }
+
     if (progress.version >= (missed.get(name) ?? 0)) {
       if (ms < TAKEN_MS) return null;
       missed.set(name, change.version);
@@ -111,7 +128,10 @@ function createServerJudge() {
   };
 }
 
-/** Gives a function for each change, which judges the servers of the moment; null while any is awaited. */
+/**
+ * Returns a factory of one check for each change. The check lists the servers and followers that do
+ * not serve the change, or returns null while it must wait for any.
+ */
 function createJudges(reports: ReadonlyMap<string, Report>, readOwn: () => Report) {
   const [judgeServer, judgeFollowers] = [createServerJudge(), createFollowerJudge()];
 
@@ -128,19 +148,23 @@ function createJudges(reports: ReadonlyMap<string, Report>, readOwn: () => Repor
     };
     const listUnserved = (name: string) => {
       const report = reports.get(name) ?? { progress: NO_PROGRESS };
-      const found = judgeServer(name, report.progress, change, elapsed());
-      return found?.length === 0 ? listFollowers(name, report) : found;
+      const unserved = judgeServer(name, report.progress, change, elapsed());
+      return unserved?.length === 0 ? listFollowers(name, report) : unserved;
     };
 
     return (servers: ReadonlyMap<string, string>): readonly Unserved[] | null => {
-      const all = [...servers].map(([name, reason]) =>
+      const verdicts = [...servers].map(([name, reason]) =>
         reason === "" ? listUnserved(name) : [{ name, reason, isAbsent: true }],
       );
-      all.push(listFollowers("this server", readOwn()));
-      if (!all.every((list) => list !== null)) return null;
+      verdicts.push(listFollowers("this server", readOwn()));
+      if (!verdicts.every((list) => list !== null)) return null;
 
-      // A follower that has changed its server may be missed by both.
-      return [...new Map(all.flat().map((one) => [`${one.name} ${one.isAbsent}`, one])).values()];
+      // A follower that has moved to another server may be reported as absent by both.
+      return [
+        ...new Map(
+          verdicts.flat().map((unserved) => [`${unserved.name} ${unserved.isAbsent}`, unserved]),
+        ).values(),
+      ];
     };
   };
 }
@@ -152,10 +176,10 @@ function listUnreachable(
 ): string[] {
   const gone = [...servers.keys()].filter((name) => servers.get(name) === UNREACHABLE);
   // The last report of an unreachable server is outdated.
-  const current = [...servers.keys()].flatMap((name) =>
+  const currentReports = [...servers.keys()].flatMap((name) =>
     gone.includes(name) ? [] : (reports.get(name) ?? []),
   );
-  const followers = [own, ...current]
+  const followers = [own, ...currentReports]
     .flatMap(({ followers = NO_FOLLOWERS }) => followers.exceptions)
     .filter(({ reason }) => reason === UNREACHABLE);
   return [...new Set([...gone, ...followers.map(({ name }) => name)])];
@@ -168,19 +192,22 @@ export function createServing({ file, others }: ServingOptions): Serving {
   const listeners: (() => void)[] = [];
   let reported = NO_PROGRESS;
   let own: Report = { progress: NO_PROGRESS };
+
   const update = (): void => {
-    // Otherwise it is the progress in another store.
+    // Otherwise the progress refers to a different store, and does not count.
     const isValid = file.isShared() && reported.version <= file.head().version;
     const progress = isValid ? reported : NO_PROGRESS;
     if (progress === own.progress) return;
     own = { ...own, progress };
     for (const listener of listeners) listener();
   };
+
   const checkAll = (): void => {
     if (waiters.size === 0) return;
     const servers = others();
     for (const check of waiters) check(servers);
   };
+
   file.onChange(update);
   return {
     own: () => own,
@@ -208,6 +235,7 @@ export function createServing({ file, others }: ServingOptions): Serving {
         resolve(unserved);
         return true;
       };
+
       waiters.add(check);
       if (!check(others())) await unless(promise, () => check(others()));
       return promise;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The writes of the store's file in a cluster, and the thread that makes them. SQLite blocks its thread,
- * for seconds with a large change or a slow disk, and the cluster thread must go on sending heartbeats.
+ * Performs the writes to the store file of a cluster, in a worker thread. SQLite blocks its thread,
+ * for seconds with a large change or a slow disk, and the cluster thread must go on sending
+ * heartbeats.
  */
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -25,27 +26,35 @@ export interface WriteCall {
   readonly values: readonly unknown[];
 }
 
-/** `errcode`: that of SQLite. */
+/** `errcode` is the result code of SQLite. */
 export type WriteReply =
   | { readonly value: unknown }
   | { readonly error: { readonly message: string; readonly code?: string; errcode?: number } };
 
-/** The log of the cluster is durable, so the file is not forced to disk with each change. */
+/** The file is not synced with each change, because the log of the cluster is already durable. */
 export function createWrites(stateFolder: string) {
   const writer = openStoreWriter(stateFolder, false);
   let copy: Copy | null = null;
   return {
-    /** In one SQL transaction. Returns the results of each batch. */
+    /**
+     * Applies the batches in one SQL transaction, and returns the results of each. A transaction
+     * that was prepared for another revision is a conflict.
+     */
     apply(batches: readonly Batch[], position: number): Result[][] {
       const lists = batches.map(({ pieces, revision }) =>
-        decodeBatch(pieces).map((one): Transaction | null =>
-          one.revision === undefined || one.revision === revision ? one : null,
+        decodeBatch(pieces).map((transaction): Transaction | null =>
+          transaction.revision === undefined || transaction.revision === revision
+            ? transaction
+            : null,
         ),
       );
-      const valid = lists.flat().filter((one) => one !== null);
+
+      const valid = lists.flat().filter((transaction) => transaction !== null);
       const results = writer.apply(valid, position).values();
       return lists.map((list) =>
-        list.map((one) => (one === null ? { kind: "conflict" } : results.next().value!)),
+        list.map((transaction) =>
+          transaction === null ? { kind: "conflict" } : results.next().value!,
+        ),
       );
     },
     merge: (rows: readonly Row[], head: Head, position?: number): boolean =>
@@ -55,19 +64,23 @@ export function createWrites(stateFolder: string) {
     },
     addToCopy: (rows: readonly Row[]): void => copy!.add(rows),
     finishCopy: (head: Head, position?: number): boolean => copy!.finish(head, position),
-    /** Returns the path of a copy of the file, which no later one overwrites. */
+    /** Copies the file to a path that no later copy overwrites, and returns that path. */
     setAside(): string {
-      const usual = join(stateFolder, "store.replaced.db");
-      const path = existsSync(usual) ? usual.replace(/db$/, `${Date.now()}.db`) : usual;
-      const aside = join(stateFolder, "store.aside");
+      const defaultPath = join(stateFolder, "store.replaced.db");
+      const path = existsSync(defaultPath)
+        ? defaultPath.replace(/db$/, `${Date.now()}.db`)
+        : defaultPath;
+
+      const temporaryPath = join(stateFolder, "store.aside");
       const connection = openForReading(stateFolder)!;
-      rmSync(aside, { force: true });
+      rmSync(temporaryPath, { force: true });
       try {
-        connection.sql("VACUUM INTO ?").run(aside);
+        connection.sql("VACUUM INTO ?").run(temporaryPath);
       } finally {
         connection.close();
       }
-      renameSync(aside, path);
+
+      renameSync(temporaryPath, path);
       return path;
     },
     close: (): void => writer.close(),
@@ -82,10 +95,13 @@ export function answerWrite(writes: Writes, { method, values }: WriteCall): Writ
   }
 }
 
-/** An idle thread takes 8 MiB, and a new one delays a change by a tenth of a second. Milliseconds. */
+/**
+ * When memory is tight, the thread ends after this idle time. An idle thread takes 8 MiB, and
+ * starting a new one delays a change by a tenth of a second.
+ */
 const TIGHT_IDLE_MS = 10_000;
 
-/** `entry`: of the thread. Without it none is used. */
+/** `entry` is the URL of the thread's module. Without it, the writes run in the calling thread. */
 export function openWrites(stateFolder: string, entry: string | undefined): CallWrites {
   const send =
     entry === undefined
@@ -104,7 +120,9 @@ function openThread(stateFolder: string, entry: URL): (call: WriteCall) => Promi
   let thread: ReturnType<typeof startThread> | null = null;
   let idleTimer: NodeJS.Timeout | undefined;
   let closed: Promise<WriteReply> | undefined;
-  /** A copy lives in the thread, however long its next rows take. */
+  /**
+   * The state of a copy is in the thread, so the thread must stay however long the next rows take.
+   */
   let isCopying = false;
   const endsWhenIdle = isMemoryTight();
 
@@ -118,7 +136,7 @@ function openThread(stateFolder: string, entry: URL): (call: WriteCall) => Promi
     clearTimeout(idleTimer);
     if (endsWhenIdle && !isCopying) idleTimer = setTimeout(closeIdle, TIGHT_IDLE_MS).unref();
 
-    // The last thread first finishes its calls, so that the order holds.
+    // The previous thread first finishes its calls, so that their order is kept.
     await closed;
     if (!thread?.isOpen()) {
       if (call.method === "close") return { value: undefined };
@@ -137,6 +155,7 @@ function startThread(stateFolder: string, entry: URL) {
   const waiting: ((reply: WriteReply) => void)[] = [];
   let isOpen = true;
   let message = "the thread that writes the store has ended";
+
   worker.on("message", (reply: WriteReply) => waiting.shift()!(reply));
   worker.on("error", (error: Error) => {
     message += `: ${error.message}`;
@@ -145,6 +164,7 @@ function startThread(stateFolder: string, entry: URL) {
     isOpen = false;
     for (const resolve of waiting.splice(0)) resolve({ error: { message } });
   });
+
   return {
     isOpen: () => isOpen,
     send: (call: WriteCall): Promise<WriteReply> =>
