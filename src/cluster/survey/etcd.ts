@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Servers of an etcd need have no port for each other, so they exchange surveys by one key each.
- * All watch these keys: a question is written once, and only its asker takes the replies.
+ * Carries surveys between the servers of an etcd cluster, which need not have ports for each other.
+ * Each server writes its questions and replies to one key, and all watch these keys. A question is
+ * written once, and only its asker takes the replies.
  */
 import { decode, encode } from "@msgpack/msgpack";
 import { createPending, type Pending } from "../../runtime/net/pending.ts";
@@ -12,7 +13,10 @@ import type { OtherServers } from "./thread.ts";
 
 type Message = (BranchSurvey & { readonly id: number }) | (SurveyReply & { readonly to: string });
 
-/** What one topic may add to the history of etcd, which keeps each write until it is compacted. Octets a second. */
+/**
+ * How many octets a second one topic may add to the history of etcd, which keeps each write until
+ * it is compacted.
+ */
 const RATE_MAX = 2000;
 
 export interface EtcdSurveyOptions {
@@ -23,32 +27,36 @@ export interface EtcdSurveyOptions {
 }
 
 export function createEtcdSurveys({ name, statuses, write, answer }: EtcdSurveyOptions) {
-  const open = new Map<string, Pending>();
-  // A late reply to the process before this one must not fit.
+  const pendingByKey = new Map<string, Pending>();
+  // Start at a random id, so that a late reply to this process's predecessor matches no question.
   let lastId = Math.floor(Math.random() * 2 ** 48);
   const send = (message: Message): Promise<void> => write(encode(message));
+
   const ask: OtherServers["ask"] = (names, survey) => {
     const id = ++lastId;
-    const able = names.filter((one) => statuses().get(one)?.answersSurveys);
-    const sent = able.length === 0 ? null : send({ ...survey, id });
+    const answering = names.filter((server) => statuses().get(server)?.answersSurveys);
+    const sent = answering.length === 0 ? null : send({ ...survey, id });
+
     return names.map((other) => {
-      if (!able.includes(other)) return refused(other, EARLIER);
+      if (!answering.includes(other)) return refused(other, EARLIER);
+
       const key = `${id} ${other}`;
       const pending = createPending({ timeout: FORGOTTEN, lastId: id - 1 });
-      open.set(key, pending);
-      const reply = pending.request(() => {}).finally(() => open.delete(key));
+      pendingByKey.set(key, pending);
+      const reply = pending.request(() => {}).finally(() => pendingByKey.delete(key));
       return { name: other, tally: Promise.all([reply, sent]).then(([tally]) => tally) };
     });
   };
+
   return {
     others: { ask, octetsPerSecond: RATE_MAX } satisfies OtherServers,
-    /** Gets what another server has written. */
+    /** Handles a message that another server has written. */
     take(from: string, octets: Uint8Array): void {
       const message = decode(octets) as Message;
       if (message.kind === "survey-reply" && message.to === name) {
-        open.get(`${message.id} ${from}`)?.settle(message);
+        pendingByKey.get(`${message.id} ${from}`)?.settle(message);
       } else if (message.kind === "branch-survey") {
-        // The asker names a server whose reply does not arrive.
+        // If the reply cannot be written, the asker reports this server as missing.
         replyOf(message.id, answer(message))
           .then((reply) => send({ ...reply, to: from }))
           .catch(() => {});

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks one follower over its connection. Earlier versions would fail on that frame, and get none. */
+/**
+ * Sends survey questions to one follower over its connection, and matches the replies. A follower
+ * of an earlier version would fail on such a frame, so it is only asked once its status shows that
+ * it answers surveys.
+ */
 import type { Duplex } from "node:stream";
 import { sendFrame } from "../../runtime/net/frames.ts";
 import { createPending } from "../../runtime/net/pending.ts";
@@ -17,6 +21,7 @@ export function createSurveyLink(socket: Duplex): SurveyLink {
   const pending = createPending({ timeout: FORGOTTEN });
   let obstacle = "it has just connected";
   socket.on("close", () => pending.settleAll({ value: null, error: UNREACHABLE }));
+
   return {
     reported(statuses) {
       obstacle = Array.isArray(statuses) && statuses[0]?.answersSurveys === true ? "" : EARLIER;
@@ -24,7 +29,7 @@ export function createSurveyLink(socket: Duplex): SurveyLink {
     replied: pending.settle,
     async ask(survey) {
       if (obstacle !== "") throw new Error(obstacle);
-      // A follower that does not read must not fill the memory.
+      // Nothing is queued for a follower that does not read, because that would fill the memory.
       if (!socket.writable || socket.writableNeedDrain) throw new Error(LATE);
       return pending.request((id) => sendFrame(socket, { ...survey, id }));
     },

@@ -1,8 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The messages of a survey, and the reasons why a server is missing in one. */
+/**
+ * The messages of a survey, which asks all servers and followers one question and adds up their
+ * answers in a "tally" (tally.ts). Also the reasons why a server may be missing from the result.
+ */
 import type { SurveyQuestion } from "../../state/documents/survey.ts";
 
-/** Asks for the encoded tally of the whole cluster. Followers send it upwards. */
+/**
+ * Asks for the encoded tally of the whole cluster. A follower sends it to the server that it
+ * follows.
+ */
 export interface WholeSurvey {
   readonly kind: "survey";
   readonly question: SurveyQuestion;
@@ -12,7 +18,7 @@ export interface WholeSurvey {
 export interface BranchSurvey {
   readonly kind: "branch-survey";
   readonly question: SurveyQuestion;
-  /** The asker waits so long. Milliseconds. */
+  /** How long the asker waits for the reply. */
   readonly waitMs: number;
 }
 
@@ -24,7 +30,7 @@ export interface SurveyReply {
   readonly error: string;
 }
 
-/** An answer that is awaited. `behind`: the followers that it has to include. */
+/** A pending answer of one server. `behind` lists the followers that it should include. */
 export interface Asked {
   readonly name: string;
   readonly tally: Promise<unknown>;
@@ -49,5 +55,8 @@ export const refused = (name: string, reason: string): Asked => ({
   tally: Promise.reject(new Error(reason)),
 });
 
-/** Longer than any asker waits, so that no request stays for ever. */
+/**
+ * The timeout of a pending request. It is longer than any asker waits, and only frees the request's
+ * memory.
+ */
 export const FORGOTTEN = { ms: 10_000, error: LATE };

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Surveys in the cluster thread.
+ * Runs surveys in the cluster thread. A survey asks all servers and followers one question. A
+ * follower passes it up to a server of the cluster, which asks the other servers. Each server
+ * answers for its "branch", itself and the followers behind it, with a merged tally (tally.ts).
  *
  * Invariants
  *   named-or-counted  Each server and follower that this one knows is counted, or missing with a reason.
- *   ends-in-time  Each step down waits less than the one above, so a silent follower hides no other.
+ *   ends-in-time  Each level waits less than the one above, so a silent follower hides no other.
  */
 
 import { REST_OF_CLUSTER } from "../../base/common/coverage-text.ts";
@@ -26,32 +28,34 @@ import {
 } from "./messages.ts";
 import { createTally, decodeTally, encodeTally, mergeTally, type Tally, tallyOf } from "./tally.ts";
 
-/** A server waits so long for the others, and a follower a little longer for the cluster. Milliseconds. */
+/** How long a server waits for the others. A follower waits a little longer for the cluster. */
 const WAIT_MS = 3000;
 const UPWARD_MS = 4000;
-/** The part of its asker's time that a server gives to those behind it. */
+/** The share of its asker's time that a server gives to the followers behind it. */
 const WAIT_RATIO = 0.75;
-/** Surveys of followers at a time; the console of one operator makes five. */
+/** The most concurrent surveys for followers. The console of one operator starts five. */
 const RUNNING_MAX = 64;
 
-/** What the control thread gets. */
+/** The result of a survey, for the control thread. */
 export interface Surveyed {
   readonly tally: Tally;
-  /** The time that the connections need to recover from it. Milliseconds. */
+  /**
+   * How long to wait before the next survey, to keep the traffic between servers within its limit.
+   */
   readonly pauseMs: number;
 }
 
 export interface OtherServers {
-  /** `names` can be reached. */
+  /** Asks these servers, which are reachable. */
   ask(names: readonly string[], survey: BranchSurvey): readonly Asked[];
-  /** What surveys of one topic may send between the servers. */
+  /** The traffic that surveys of one topic may cause between the servers. */
   readonly octetsPerSecond: number;
 }
 
 export interface Surveys {
-  /** For followers. */
+  /** Surveys the whole cluster, for a follower. */
   whole(survey: WholeSurvey): Promise<Uint8Array>;
-  /** For another server. */
+  /** Surveys this server and its followers, for another server. */
   branch(survey: BranchSurvey): Promise<Uint8Array>;
   close(): void;
 }
@@ -76,48 +80,55 @@ export function openMemberSurveys(
   server: Server,
   { others, publishing, document }: MemberParts,
 ): Surveys {
-  const own = openBranch(
+  const ownBranch = openBranch(
     server,
     (survey) => publishing?.survey(survey) ?? [],
-    (question) => whole(question),
+    (question) => surveyCluster(question),
     () => publishing?.absent() ?? [],
   );
-  const whole = async (question: SurveyQuestion): Promise<Surveyed> => {
+
+  const surveyCluster = async (question: SurveyQuestion): Promise<Surveyed> => {
     const survey = { kind: "branch-survey", question, waitMs: WAIT_MS } as const;
     const members = document().members.filter(({ name }) => name !== server.name);
     const reached = members.filter(({ role }) => role !== "unreachable").map(({ name }) => name);
-    const [tally, rest] = await Promise.all([
-      own.gather(survey),
-      gather(others.ask(reached, survey), WAIT_MS),
+    const [ownTally, ofOthers] = await Promise.all([
+      ownBranch.gather(survey),
+      gatherAnswers(others.ask(reached, survey), WAIT_MS),
     ]);
-    // What a server says of its own followers is better than that they are not connected here.
-    mergeTally(rest.tally, tally);
+
+    // Merge in this direction, so that another server's reason for its own follower wins over "not
+    // connected here".
+    mergeTally(ofOthers.tally, ownTally);
     for (const { name } of members)
-      if (!reached.includes(name)) rest.tally.missing.set(name, UNREACHABLE);
-    return { tally: rest.tally, pauseMs: (1000 * rest.octets) / others.octetsPerSecond };
+      if (!reached.includes(name)) ofOthers.tally.missing.set(name, UNREACHABLE);
+    return { tally: ofOthers.tally, pauseMs: (1000 * ofOthers.octets) / others.octetsPerSecond };
   };
+
   let running = 0;
   return {
-    ...own,
+    ...ownBranch,
     async whole({ question }) {
       if (running >= RUNNING_MAX) throw new Error(`${server.name} gets too many requests at once`);
       running += 1;
-      const { tally } = await whole(question).finally(() => (running -= 1));
+      const { tally } = await surveyCluster(question).finally(() => (running -= 1));
       return encodeTally(tally);
     },
   };
 }
 
-/** Questions may arrive before the backend is complete. */
+/** Queues requests that arrive before the backend is complete. */
 export function deferSurveys(opened: Promise<Surveys>): Surveys {
   return {
     whole: async (survey) => (await opened).whole(survey),
     branch: async (survey) => (await opened).branch(survey),
-    close: () => void opened.then((one) => one.close()),
+    close: () => void opened.then((surveys) => surveys.close()),
   };
 }
 
-/** Over the connections of Raft. Earlier versions answer an unknown question with nothing. */
+/**
+ * Asks the other servers over the connections of Raft. Earlier versions send an empty reply to an
+ * unknown request.
+ */
 export function askEach(
   ask: (name: string, survey: BranchSurvey) => Promise<unknown>,
 ): OtherServers {
@@ -141,31 +152,38 @@ export function openFollowerSurveys(
   followers: AskFollowers,
   upward: (message: WholeSurvey | SurveyReply) => Promise<unknown>,
 ): FollowerSurveys {
-  const own = openBranch(server, followers, async (question) => {
+  const ownBranch = openBranch(server, followers, async (question) => {
     try {
-      const tally = decodeTally(await within(UPWARD_MS, upward({ kind: "survey", question })));
+      const tally = decodeTally(await withTimeout(UPWARD_MS, upward({ kind: "survey", question })));
       return { tally, pauseMs: 0 };
     } catch (error) {
+      // The cluster did not answer, so survey at least this server and its followers.
       const { message } = error as Error;
-      const tally = await own.gather({ kind: "branch-survey", question, waitMs: WAIT_MS });
-      const isEarlier = isUnknownQuestion(error as Error);
-      const reason = isEarlier ? `${server.name} follows a server of an earlier version` : message;
+      const tally = await ownBranch.gather({ kind: "branch-survey", question, waitMs: WAIT_MS });
+      const isEarlierVersion = isUnknownQuestion(error as Error);
+      const reason = isEarlierVersion
+        ? `${server.name} follows a server of an earlier version`
+        : message;
       tally.missing.set(REST_OF_CLUSTER, reason);
       return { tally, pauseMs: 0 };
     }
   });
+
   return {
     whole: (survey) => upward(survey) as Promise<Uint8Array>,
-    // If the connection has ended, its server names this one as missing.
+    // If the connection has ended, the followed server reports this one as missing.
     answer: (survey) =>
-      void replyOf(survey.id, own.branch(survey))
+      void replyOf(survey.id, ownBranch.branch(survey))
         .then(upward)
         .catch(() => {}),
-    close: own.close,
+    close: ownBranch.close,
   };
 }
 
-/** This server and the followers behind it. `whole` answers its control thread. */
+/**
+ * Surveys this server and the followers behind it. `whole` handles the surveys that its control
+ * thread starts.
+ */
 function openBranch(
   { name, stateFolder }: Server,
   followers: AskFollowers,
@@ -173,45 +191,56 @@ function openBranch(
   absent: () => readonly AbsentFollower[] = () => [],
 ) {
   const line = openLine<SurveyQuestion, SurveyQuestion>(stateFolder, whole, SURVEY_LINE);
-  const gatherOwn = async ({ question, waitMs: given }: BranchSurvey): Promise<Tally> => {
-    const waitMs = WAIT_RATIO * Math.min(given, WAIT_MS);
-    const own = line.ask(question).then((part) => {
+
+  const gatherBranch = async ({ question, waitMs: askerWaitMs }: BranchSurvey): Promise<Tally> => {
+    const waitMs = WAIT_RATIO * Math.min(askerWaitMs, WAIT_MS);
+    const ownAnswer = line.ask(question).then((part) => {
       if (part === null) throw new Error(EARLIER);
       return encodeTally(tallyOf(name, part as SurveyPart));
     });
-    const asked = [{ name, tally: own }, ...followers({ kind: "branch-survey", question, waitMs })];
-    const { tally } = await gather(asked, waitMs);
-    for (const one of absent()) tally.missing.set(one.name, `it is not connected to ${name}`);
+
+    const asked = [
+      { name, tally: ownAnswer },
+      ...followers({ kind: "branch-survey", question, waitMs }),
+    ];
+    const { tally } = await gatherAnswers(asked, waitMs);
+    for (const follower of absent())
+      tally.missing.set(follower.name, `it is not connected to ${name}`);
     return tally;
   };
+
   return {
-    gather: gatherOwn,
-    branch: async (survey: BranchSurvey) => encodeTally(await gatherOwn(survey)),
+    gather: gatherBranch,
+    branch: async (survey: BranchSurvey) => encodeTally(await gatherBranch(survey)),
     close: line.close,
   };
 }
 
-/** Merges each answer when it arrives: all at once would delay the heartbeats of Raft. */
-async function gather(all: readonly Asked[], waitMs: number) {
+/**
+ * Merges each answer as it arrives, because merging all at once would delay the heartbeats of Raft.
+ */
+async function gatherAnswers(pending: readonly Asked[], waitMs: number) {
   const tally = createTally();
   let octets = 0;
+
   const take = async ({ name, tally: answer, behind = [] }: Asked): Promise<void> => {
     try {
-      const sent = await within(waitMs, answer);
-      mergeTally(tally, decodeTally(sent));
-      octets += (sent as Uint8Array).length;
+      const encoded = await withTimeout(waitMs, answer);
+      mergeTally(tally, decodeTally(encoded));
+      octets += (encoded as Uint8Array).length;
     } catch (error) {
       const reason = error instanceof Disconnected ? UNREACHABLE : (error as Error).message;
       tally.missing.set(name, reason);
-      for (const one of behind)
-        tally.missing.set(one, `it follows ${name}, which has not answered`);
+      for (const follower of behind)
+        tally.missing.set(follower, `it follows ${name}, which has not answered`);
     }
   };
-  await Promise.all(all.map(take));
+
+  await Promise.all(pending.map(take));
   return { tally, octets };
 }
 
-function within<T>(ms: number, work: Promise<T>): Promise<T> {
+function withTimeout<T>(ms: number, work: Promise<T>): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
   const timer = setTimeout(() => reject(new Error(LATE)), ms).unref();
   work.then(resolve, reject);
