@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The interface of the place where servers agree. There are two: a log that the servers
- * keep themselves (submit.ts), and an etcd (src/cluster/etcd/state.ts).
+ * The interface through which the cluster thread changes the state that all servers share. It has
+ * two implementations: the built-in Raft (../raft/submit.ts), and an external etcd
+ * (../etcd/state.ts).
  *
  * Invariant
  *   A1  "Refused" means that nothing was sent. If something was sent and no result arrived, the
@@ -11,14 +12,14 @@ import type { Command, Outcome } from "../../state/revision/changes.ts";
 
 export interface Agreement {
   /**
-   * Resolves when this server has everything that was agreed on before. Rejects with the reason if
-   * nothing can be changed.
+   * Resolves when this server has applied everything that was committed before the call. Rejects
+   * with the reason if no change can be made.
    */
   confirmed(): Promise<unknown>;
   /**
-   * Has these commands carried out on all servers, and first on this one. Gives the outcome of the last
-   * one, which has this request (A1). With `base` they count only directly after the state with this
-   * index; otherwise the outcome is a conflict.
+   * Commits the commands for all servers, and waits until this one has applied them. Returns the
+   * outcome of the last one, which carries the id `request`; for errors see A1. With `base`, they
+   * are applied only directly after the state with that index; otherwise the outcome is a conflict.
    */
   submit(commands: readonly Command[], request: string, base?: number): Promise<Outcome>;
 }

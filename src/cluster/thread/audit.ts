@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Entries of the audit log for commands that use the socket of the cluster, and so bypass the API.
- * Operations and parameters have the names of the routes that do the same.
+ * Writes entries of the audit log for commands that use the socket of the cluster thread, and so
+ * bypass the API. Operations and parameters are named after the equivalent routes of the API.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { createLocalEntry } from "../../runtime/telemetry/audit-entry.ts";
@@ -13,7 +13,7 @@ import type { OperatorQuestion } from "./operators.ts";
 type Order = Pick<AuditDocument, "who" | "operation" | "parameters">;
 type Result = Partial<Pick<AuditDocument, "parameters" | "status" | "detail">>;
 
-/** Calls `answer`, and gives `record` an entry if the question orders a change. */
+/** Calls `answer`, and passes an entry to `record` if the request is for a change. */
 export async function answerAndAudit(
   question: OperatorQuestion,
   answer: () => Promise<unknown>,
@@ -41,11 +41,11 @@ function describeOrder(question: OperatorQuestion): Order | null {
   switch (question.kind) {
     case "change": {
       const { reason, force, staged } = question;
-      const how = { ...(force && { force: "true" }), ...(staged && { staged: "true" }) };
+      const flags = { ...(force && { force: "true" }), ...(staged && { staged: "true" }) };
       return {
         who,
         operation: "createRevision",
-        parameters: { ...(reason && { reason }), ...how },
+        parameters: { ...(reason && { reason }), ...flags },
       };
     }
     case "move": {

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What is too large for the log, and is fetched from another server: signed zones, geographic databases and
- * copies of secondary zones. All use the same connections, between servers and from followers.
+ * Routes requests for bulk data, which is too large for the log and is fetched from another server:
+ * signed zones, geographic databases and copies of secondary zones. All use the same connections,
+ * between servers and from followers.
  *
- * A database is asked for by its digest, which a row of the store vouches for. So any server may send it.
+ * A database is requested by its digest, which a row of the store vouches for. So any server may
+ * send it.
  *
  * Invariant
- *   forwarded-once  A question goes up through relays, and then to the other servers of the cluster. Those
- *       never pass it on.
+ *   forwarded-once  A request goes up through relays, and then to the other servers of the cluster. Those
+ *       never forward it again (`isLast`).
  */
 import type { CopyQuestion } from "../../runtime/dataplane/transfer-link.ts";
 import {
@@ -28,19 +30,19 @@ export function isBulkQuestion(question: { readonly kind: string }): question is
 }
 
 export interface BulkPost {
-  /** For followers and other servers. */
+  /** Answers followers and other servers. */
   readonly answer: AskBulk;
   close(): void;
 }
 
 /** The other servers of the cluster. */
 interface OtherServers {
-  /** Of those that can be reached. */
+  /** The status of each reachable server, by name. */
   statuses(): ReadonlyMap<string, unknown>;
   ask(server: string, question: DatabaseQuestion | CopyQuestion): Promise<unknown>;
 }
 
-/** `askOthers` gets the questions for databases that this server lacks. */
+/** `askOthers` fetches the pieces of databases that this server lacks. */
 export function openBulkPost(
   stateFolder: string,
   zones: { answer(question: ZonesQuestion): Promise<unknown>; close(): void },
@@ -49,14 +51,15 @@ export function openBulkPost(
 ): BulkPost {
   const fromOthers = shareAnswers(askOthers);
   const line = openLine<DatabaseQuestion, DatabaseQuestion>(stateFolder, fromOthers, DATABASE_LINE);
-  const database = shareAnswers(
+  const answerDatabase = shareAnswers(
     async (question: DatabaseQuestion) =>
       (await line.ask(question)) ?? (question.isLast ? null : fromOthers(question)),
   );
+
   return {
     answer(question) {
       if (question.kind === "secondary-copy") return copies.answer(question);
-      return question.kind === "database" ? database(question) : zones.answer(question);
+      return question.kind === "database" ? answerDatabase(question) : zones.answer(question);
     },
     close() {
       line.close();
@@ -66,23 +69,28 @@ export function openBulkPost(
   };
 }
 
-/** Asks one server after the other, and first the one that had the last piece. */
+/**
+ * Returns a function that asks one server after the other for a piece, starting with the one that
+ * had the previous piece.
+ */
 export function askInTurn(others: OtherServers) {
-  let last = "";
+  let lastSource = "";
   return async (question: DatabaseQuestion | CopyQuestion): Promise<DatabasePiece> => {
     const names = [...others.statuses().keys()];
     let failure: unknown = null;
-    for (const name of names.sort((a, b) => Number(b === last) - Number(a === last))) {
+
+    for (const name of names.sort((a, b) => Number(b === lastSource) - Number(a === lastSource))) {
       try {
         const piece = await others.ask(name, { ...question, isLast: true });
-        // Earlier versions give other answers to a question that they do not know.
+        // Earlier versions send some other reply to a request that they do not know.
         if (!(piece instanceof Uint8Array)) continue;
-        last = name;
+        lastSource = name;
         return piece;
       } catch (error) {
         failure = error;
       }
     }
+
     if (failure !== null) throw failure;
     return null;
   };

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Requests of operators: the history of the configuration, its files, and changes.
+ * Answers the requests of operators about the configuration of a cluster: its history, the files of
+ * a revision, and new revisions.
  *
- * Any server accepts a change: first its files, in parts, and then the list of them. After a success
- * the change can be read on this server.
+ * Any server accepts a change. It submits the new files in parts, and then the command that makes a
+ * revision of their list. After a success, the change can be read on this server.
  */
 
 import { randomBytes } from "node:crypto";
@@ -30,38 +31,48 @@ import type { Agreement } from "./agreement.ts";
 import { digestOf } from "./files.ts";
 import type { Store } from "./store.ts";
 
-/** Octets of a part. */
+/** Octets of a file in one command. */
 const PART_OCTETS = 64 * 1024;
 
-/** Questions that need to know the other servers. */
+/** The kinds of requests that are answered elsewhere, because they involve the other servers. */
 type KindElsewhere = "fleet" | "server" | "rollout" | "move" | "forced" | "forced-list";
 
 export interface ChangeService {
   answer(question: Exclude<ClusterQuestion, { readonly kind: KindElsewhere }>): Promise<unknown>;
-  /** Gives a revision to another share of the clients; false if that was changed meanwhile. */
+  /**
+   * Changes the share of clients that get a staged revision. Returns false if it was changed
+   * meanwhile.
+   */
   moveRollout(move: RolloutMove): Promise<boolean>;
-  /** Resolves when a majority has it, and this server has carried it out. */
+  /** Resolves when the change is committed, and this server has applied it. */
   changeServer(change: ServerChange): Promise<void>;
 }
 
-/** `plan`: how revisions are rolled out in stages, unless a change has its own; null: there are no changes. */
+/**
+ * `plan` is the default for staged rollouts, which a change may override. It is null on a follower,
+ * which makes no changes.
+ */
 export function createChangeService(
   store: Store,
   { confirmed, submit }: Agreement,
   plan: RolloutPlan | null,
 ): ChangeService {
-  const change = async (options: ChangeRequest): Promise<ChangeResult> => {
+  const createRevision = async (options: ChangeRequest): Promise<ChangeResult> => {
     const request = newRequest();
-    const found = await withWork(await orderRevision(store, options), async () =>
-      submit(await commandsFor(store, options, planFor(plan, options), request), request),
+    const outcome = await withWork(await orderRevision(store, options), async () =>
+      submit(
+        await buildCommands(store, options, buildRolloutPlan(plan, options), request),
+        request,
+      ),
     ).catch(rewordRefusal);
-    if (found.kind === "conflict") return { kind: "conflict", current: found.current };
-    if (found.kind === "busy") {
-      const { number, rollout } = found.rolledOut;
+
+    if (outcome.kind === "conflict") return { kind: "conflict", current: outcome.current };
+    if (outcome.kind === "busy") {
+      const { number, rollout } = outcome.rolledOut;
       return { kind: "busy", revision: number, percent: rollout.percent };
     }
-    assert(found.kind === "accepted" || found.kind === "repeated");
-    return { kind: "accepted", revision: found.revision };
+    assert(outcome.kind === "accepted" || outcome.kind === "repeated");
+    return { kind: "accepted", revision: outcome.revision };
   };
 
   return {
@@ -79,11 +90,11 @@ export function createChangeService(
           return store.state.revisions;
         case "files":
           if (question.revision === null) await confirmed();
-          return filesOf(store, question.revision);
+          return listRevisionFiles(store, question.revision);
         case "content":
           return Promise.all(question.digests.map((digest) => store.read(digest)));
         case "change":
-          return change(question);
+          return createRevision(question);
         case "piece": {
           const { digest, offset } = question;
           if (!store.has(digest)) throw new Error(UNKNOWN_FILE);
@@ -99,25 +110,29 @@ export function createChangeService(
   };
 }
 
-async function filesOf(store: Store, wanted: number | null): Promise<RevisionFiles> {
+async function listRevisionFiles(store: Store, wanted: number | null): Promise<RevisionFiles> {
   const number = wanted ?? currentNumber(store.state);
   if (number === 0) return { revision: null, files: [] };
-  const revision = store.state.revisions.find((one) => one.number === number);
+
+  const revision = store.state.revisions.find((candidate) => candidate.number === number);
   if (revision === undefined) throw new Error(`there is no revision ${number}`);
   return { revision, files: [...(await store.treeOf(revision))] };
 }
 
-/** Its new files pass through the memory of every voter several times. The others are taken to be like this one. */
+/**
+ * Estimates the memory that a revision needs, for the budget. Its new files pass through the memory
+ * of every voter several times. The other voters are assumed to have as much as this one.
+ */
 async function orderRevision(store: Store, { files, contents }: ChangeRequest): Promise<WorkOrder> {
   const present = new Set(store.state.tree.values());
-  const kept = new Set(
+  const uploaded = new Set(
     files.map(([, digest]) => digest).filter((digest) => !present.has(digest) && store.has(digest)),
   );
 
-  let keptSize = 0;
-  for (const digest of kept) keptSize += (await store.piece(digest, 0, 0)).size;
+  let uploadedSize = 0;
+  for (const digest of uploaded) uploadedSize += (await store.piece(digest, 0, 0)).size;
   const size = Math.max(
-    keptSize,
+    uploadedSize,
     contents.reduce((sum, { length }) => sum + length, 0),
   );
 
@@ -133,8 +148,8 @@ function rewordRefusal(error: Error): never {
 
 const newRequest = (): string => randomBytes(8).toString("hex");
 
-/** The entries that make a revision of these files. */
-async function commandsFor(
+/** Builds the commands for a revision: the parts of each new file, and then the change itself. */
+async function buildCommands(
   store: Store,
   options: ChangeRequest,
   plan: RolloutPlan | undefined,
@@ -143,37 +158,48 @@ async function commandsFor(
   const { base, author, reason, isUpgraded } = options;
   const text = treeText(new Map(options.files));
   if (parseTree(text) === null) throw new Error("the list of files is not valid");
-  const list = new TextEncoder().encode(text);
-  const given = new Map([...options.contents, list].map((octets) => [digestOf(octets), octets]));
+
+  const treeOctets = new TextEncoder().encode(text);
+  const contentByDigest = new Map(
+    [...options.contents, treeOctets].map((octets) => [digestOf(octets), octets]),
+  );
   const present = new Set(store.state.tree.values());
+
   const commands: Command[] = [];
-  for (const digest of new Set([...options.files.map(([, digest]) => digest), digestOf(list)])) {
+  for (const digest of new Set([
+    ...options.files.map(([, digest]) => digest),
+    digestOf(treeOctets),
+  ])) {
     if (present.has(digest)) continue;
-    // A file of an earlier revision is here already.
-    const octets = given.get(digest) ?? (store.has(digest) ? await store.read(digest) : null);
+    // A file that is not in the request may be here already, from an earlier revision or an upload.
+    const octets =
+      contentByDigest.get(digest) ?? (store.has(digest) ? await store.read(digest) : null);
     if (octets === null) throw new Error(`the file with the digest ${digest} was not sent`);
-    for (const part of partsOf(digest, octets)) commands.push(part);
+    for (const part of splitIntoParts(digest, octets)) commands.push(part);
   }
+
   const origin = { author, reason, atMs: Date.now(), request, ...(isUpgraded && { isUpgraded }) };
   const staged = plan && { plan };
-  return [...commands, { kind: "change", base, tree: digestOf(list), ...origin, ...staged }];
+  return [...commands, { kind: "change", base, tree: digestOf(treeOctets), ...origin, ...staged }];
 }
 
-/** Undefined for a change that all clients get at once. */
-function planFor(
+/** Returns the plan of a staged rollout; undefined for a change that all clients get at once. */
+function buildRolloutPlan(
   defaults: RolloutPlan | null,
   { base, staged, force }: ChangeRequest,
 ): RolloutPlan | undefined {
-  // An undefined value arrives as null.
+  // The encoding turns undefined into null.
   if (defaults === null || (staged ?? null) === null) return undefined;
   if (base === 0)
     throw new Error(
       "the first revision cannot be rolled out in stages: apply it to all clients at once",
     );
+
   const stages = staged?.stages ?? defaults.stages;
   const stageSecs = staged?.stageSecs ?? defaults.stageMs / 1000;
   const trouble = stagesTrouble(stages);
   if (trouble !== "") throw new Error(trouble);
+
   const limits: RolloutPlan["limits"] = {
     ...defaults.limits,
     ...(staged?.force && { allowsLoss: true }),
@@ -182,11 +208,17 @@ function planFor(
   return { stages, stageMs: stageSecs * 1000, limits };
 }
 
-function partsOf(digest: FileDigest, octets: Uint8Array): readonly Command[] {
+function splitIntoParts(digest: FileDigest, octets: Uint8Array): readonly Command[] {
   const size = octets.length;
   const count = Math.max(1, Math.ceil(size / PART_OCTETS));
   return Array.from({ length: count }, (_, i) => {
-    const at = i * PART_OCTETS;
-    return { kind: "part", digest, at, size, data: octets.subarray(at, at + PART_OCTETS) };
+    const offset = i * PART_OCTETS;
+    return {
+      kind: "part",
+      digest,
+      at: offset,
+      size,
+      data: octets.subarray(offset, offset + PART_OCTETS),
+    };
   });
 }

@@ -2,31 +2,34 @@
 /**
  * Lets the cluster thread wait for a disk that is full or read-only.
  *
- * A server that cannot write must not confirm entries, so it takes no part in Raft meanwhile. Its thread
- * still has work: it exchanges the health of endpoints, takes over drains, and reports the reason to operators.
+ * A server that cannot write must not acknowledge entries, so it takes no part in Raft meanwhile.
+ * Its thread still has work: it exchanges the health of endpoints, adopts drains, and reports the
+ * reason to operators.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 
 /** Errors that end without a restart, when an operator has made room or repaired the disk. */
-const PASSING = new Set("ENOSPC EDQUOT EFBIG EROFS EIO EACCES EPERM EMFILE ENFILE".split(" "));
+const TRANSIENT_CODES = new Set(
+  "ENOSPC EDQUOT EFBIG EROFS EIO EACCES EPERM EMFILE ENFILE".split(" "),
+);
 const RETRY_MS = 1000;
 
-/** Repeats `write` until the disk takes it. Other errors are passed on. */
+/** Retries `write` after disk errors until it succeeds. Other errors are thrown. */
 export type Persist = <T>(write: () => Promise<T>) => Promise<T>;
 
 export interface Disk {
   readonly persist: Persist;
   /** Why a write is waiting; "" if none is. */
   trouble(): string;
-  /** Writes that wait are rejected with their error. */
+  /** Rejects the waiting writes with their errors. */
   close(): void;
 }
 
 export function isDiskError(error: unknown): boolean {
   const { code = "", cause } = (error ?? {}) as NodeJS.ErrnoException;
-  return PASSING.has(code) || (cause !== undefined && isDiskError(cause));
+  return TRANSIENT_CODES.has(code) || (cause !== undefined && isDiskError(cause));
 }
 
 export function diskReason(error: unknown): string {
@@ -35,7 +38,7 @@ export function diskReason(error: unknown): string {
 
 export function createDisk(log: Pick<Log, "error" | "info">): Disk {
   const closed = new AbortController();
-  /** By write. */
+  /** The error of each waiting write. */
   const reasons = new Map<object, string>();
   return {
     trouble: () => reasons.values().next().value ?? "",
@@ -54,8 +57,8 @@ export function createDisk(log: Pick<Log, "error" | "info">): Disk {
           }
         }
       } finally {
-        const isOver = reasons.delete(write) && reasons.size === 0 && !closed.signal.aborted;
-        if (isOver) log.info("the state folder can be written again");
+        const hasRecovered = reasons.delete(write) && reasons.size === 0 && !closed.signal.aborted;
+        if (hasRecovered) log.info("the state folder can be written again");
       }
     },
   };

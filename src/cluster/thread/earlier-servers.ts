@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The voters and followers that were last seen with a release before 0.4.0. Those merge files with the changes by
- * API in another way. A server reports no version while it is stopped, so the names are kept in a file.
+ * Tracks the voters and followers that were last seen with a release before 0.4.0 ("earlier"
+ * servers). Those merge zone files with the changes made by API in a different way. A server
+ * reports no version while it is stopped, so the names are kept in a file.
  *
- * A server that has just been upgraded counts all others until it has seen their versions. So does one without the
- * file, if the last revision was made beside such a release.
+ * A server that has just been upgraded counts all others as earlier until it has seen their
+ * versions. So does one without the file, if the last revision was made while such a release was in
+ * the cluster.
  */
 
 import { existsSync } from "node:fs";
@@ -22,13 +24,16 @@ import type { Standing } from "../../state/revision/served.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 
 const FILE_NAME = "earlier-servers.json";
-const EARLIER = /^0\.[0-3]\./;
-/** For the followers of other voters. Those of a voter that hangs count as they were last seen. Milliseconds. */
+const EARLIER_VERSION = /^0\.[0-3]\./;
+/**
+ * How long `ask` waits for the followers of other voters. Those of a voter that hangs count as they
+ * were last seen.
+ */
 const WAIT_MS = 200;
 
 export interface Earlier {
   readonly names: readonly string[];
-  /** The last one that such a server may have run with; 0 for none. */
+  /** The last revision that such a server may have run with; 0 for none. */
   readonly revision: number;
 }
 
@@ -48,9 +53,12 @@ export interface EarlierQuestion {
 }
 
 export interface EarlierServers {
-  /** A server that a healthy cluster no longer lists is forgotten. */
+  /**
+   * Updates the list from the state of the cluster. A server that a healthy cluster no longer lists
+   * is forgotten.
+   */
   take(cluster: ClusterDocument): void;
-  /** For a sign that such a server has run with this revision. */
+  /** Records a sign that such a server has run with this revision. */
   ranWith(revision: number): void;
   ask(cluster: Promise<ClusterDocument>): Promise<Earlier>;
 }
@@ -64,68 +72,91 @@ export function markUpgraded(stateFolder: string): void {
   }
 }
 
-/** `inEtcd`: the followers of other servers, which the document of a server without a port for followers lacks. */
+/**
+ * `inEtcd` returns the followers of other servers. It is needed because the document of a server
+ * without a port for followers lacks them.
+ */
 export function openEarlierServers(
   stateFolder: string,
   state: Pick<SavedCluster, "revisions">,
   log: Log,
   inEtcd: () => readonly FollowerLists[],
 ): EarlierServers {
-  const read = file.read(stateFolder);
-  logProblem(log, FILE_NAME, read);
-  const latest = (): number => state.revisions.at(-1)?.number ?? 0;
-  const wasEarlier = latest() > 0 && !existsSync(join(stateFolder, UPGRADED_FILE));
+  const saved = file.read(stateFolder);
+  logProblem(log, FILE_NAME, saved);
+
+  const latestRevision = (): number => state.revisions.at(-1)?.number ?? 0;
+  const wasEarlier = latestRevision() > 0 && !existsSync(join(stateFolder, UPGRADED_FILE));
   if (!wasEarlier) markUpgraded(stateFolder);
+
   const save = createSaver(stateFolder, log);
-  let known = new Set(read.value?.names);
-  let revision = wasEarlier ? latest() : Math.min(read.value?.revision ?? 0, latest());
-  /** Those seen with this release, until the first complete list. */
-  let upgraded = wasEarlier || !read.value ? new Set<string>() : null;
-  const lastMixed = (): number => state.revisions.findLast((one) => !one.isUpgraded)?.number ?? 0;
-  const now = (): Earlier => ({
-    names: [...known].sort(),
-    revision: Math.max(revision, lastMixed()),
+  let earlierNames = new Set(saved.value?.names);
+  let revision = wasEarlier
+    ? latestRevision()
+    : Math.min(saved.value?.revision ?? 0, latestRevision());
+  /**
+   * The servers seen with a current release. Null once the list of servers has been seen complete.
+   */
+  let upgraded = wasEarlier || !saved.value ? new Set<string>() : null;
+
+  // The last revision that was made while an earlier server may have been in the cluster.
+  const findLastMixedRevision = (): number =>
+    state.revisions.findLast((made) => !made.isUpgraded)?.number ?? 0;
+  const buildResult = (): Earlier => ({
+    names: [...earlierNames].sort(),
+    revision: Math.max(revision, findLastMixedRevision()),
   });
-  const ranWith = (one: number): void => {
-    revision = Math.max(revision, one);
+
+  const ranWith = (number: number): void => {
+    revision = Math.max(revision, number);
   };
+
   const take = (cluster: ClusterDocument): void => {
-    const servers = serversOf(cluster, inEtcd);
+    const servers = listAllServers(cluster, inEtcd);
     const listed = new Set(servers.map(({ name }) => name));
-    const next = new Set([...known].filter((name) => cluster.trouble !== "" || listed.has(name)));
-    const countsUnseen = wasEarlier || (latest() > 0 && lastMixed() === latest());
+    const next = new Set(
+      [...earlierNames].filter((name) => cluster.trouble !== "" || listed.has(name)),
+    );
+
+    const countsUnseen =
+      wasEarlier || (latestRevision() > 0 && findLastMixedRevision() === latestRevision());
     for (const { name, report } of servers) {
       const version = report?.version ?? report?.digest?.version;
-      if (name === cluster.name || (version && !EARLIER.test(version))) {
+      if (name === cluster.name || (version && !EARLIER_VERSION.test(version))) {
         next.delete(name);
         upgraded?.add(name);
       } else if (version || (countsUnseen && upgraded?.has(name) === false)) next.add(name);
     }
-    known = next;
-    if (known.size > 0) ranWith(latest());
-    if (cluster.trouble === "" && latest() > 0) upgraded = null;
-    if (!upgraded) save(now());
+
+    earlierNames = next;
+    if (earlierNames.size > 0) ranWith(latestRevision());
+    if (cluster.trouble === "" && latestRevision() > 0) upgraded = null;
+    if (!upgraded) save(buildResult());
   };
+
   return {
     take,
     ranWith,
     async ask(cluster) {
       const taken = cluster.then(take);
       await (upgraded ? taken : Promise.race([taken, pause(WAIT_MS, null, { ref: false })]));
-      return now();
+      return buildResult();
     },
   };
 }
 
-function serversOf(
+function listAllServers(
   { members, subscribers, absentSubscribers = [] }: ClusterDocument,
   inEtcd: () => readonly FollowerLists[],
 ): (Standing & { name: string })[] {
-  const followers = subscribers ?? inEtcd().flatMap((one) => [...one.present, ...one.absent]);
+  const followers = subscribers ?? inEtcd().flatMap((lists) => [...lists.present, ...lists.absent]);
   return [...members, ...followers, ...absentSubscribers];
 }
 
-/** After a failure the next call tries again. */
+/**
+ * Returns a function that saves the list if it has changed. After a failure, the next call tries
+ * again.
+ */
 function createSaver(stateFolder: string, log: Log): (earlier: Earlier) => void {
   let saved: Earlier | null = null;
   let hasWarned = false;

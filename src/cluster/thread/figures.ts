@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Metrics of the cluster thread. It writes them into shared memory, and the control thread reads
- * them for each scrape, so without scrapes they cost nothing.
+ * The metrics ("figures") of the cluster thread. It writes them into shared memory, and the control
+ * thread reads them for each scrape, so without scrapes they cost nothing.
  */
 
 import { HISTOGRAM_WORDS } from "../../base/layout/gen/counters.ts";
 import { addDurations } from "../../runtime/dataplane/durations.ts";
 import { durationSamples, type Family, family, single } from "../../runtime/telemetry/metrics.ts";
 
-/** Metrics of one number each, in the order of their words. */
+/** Metrics of one number each, in their order in the shared memory. */
 const ROWS = {
   isLeader: "azimuth_cluster_is_leader",
   hasLeader: "azimuth_cluster_has_leader",
@@ -31,26 +31,29 @@ const ROWS = {
 } as const;
 
 /**
- * Figures without a metric. `actsForAll`: it does the work that only one server is to do.
- * `storeMissing`: versions of the store that it knows of and has not stored.
+ * Figures without a metric. `actsForAll` is 1 if this server does the work that only one server may
+ * do. `storeMissing` counts the versions of the store that it knows of and has not stored.
  */
-const INNER = ["actsForAll", "storeMissing"] as const;
+const INTERNAL_FIGURES = ["actsForAll", "storeMissing"] as const;
 
-export type Figures = Readonly<Record<keyof typeof ROWS | (typeof INNER)[number], number>>;
+export type Figures = Readonly<
+  Record<keyof typeof ROWS | (typeof INTERNAL_FIGURES)[number], number>
+>;
 
 const METRICS = Object.keys(ROWS) as (keyof typeof ROWS)[];
-const NAMES = [...METRICS, ...INNER];
-const SYNC = NAMES.length;
-const DELAY = SYNC + HISTOGRAM_WORDS;
-const WORDS = DELAY + HISTOGRAM_WORDS;
+const NAMES = [...METRICS, ...INTERNAL_FIGURES];
+/** Two histograms follow the figures. */
+const SYNC_OFFSET = NAMES.length;
+const DELAY_OFFSET = SYNC_OFFSET + HISTOGRAM_WORDS;
+const WORDS = DELAY_OFFSET + HISTOGRAM_WORDS;
 
 export interface FigureBoard {
   readonly shared: SharedArrayBuffer;
-  /** Others stay as they are. */
+  /** Figures that are not given keep their values. */
   write(figures: Partial<Figures>): void;
-  /** The disk has taken so long to confirm a write. Milliseconds. */
+  /** Records the duration of an fsync. */
   synced(ms: number): void;
-  /** The thread was woken so much later than it had asked for. Milliseconds. */
+  /** Records how late a timer of the thread has fired. */
   late(ms: number): void;
 }
 
@@ -64,8 +67,8 @@ export function createFigureBoard(): FigureBoard {
         words[i] = figures[name] ?? words[i]!;
       });
     },
-    synced: (ms) => addDurations(words, SYNC, ms, 1),
-    late: (ms) => addDurations(words, DELAY, ms, 1),
+    synced: (ms) => addDurations(words, SYNC_OFFSET, ms, 1),
+    late: (ms) => addDurations(words, DELAY_OFFSET, ms, 1),
   };
 }
 
@@ -73,7 +76,7 @@ export function figureOf(shared: SharedArrayBuffer, name: keyof Figures): number
   return new Float64Array(shared)[NAMES.indexOf(name)]!;
 }
 
-/** The metrics of a board. */
+/** Reads the metrics from the shared memory of a board. */
 export function clusterFamilies(shared: SharedArrayBuffer): readonly Family[] {
   const words = new Float64Array(shared);
   const plain = METRICS.map((key, i) => single(ROWS[key], words[i]!));
@@ -81,7 +84,7 @@ export function clusterFamilies(shared: SharedArrayBuffer): readonly Family[] {
     durationSamples([{ labels: {}, words: words.subarray(first, first + HISTOGRAM_WORDS) }]);
   return [
     ...plain,
-    family("azimuth_cluster_fsync_duration_seconds", durations(SYNC)),
-    family("azimuth_cluster_tick_delay_seconds", durations(DELAY)),
+    family("azimuth_cluster_fsync_duration_seconds", durations(SYNC_OFFSET)),
+    family("azimuth_cluster_tick_delay_seconds", durations(DELAY_OFFSET)),
   ];
 }

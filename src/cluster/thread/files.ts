@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The files of all revisions, each under its digest. They are checked when they are read: a zone file that
- * was cut short is often a valid, shorter zone.
+ * Stores the files of all revisions on disk, each under its SHA-256 digest. They are verified when
+ * they are read, because a truncated zone file is often a valid, shorter zone.
  */
 
 import { hash, subtle } from "node:crypto";
@@ -21,14 +21,16 @@ import {
 
 export interface Files {
   has(digest: FileDigest): boolean;
-  /** Rejects if it is not there, or damaged; it can then be kept again. */
+  /** Rejects if the file is missing or damaged. A damaged file can then be stored again. */
   read(digest: FileDigest): Promise<Uint8Array>;
-  /** A part of a file, and how long the whole is. */
+  /** Reads a part of a file, and the size of the whole. */
   piece(digest: FileDigest, at: number, size: number): Promise<Piece>;
   keep(digest: FileDigest, octets: Uint8Array): Promise<void>;
-  /** Takes a file that comes in parts, in order, for a change to come. */
+  /**
+   * Stores one part of a file that is uploaded for a future change. The parts must arrive in order.
+   */
   keepPart(digest: FileDigest, part: FilePart): Promise<void>;
-  /** Removes all others. */
+  /** Removes all files that are not in use. */
   retain(isUsed: (digest: FileDigest) => boolean): void;
 }
 
@@ -39,20 +41,22 @@ export interface Piece {
   readonly data: Uint8Array;
 }
 
-/** Of a file of which some parts are here. */
+/** The suffix of a file whose upload is incomplete. */
 const PART_ENDING = ".part";
 
 export function openFiles(folder: string): Files {
   makeFolder(folder, 0o700);
-  const known = wholeFilesIn(folder);
+  const known = listCompleteFiles(folder);
   const damaged = new Set<FileDigest>();
   const has = (digest: FileDigest): boolean => known.has(digest) && !damaged.has(digest);
+
   const keep = async (digest: FileDigest, octets: Uint8Array): Promise<void> => {
     if (has(digest)) return;
     await writeDurable(join(folder, digest), octets);
     known.add(digest);
     damaged.delete(digest);
   };
+
   return {
     keep,
     has,
@@ -63,7 +67,7 @@ export function openFiles(folder: string): Files {
       throw new Error(`${join(folder, digest)} is damaged`);
     },
     async keepPart(digest, part) {
-      const octets = has(digest) ? null : await takePart(join(folder, digest), part);
+      const octets = has(digest) ? null : await appendPart(join(folder, digest), part);
       if (octets === null) return;
       if (!(await hasDigest(octets, digest))) throw new Error("the file does not match its digest");
       await keep(digest, octets);
@@ -79,46 +83,51 @@ export function openFiles(folder: string): Files {
   };
 }
 
-/** Digests of the files that are there; removes parts of others, which come again. */
-function wholeFilesIn(folder: string): Set<FileDigest> {
+/** Lists the digests of the complete files. It removes incomplete uploads, which are sent again. */
+function listCompleteFiles(folder: string): Set<FileDigest> {
   const names = readdirSync(folder).filter((name) => name !== basename(UPGRADED_FILE));
   for (const name of names) if (name.endsWith(PART_ENDING)) rmSync(join(folder, name));
   return new Set(names.filter((name) => /^[0-9a-f]{64}$/.test(name)));
 }
 
-async function readPiece(path: string, at: number, size: number): Promise<Piece> {
+async function readPiece(path: string, offset: number, size: number): Promise<Piece> {
   const file = await open(path);
   try {
     const data = new Uint8Array(size);
-    const { bytesRead } = await file.read(data, 0, size, at);
+    const { bytesRead } = await file.read(data, 0, size, offset);
     return { size: (await file.stat()).size, data: data.subarray(0, bytesRead) };
   } finally {
     await file.close();
   }
 }
 
-/** Adds a part to a file that is on its way to `path`; gives the whole with the last one, else null. */
-async function takePart(
+/**
+ * Appends a part to the upload for `path`. Returns the whole file after the last part, and null
+ * before.
+ */
+async function appendPart(
   path: string,
   { size, offset, data }: FilePart,
 ): Promise<Uint8Array | null> {
   const end = offset + data.length;
   if (end > size || size > CHANGE_SIZE_MAX) throw new Error("the file is too large");
-  const parts = `${path}${PART_ENDING}`;
-  const file = await open(parts, offset === 0 ? "w" : "r+", 0o600);
+
+  const uploadPath = `${path}${PART_ENDING}`;
+  const file = await open(uploadPath, offset === 0 ? "w" : "r+", 0o600);
   try {
     if ((await file.stat()).size !== offset) throw new Error("a part of the file is missing");
     await file.write(data, 0, data.length, offset);
   } finally {
     await file.close();
   }
+
   if (end < size) return null;
-  const octets = await readFile(parts);
-  rmSync(parts);
+  const octets = await readFile(uploadPath);
+  rmSync(uploadPath);
   return octets;
 }
 
-/** Without holding up this thread. */
+/** Replaces a file atomically and syncs it, without blocking this thread. */
 export async function writeDurable(path: string, octets: Uint8Array): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   await replaceFile(path, 0o600, async (file) => {
@@ -139,7 +148,7 @@ export function digestOf(octets: Uint8Array): FileDigest {
   return hash("sha256", octets);
 }
 
-/** In another thread: a large file would delay heartbeats. */
+/** Hashes in the thread pool, because a large file would delay heartbeats. */
 export async function hasDigest(octets: Uint8Array, digest: FileDigest): Promise<boolean> {
   return Buffer.from(await subtle.digest("SHA-256", octets)).toString("hex") === digest;
 }

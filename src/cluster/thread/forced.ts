@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The common forced states in the cluster thread. The control thread checks a command against the list
- * that it gets here (F5 of src/features/cluster/control/shared-forced.ts), since only it knows the endpoints.
+ * Reads and changes the cluster's shared forced states (an operator's drain, or an endpoint forced
+ * up or down), in the cluster thread. The control thread validates each command against the list
+ * that it gets here, since only it knows the endpoints (F5 of
+ * src/features/cluster/control/shared-forced.ts).
  *
  * Invariant
- *   N1  Common states survive when the cluster is set up anew: a server that still has them hands them
- *       in. If only this server has lost its state, it takes the list of the others instead, even an
- *       empty one.
+ *   N1  Shared states survive when the cluster is rebuilt: a server that still has them submits
+ *       them. If only this server has lost its state, it adopts the list of the others instead,
+ *       even an empty one.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
@@ -24,7 +26,7 @@ import type { Notifier } from "./notifier.ts";
 import type { Served } from "./status.ts";
 import type { Store } from "./store.ts";
 
-/** How long a command waits until this server has loaded the latest revision. Milliseconds. */
+/** How long a command waits until this server has loaded the latest revision. */
 const LOAD_WAIT_MS = 3000;
 const POLL_MS = 20;
 
@@ -32,7 +34,7 @@ type ForcedQuestion = Extract<ClusterQuestion, { readonly kind: "forced" | "forc
 
 export interface ForcedAgreement {
   answer(question: ForcedQuestion): Promise<ClusterAnswers[ForcedQuestion["kind"]]>;
-  /** To be called now and then. `isConnected`: changes are possible. */
+  /** Call this periodically. `isConnected` is true if changes are possible. */
   poll(isConnected: boolean): void;
 }
 
@@ -42,7 +44,7 @@ export interface ForcedAgreementOptions {
   readonly notifier: Pick<Notifier, "forced">;
   readonly log: Log;
   readonly view: () => { readonly own: Served; readonly statuses: ReadonlyMap<string, Served> };
-  /** Not given with an etcd. */
+  /** Absent with etcd. */
   readonly raft?: Raft;
 }
 
@@ -57,32 +59,40 @@ export function createForcedAgreement(
 ): ForcedAgreement {
   const { store, clock, view, log } = options;
   const { state } = store;
-  let orphans = state.index === 0 ? peekForced(stateFolder).filter((one) => one.shared) : [];
+  // Shared states on this server's disk, although it has no cluster state (N1).
+  let orphans = state.index === 0 ? peekForced(stateFolder).filter((forced) => forced.shared) : [];
   let isAdopting = false;
+
   const { raft } = options;
   const hadLog = raft !== undefined && lastIndex(raft.log) > 0;
-  // The first entry names the founders, by ids that are made with their logs.
+  // Whether this server has just bootstrapped the cluster. The first entry lists the founders by
+  // the ids of their logs.
   const hasFounded = (): boolean => {
     const first = raft?.log.changes[0];
     return !hadLog && first?.index === 1 && first.members.voters.includes(raft!.id);
   };
-  const list = () => ({ index: state.index, list: state.forced });
+
+  const readList = () => ({ index: state.index, list: state.forced });
   return {
     async answer(question) {
       if (question.kind === "forced") {
         const { more = [], base } = question;
         const commands = [question, ...more].map((part) =>
-          commandFor(part.subject, part.state, clock),
+          buildForcedCommand(part.subject, part.state, clock),
         );
         const { kind } = await agreement.submit(commands, commands.at(-1)!.request, base);
-        return kind === "conflict" ? { kind } : { kind: "done", ...list() };
+        return kind === "conflict" ? { kind } : { kind: "done", ...readList() };
       }
+
       await agreement.confirmed();
-      const agreed = list();
-      // The guards go by the endpoints that this server has loaded.
+      const agreed = readList();
+
+      // The guards use the endpoints that this server has loaded, so wait for the latest revision.
       const revision = currentNumber(state);
-      const until = performance.now() + LOAD_WAIT_MS;
-      while ((view().own.loaded ?? 0) < revision && performance.now() < until) await pause(POLL_MS);
+      const deadline = performance.now() + LOAD_WAIT_MS;
+      while ((view().own.loaded ?? 0) < revision && performance.now() < deadline)
+        await pause(POLL_MS);
+
       const others = [...view().statuses].flatMap(([name, { report }]) =>
         report?.localForced?.length ? [{ name, states: report.localForced }] : [],
       );
@@ -91,8 +101,9 @@ export function createForcedAgreement(
     poll(isConnected) {
       clock.poll();
       if (orphans.length === 0 || !isConnected || isAdopting) return;
+
       isAdopting = true;
-      void adopt(agreement, options, orphans, hasFounded)
+      void submitOrphans(agreement, options, orphans, hasFounded)
         .then(() => {
           orphans = [];
         })
@@ -108,8 +119,8 @@ export function createForcedAgreement(
   };
 }
 
-/** N1. */
-async function adopt(
+/** Submits this server's leftover states if the cluster is new (N1). */
+async function submitOrphans(
   agreement: Agreement,
   { store, clock, notifier, log }: ForcedAgreementOptions,
   orphans: readonly ForcedState[],
@@ -119,10 +130,11 @@ async function adopt(
   const { index, forced } = store.state;
   const isNew = index === 0 || hasFounded();
   const lost = expireForced(isNew ? orphans : [], Date.now()).filter(
-    (one) => !forced.some(({ subject }) => subject === subjectText(one)),
+    (orphan) => !forced.some(({ subject }) => subject === subjectText(orphan)),
   );
-  const commands = shiftForced(lost, clock.now() - Date.now()).map(({ shared: _, ...one }) =>
-    commandFor(subjectText(one), one, clock),
+
+  const commands = shiftForced(lost, clock.now() - Date.now()).map(({ shared: _, ...orphan }) =>
+    buildForcedCommand(subjectText(orphan), orphan, clock),
   );
   if (commands.length > 0) {
     await agreement.submit(commands, commands.at(-1)!.request);
@@ -131,12 +143,13 @@ async function adopt(
       "the forced states of this server were copied to the new cluster",
     );
   }
+
   notifier.forced();
 }
 
 type ForcedCommand = Extract<Command, { readonly kind: "forced" }>;
 
-function commandFor(
+function buildForcedCommand(
   subject: string | null,
   state: ForcedCommand["state"],
   clock: ClusterClock,

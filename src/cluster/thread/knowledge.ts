@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gathers what a server of a cluster knows of itself and of the others. */
+/**
+ * Builds the two summaries that the Raft backend works with: the status that this server sends to
+ * the others (`own`), and its view of the whole cluster (`view`). From these it decides which
+ * servers to connect to, and which election messages may pass.
+ */
 
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { RaftCluster } from "../../state/config/node/cluster.ts";
@@ -38,7 +42,7 @@ export interface KnowledgeOptions {
   readonly origin: LogOrigin;
   readonly log: Log;
   readonly disk: Pick<Disk, "trouble">;
-  /** The parts that change. */
+  /** Reads the parts of the status that change over time. */
   readonly present: () => { readonly peers: Peers | null } & Pick<
     ServerStatus,
     "vantage" | "stage" | "store"
@@ -51,11 +55,13 @@ export function createKnowledge(options: KnowledgeOptions) {
   const succession = openSuccession(options.stateFolder, raft.log);
   const moves = new Moves(options);
   const shutOut = createShutOut(state, cluster.roster);
+
   let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
-  let logged = "";
+  let loggedTrouble = "";
   let hasMetMajority = false;
   if (origin.isSuspect()) log.warn(SUSPECT);
-  const own = () => {
+
+  const buildOwnStatus = () => {
     const { peers: _, ...measured } = options.present();
     const isMember = lastIndex(raft.log) > 0;
     const ofState = {
@@ -66,15 +72,16 @@ export function createKnowledge(options: KnowledgeOptions) {
     const diskTrouble = options.disk.trouble();
     return { ...served, id: raft.id, isMember, diskTrouble, ...ofState, ...measured };
   };
+
   const view = (): ClusterView => {
     const { peers } = options.present();
-    const status = own();
+    const status = buildOwnStatus();
     return {
       name,
       raft,
       state,
       startedAtMs,
-      ...sortOut(peers, status.history, state, succession),
+      ...classifyPeers(peers, status.history, state, succession),
       own: status,
       diskTrouble: status.diskTrouble,
       portTrouble: peers?.portTrouble() ?? "",
@@ -85,37 +92,46 @@ export function createKnowledge(options: KnowledgeOptions) {
       refusedBy: peers?.refusedBy ?? new Set(),
     };
   };
-  const belongs = (now: ClusterView): boolean => {
-    hasMetMajority ||= 2 * (now.statuses.size + 1) > now.servers.length;
-    // A recovered server decides alone until others have joined.
+
+  const belongs = (current: ClusterView): boolean => {
+    hasMetMajority ||= 2 * (current.statuses.size + 1) > current.servers.length;
+    // A recovered server is its own majority until others have joined.
     hasMetMajority ||= state.recoveredTerm !== undefined && raft.role === "leader";
-    return hasMetMajority && !isOutsider(now);
+    return hasMetMajority && !isOutsider(current);
   };
+
   return {
-    own,
+    own: buildOwnStatus,
     view,
     succession,
     moves,
     shutOut,
     /** The servers to connect to. */
-    connected: (now = view()) =>
-      moves.redirect(connectedServers(cluster.servers, latestServers(now), raft)),
-    /** Whether a message may be sent or taken in. */
+    connected: (current = view()) =>
+      moves.redirect(connectedServers(cluster.servers, findLatestServers(current), raft)),
+    /** Whether a Raft message may be sent or processed. */
     passes(message: Message): boolean {
       if (succession.successor() !== "") return false;
       if (message.kind !== "prevote" && message.kind !== "vote") return true;
-      const now = view();
-      return !isOutsider(now) && mayElect(message, now);
+      const current = view();
+      return !isOutsider(current) && mayElect(message, current);
     },
-    /** Its state is known to be that of this cluster, and so may be passed on to followers. */
+    /**
+     * True if this server's state is known to be that of its cluster, and so may be sent to
+     * followers.
+     */
     belongs: (): boolean => belongs(view()),
-    /** To be called now and then. */
-    checkHistory(now: ClusterView): void {
-      belongs(now);
-      if (now.isSuspect && hasCaughtUp(raft, now.statuses)) origin.accept();
-      const trouble = historyTrouble(now);
-      if (trouble !== "" && trouble !== logged) log.error(trouble);
-      logged = trouble;
+    /**
+     * Clears the suspicion on the log once it has caught up, and logs conflicts of history. Call it
+     * periodically.
+     */
+    checkHistory(current: ClusterView): void {
+      belongs(current);
+      if (current.isSuspect && hasCaughtUp(raft, current.statuses)) origin.accept();
+
+      const trouble = historyTrouble(current);
+      if (trouble !== "" && trouble !== loggedTrouble) log.error(trouble);
+      loggedTrouble = trouble;
     },
     take(update: ServedReport): void {
       served = servedAfter(served, update);
@@ -123,31 +139,48 @@ export function createKnowledge(options: KnowledgeOptions) {
   };
 }
 
-/** The servers that can be reached: those of this cluster, and those of others. */
-function sortOut(peers: Peers | null, own: History, state: ClusterState, succession: Succession) {
+/**
+ * Splits the reachable servers into those of this cluster and those of another. `outdated` counts
+ * the latter that date from before this cluster's recovery.
+ */
+function classifyPeers(
+  peers: Peers | null,
+  ownHistory: History,
+  state: ClusterState,
+  succession: Succession,
+) {
   const statuses = new Map<string, ServerStatus>();
   const foreign: string[] = [];
   let outdated = 0;
-  for (const [of, other] of (peers?.statuses ?? []) as Iterable<[string, ServerStatus]>) {
-    if (!isForeign(other.history, own, state)) {
-      statuses.set(of, other);
+  for (const [name, other] of (peers?.statuses ?? []) as Iterable<[string, ServerStatus]>) {
+    if (!isForeign(other.history, ownHistory, state)) {
+      statuses.set(name, other);
       continue;
     }
+
     const { committed, recoveredTerm = 0 } = other.history!;
-    foreign.push(of);
-    succession.take(of, recoveredTerm);
+    foreign.push(name);
+    succession.take(name, recoveredTerm);
     if (committed.term < (state.recoveredTerm ?? 0)) outdated += 1;
   }
+
   return { statuses, foreign, outdated, successor: succession.successor() };
 }
 
 /**
- * By the server that is furthest ahead. The leader may have been added while this one was away, and only
- * the leader could send the entry that adds it.
+ * Returns the changes of servers as the server that is furthest ahead has them. The leader may have
+ * been added while this server was away, and only the leader could send the entry that adds it.
  */
-function latestServers({ own, state, statuses }: ClusterView): ClusterState["servers"] {
-  const indexOf = ({ history }: ServerStatus): number => history?.committed.index ?? 0;
-  const latest = [...statuses.values()].reduce((a, b) => (indexOf(b) > indexOf(a) ? b : a), own);
+function findLatestServers({ own, state, statuses }: ClusterView): ClusterState["servers"] {
+  const commitIndex = ({ history }: ServerStatus): number => history?.committed.index ?? 0;
+  const latest = [...statuses.values()].reduce(
+    (a, b) => (commitIndex(b) > commitIndex(a) ? b : a),
+    own,
+  );
+
   const newer = (latest.servers ?? []).filter(({ removed }) => !removed);
-  return [...state.servers.filter(({ name }) => !newer.some((one) => one.name === name)), ...newer];
+  return [
+    ...state.servers.filter(({ name }) => !newer.some((change) => change.name === name)),
+    ...newer,
+  ];
 }

@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Announces to the main thread what servers have agreed on. */
+/**
+ * Notifies the main thread when the state of the cluster has changed: a new revision of the
+ * configuration, a staged rollout, or forced states. It first puts the files of a revision in
+ * place, where the server loads them. While a server catches up, it announces only the latest
+ * state.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import type { RaftReport, RevisionLoaded, StagedRevision } from "../../runtime/threads/messages.ts";
 import { currentNumber, type Outcome, type SavedCluster } from "../../state/revision/changes.ts";
@@ -8,43 +13,53 @@ import type { Store } from "./store.ts";
 
 /** Sends changes of the state to the main thread. */
 export interface Notifier {
+  /** Announces the revision in force. */
   revision(): void;
-  /** Puts the files of the revision in force in place, and announces it if it is another one. */
+  /** Puts the files of the revision in force in place, and announces it if it has changed. */
   show(): Promise<void>;
-  /** `saved`: a later state than that of the store. */
+  /** Announces the forced states. `saved` is a later state than that of the store. */
   forced(saved?: Pick<SavedCluster, "index" | "forced">): void;
-  /** The revision that is rolled out in stages, or its share, may be another one. */
+  /** Announces the staged revision and its share of clients, if either has changed. */
   staged(): Promise<void>;
-  /** An entry was carried out; `isLast`: there is no later one. */
+  /** Call this after each applied entry. `isLast` is true if no later one is waiting. */
   after(outcome: Outcome | null, isLast: boolean): Promise<void>;
-  /** The state is there as a whole; a server that has lost it announces nothing. */
+  /**
+   * Announces the whole state. A server that has lost it announces no revision and no forced
+   * states.
+   */
   all(): Promise<void>;
-  /** `all` for a start, unless the state may be an old one of a catch-up `isByEntries`, or the disk is full. */
+  /**
+   * Calls `all` at a start, unless the disk is full. With `isByEntries` (Raft), it also waits if a
+   * catch-up was interrupted, because the state may then be an intermediate one.
+   */
   begin(isByEntries?: boolean): Promise<void>;
-  /** Nothing was announced since the start. */
+  /** True while the state has not been announced since the start. */
   isHeld(): boolean;
-  /** The result of loading a revision. */
+  /** Takes the result of loading a revision. */
   loaded(loaded: RevisionLoaded): Promise<void>;
 }
 
 type Post = (report: RaftReport) => void;
-/** Resolves when the store of this server has what the cluster has agreed on. */
+/** Resolves when the local store has the rows that the cluster has committed. */
 type UpToDate = () => Promise<void>;
 /** A change of the state that is not announced yet. */
 type Pending = "revision" | "forced" | "all";
 
-/** A store that is slower than this must not hold up the revision, nor the drains behind it. Milliseconds. */
+/** The longest that a slow store may delay a revision, and the drains queued behind it. */
 const ROWS_MS_MAX = 5000;
 
-/** The serial of a changed zone file follows from the rows that were written before its revision. */
-async function showAfter(store: Store, rows?: UpToDate): Promise<boolean> {
+/**
+ * Puts the files of the revision in place, after the rows that were written before it: the serial
+ * of a changed zone file depends on them.
+ */
+async function showAfterRows(store: Store, rows?: UpToDate): Promise<boolean> {
   if (rows !== undefined && currentNumber(store.state) > store.shown()) {
     await Promise.race([rows().catch(() => {}), pause(ROWS_MS_MAX, null, { ref: false })]);
   }
   return store.show();
 }
 
-/** `postHere`: for reports that followers must not get. */
+/** `postHere` sends reports that followers must not get. */
 export function createNotifier(
   store: Store,
   post: Post,
@@ -52,27 +67,33 @@ export function createNotifier(
   rows?: UpToDate,
 ): Notifier {
   let announced = 0;
-  const revision = (): void => {
+  const announceRevision = (): void => {
     announced = currentNumber(store.state);
     post({ kind: "revision", revision: announced });
   };
+
   const show = async (): Promise<void> => {
     // After the list of revisions was lost, the files of the same revision may be in place already.
-    if ((await showAfter(store, rows)) || announced !== currentNumber(store.state)) revision();
+    if ((await showAfterRows(store, rows)) || announced !== currentNumber(store.state))
+      announceRevision();
   };
+
   const forced: Notifier["forced"] = ({ index, forced: list } = store.state) =>
     post({ kind: "forced", index, list });
+
   const pending = new Set<Pending>();
   const stages = createStageNotifier(store, post);
   const all = async (): Promise<void> => {
-    if ((await showAfter(store, rows)) || currentNumber(store.state) > 0) revision();
-    // Also to a control thread that knows of a rollout from an earlier thread than this.
+    if ((await showAfterRows(store, rows)) || currentNumber(store.state) > 0) announceRevision();
+    // Announce even "no rollout", because the control thread may know of one from this thread's
+    // predecessor.
     stages.notify(await store.showStaged());
     if (store.state.index > 0) forced();
     pending.clear();
   };
+
   return {
-    revision,
+    revision: announceRevision,
     show,
     forced,
     staged: stages.poll,
@@ -81,9 +102,11 @@ export function createNotifier(
     async after(outcome: Outcome | null, isLast: boolean): Promise<void> {
       if (outcome?.kind === "accepted" || outcome?.kind === "moved") pending.add("revision");
       if (outcome?.kind === "done") pending.add("forced");
+
       // A server that catches up goes straight to the latest state.
       if (!isLast) return;
       if (pending.has("all")) return all();
+
       if (pending.has("revision")) {
         await show();
         await stages.poll();
@@ -96,20 +119,23 @@ export function createNotifier(
       pending.add("all");
       const wasCatchingUp = isByEntries && current > 0 && shown !== current;
       if (!wasCatchingUp) await all().catch(ignoreDiskError);
-      // The revision on disk stays in service. A higher number is that of an earlier cluster.
+
+      // Meanwhile the revision on disk stays in service, unless it has a higher number, which means
+      // an earlier cluster.
       const isOnDisk = pending.has("all") && shown > 0 && shown <= current;
       if (isOnDisk) postHere({ kind: "revision", revision: shown });
     },
     async loaded({ revision: number, inForce }: RevisionLoaded): Promise<void> {
       stages.loaded(number);
       if (pending.has("all") || pending.has("revision")) return;
+
       try {
         if (stages.isNotified()) await stages.poll();
-        // Nothing in force needs the files that only older revisions had.
+        // Once the latest revision is in force, the files that only older ones had can be removed.
         const isLatest = inForce && number === currentNumber(store.state);
-        if (isLatest && store.tidy()) revision();
+        if (isLatest && store.tidy()) announceRevision();
       } catch (error) {
-        // Files that stay are not served, and go with the next revision.
+        // Leftover files are not served, and are removed with the next revision.
         ignoreDiskError(error);
       }
     },
@@ -120,7 +146,7 @@ function ignoreDiskError(error: unknown): void {
   if (!isDiskError(error)) throw error;
 }
 
-/** The part about the revision that is rolled out in stages. */
+/** Announces the revision that is being rolled out in stages. */
 function createStageNotifier(store: Store, post: Post) {
   let notified: StagedRevision | null = null;
   let loadedLast = 0;
@@ -128,6 +154,7 @@ function createStageNotifier(store: Store, post: Post) {
     notified = staged;
     post({ kind: "staged", staged });
   };
+
   return {
     notify,
     isNotified: (): boolean => notified !== null,
@@ -136,21 +163,23 @@ function createStageNotifier(store: Store, post: Post) {
     },
     async poll(): Promise<void> {
       const next = await store.showStaged();
-      // Its clients keep it until the server has loaded it for all of them.
+      // A promoted revision stays staged for its clients until the server has loaded it for all
+      // clients.
       const isAwaited =
         notified?.revision === currentNumber(store.state) && notified.revision !== loadedLast;
       if (next === null && isAwaited) return;
+
       if (next?.revision !== notified?.revision || next?.share !== notified?.share) notify(next);
     },
   };
 }
 
-/** Runs actions one after the other. */
+/** Returns a function that runs actions one at a time, in the order of the calls. */
 export function createTurns(): <T>(act: () => Promise<T>) => Promise<T> {
   let last: Promise<unknown> = Promise.resolve();
   return (act) => {
-    const own = last.then(act);
-    last = own.catch(() => {});
-    return own;
+    const result = last.then(act);
+    last = result.catch(() => {});
+    return result;
   };
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The socket of the cluster in the state folder: every process that can open it may change the
- * configuration.
+ * Listens on the Unix socket of the cluster thread in the state folder, over which commands and
+ * other threads send their requests. There is no authentication: every process that can open the
+ * socket may change the configuration.
  *
- * Requests are answered in the order in which they arrive. One with an `id` is answered when it is done.
+ * Requests without an `id` are answered in the order of their arrival. One with an `id` is answered
+ * as soon as it is done.
  */
 
 import { once } from "node:events";
@@ -29,10 +31,13 @@ export type OperatorQuestion =
   | InviteQuestion;
 
 const RETRY_MS = 5000;
-/** A question is in memory as pieces, as a whole, and as the copy that is decoded. */
+/** A request is in memory three times: as pieces, as a whole, and decoded. */
 const FRAME_COPIES = 3;
 
-/** Rejects if the socket cannot be had, unless the disk is the reason. Gives the function that closes it. */
+/**
+ * Returns the function that closes the socket. Rejects if it cannot be opened, except after a disk
+ * error, which is retried.
+ */
 export async function listenToOperators(
   path: string,
   answer: (question: unknown) => Promise<unknown>,
@@ -43,13 +48,15 @@ export async function listenToOperators(
     sockets.add(socket);
     socket.on("error", () => {});
     socket.on("close", () => sockets.delete(socket));
-    let last: Promise<void> = Promise.resolve();
+
+    let queueTail: Promise<void> = Promise.resolve();
     const isAdmitted = (size: number): boolean => {
       const shortage = explainShortage(FRAME_COPIES * size);
       if (shortage !== null)
         sendFrame(socket, { value: null, error: `the request is refused: ${shortage}` });
       return shortage === null;
     };
+
     const onQuestion = (question: unknown): void => {
       const id = (question as { readonly id?: number } | null)?.id;
       const respond = async (): Promise<void> => {
@@ -63,25 +70,31 @@ export async function listenToOperators(
         );
         if (socket.writable) sendFrame(socket, id === undefined ? reply : { ...reply, id });
       };
-      if (id === undefined) last = last.then(respond);
+
+      if (id === undefined) queueTail = queueTail.then(respond);
       else void respond();
     };
+
     receiveFrames(socket, 2 * CHANGE_SIZE_MAX, onQuestion, isAdmitted);
   });
+
   let retry: NodeJS.Timeout | undefined;
   const listen = async (): Promise<void> => {
     try {
-      // A leftover of a killed server; the state folder is ours.
+      // Remove the socket of a killed server. That is safe, because this server owns the state
+      // folder.
       rmSync(path, { force: true });
       await once(server.listen(path), "listening");
       chmodSync(path, 0o600);
     } catch (error) {
       if (!isDiskError(error)) throw error;
       server.close();
-      // Health and drains need no socket. The log has the reason, from the parts that save the state.
+      // Health and drains work without the socket. The parts that save the state log the disk
+      // error.
       retry = setTimeout(() => void listen().catch(() => {}), RETRY_MS);
     }
   };
+
   await listen();
   return () =>
     new Promise((resolve) => {

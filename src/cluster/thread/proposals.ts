@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lets the control thread prepare a revision and review a promotion (serials.ts and promotion.ts
- * in src/features/cluster/control).
+ * Consults the control thread before a change is committed. It lets that thread prepare a new
+ * revision, which may mean raising serials, and review the promotion of a staged revision to all
+ * clients (serials.ts and promotion.ts in src/features/cluster/control).
  */
 import { randomUUID } from "node:crypto";
 import type { PromotionProposed, RevisionProposed } from "../../runtime/threads/messages.ts";
@@ -16,15 +17,18 @@ export interface Proposals {
   /** Rejects with the reason if the revision must not be made now. */
   prepare(request: ChangeRequest): Promise<void>;
   reviewPromotion(): Promise<PromotionDocument>;
-  /** The answer of the control thread to either. */
+  /** Takes the control thread's reply to either request. */
   take(report: { readonly id: string }): void;
 }
 
-/** Octets at the beginning of a zone file in which its SOA is looked for. */
+/** How many octets at the start of a zone file are searched for its SOA. */
 const HEAD_SIZE = 4096;
-/** A control thread that is silent for so long must not prevent the revision that may repair it. */
+/**
+ * After this time the revision proceeds without a reply, because it may be the one that repairs the
+ * control thread.
+ */
 const WAIT_MS_MAX = 60_000;
-/** A review reads all zones that change. */
+/** The timeout of a review, which reads all zones that change. */
 const REVIEW_MS_MAX = 300_000;
 
 export function createProposals(
@@ -32,7 +36,7 @@ export function createProposals(
   post: (proposal: RevisionProposed | PromotionProposed) => void,
 ): Proposals {
   const waiting = new Map<string, (report: object) => void>();
-  /** Null after `waitMs` without an answer. */
+  /** Sends a request to the control thread. Returns null if there is no reply within `waitMs`. */
   const ask = async <T>(
     proposal: Parameters<typeof post>[0],
     waitMs: number,
@@ -41,27 +45,32 @@ export function createProposals(
     const timer = setTimeout(resolve, waitMs, null).unref();
     waiting.set(proposal.id, resolve);
     post(proposal);
+
     const report = await promise;
     clearTimeout(timer);
     waiting.delete(proposal.id);
     return report as T | null;
   };
+
   return {
     async prepare({ base, files, contents }) {
-      // A change for an earlier revision is a conflict.
+      // Nothing is prepared for the first revision, or for a change with an outdated base, which
+      // will be a conflict.
       if (base === 0 || base < currentNumber(store.state)) return;
+
       const changes = treeChanges(store.state.tree, new Map(files));
-      const given = new Map(contents.map((octets) => [digestOf(octets), octets]));
+      const contentByDigest = new Map(contents.map((octets) => [digestOf(octets), octets]));
       const heads = new Map<FileDigest, Uint8Array>();
       for (const [path, digest] of changes) {
-        if (digest === null || !(given.has(digest) || store.has(digest))) continue;
+        if (digest === null || !(contentByDigest.has(digest) || store.has(digest))) continue;
         const isWhole = path === SHARED_CONFIG_NAME;
         const octets =
-          given.get(digest) ??
+          contentByDigest.get(digest) ??
           (isWhole ? await store.read(digest) : (await store.piece(digest, 0, HEAD_SIZE)).data);
-        // A view would take all of its buffer to the other thread.
+        // Copy the octets, because a view would take its whole buffer to the other thread.
         heads.set(digest, new Uint8Array(isWhole ? octets : octets.subarray(0, HEAD_SIZE)));
       }
+
       const report = await ask<{ readonly refusal: string }>(
         { kind: "revision-proposed", id: randomUUID(), base, changes, heads },
         WAIT_MS_MAX,

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Rolls a revision out in stages: reports what this server makes of it, and moves it on or withdraws
- * it if this is the server that decides (src/state/revision/rollout-progress.ts).
+ * Runs the staged rollout of a revision, which gives it to a growing share of clients. Each server
+ * reports how the revision does there. One server decides, and "moves" the rollout: to the next
+ * stage, or to 0 %, which withdraws the revision (src/state/revision/rollout-progress.ts).
  *
- * With the servers' own log the leader decides. With an etcd it is the first server by name that is
- * there. Two that decide at the same time do no harm (O2 of src/state/revision/rollout.ts).
+ * With Raft, the leader decides. With etcd, the first live server by name does. Two that decide at
+ * the same time do no harm (O2 of src/state/revision/rollout.ts).
  */
 import { listText } from "../../base/common/list-text.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
@@ -36,25 +37,34 @@ import {
 } from "../../state/revision/rollout-progress.ts";
 import type { ServerStatus } from "./status.ts";
 
-/** Time without a poll, because the machine slept, is no time of a stage. */
+/**
+ * The most time that one poll adds to a stage, so that time in which the machine slept does not
+ * count.
+ */
 const ELAPSED_MS_MAX = 2000;
-/** Until a move that failed is tried again. Milliseconds. */
+/** The pause before a failed move is retried. */
 const RETRY_MS = 5000;
-/** Refusals of a review that a reason names. */
+/** The most refusals of a review that are quoted in a reason. */
 const REFUSALS_MAX = 3;
 
 export interface RolloutService {
-  /** For the status of this server; null without a rollout. */
+  /** The state of the rollout on this server, for its status; null without a rollout. */
   own(): StageStatus | null;
-  /** A report of the control thread. */
+  /** Takes a report from the control thread. */
   take(update: Extract<ClusterReport, { readonly kind: "stage-loaded" | "stage-figures" }>): void;
-  /** This server serves the revision no more, although its state does not have the withdrawal yet. */
+  /**
+   * Records that this server no longer serves the revision, although its state does not have the
+   * withdrawal yet.
+   */
   unload(): void;
-  /** To be called often. */
+  /** Call this often. */
   poll(): void;
-  /** `trouble`: why nothing can be changed now; "" if changes are taken. */
+  /** `trouble` is why no change can be made at the moment, or "". */
   document(trouble: string): RolloutDocument;
-  /** Moves the rollout on, or withdraws the revision; throws with the reason if that cannot be. */
+  /**
+   * Advances the rollout, or withdraws the revision, for an operator. Throws the reason if that is
+   * not possible.
+   */
   move(request: MoveRequest): Promise<RolloutDocument>;
   /** How many revisions were withdrawn since the start of this thread. */
   withdrawn(): number;
@@ -66,13 +76,16 @@ export interface RolloutOptions {
   readonly log: Log;
   /** Milliseconds, of a monotonic clock. */
   readonly now: () => number;
-  /** Of the others that can be reached. */
+  /** The status of each other reachable server, by name. */
   readonly statuses: () => ReadonlyMap<string, ServerStatus>;
   /** Whether this server is to decide now. */
   readonly decides: () => boolean;
-  /** Resolves when this server has everything that was agreed on before; rejects if that cannot be confirmed. */
+  /**
+   * Resolves when this server has applied everything that was committed before; rejects if that
+   * cannot be confirmed.
+   */
   readonly confirmed: () => Promise<unknown>;
-  /** Resolves when a majority has the move; false if another one was faster. */
+  /** Resolves when the move is committed; with false if another move came first. */
   readonly submit: (move: RolloutMove) => Promise<boolean>;
   readonly review: () => Promise<PromotionDocument>;
   readonly notify: (moved: RolloutMoved) => void;
@@ -80,25 +93,31 @@ export interface RolloutOptions {
 
 export function createRolloutService(options: RolloutOptions): RolloutService {
   const { name, state, log, now } = options;
-  const own = createOwnStage(state);
-  const notice = createNotice(state, options);
+  const ownStage = createOwnStage(state);
+  const announcer = createMoveAnnouncer(state, options);
   let watch: StageWatch | null = null;
-  let wanted: Decided | null = null;
-  let tried: Decided | null = null;
+  let latestDecision: MoveDecision | null = null;
+  let lastAttempt: MoveDecision | null = null;
   let polledAt = now();
   let busyUntil = Number.NEGATIVE_INFINITY;
   /** Why the last move failed; it is logged once. */
   let trouble = "";
 
-  const servers = (): readonly StageServer[] => {
-    const others = [...options.statuses()].map(([of, { stage = null }]) => ({ name: of, stage }));
-    return [{ name, stage: own.status() }, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));
+  const listServers = (): readonly StageServer[] => {
+    const others = [...options.statuses()].map(([server, { stage = null }]) => ({
+      name: server,
+      stage,
+    }));
+    return [{ name, stage: ownStage.status() }, ...others].sort((a, b) =>
+      a.name < b.name ? -1 : 1,
+    );
   };
-  const carryOut = (revision: RolledOut, move: Decided): void => {
+
+  const startMove = (revision: RolledOut, move: MoveDecision): void => {
     const { number } = revision;
-    tried = move;
+    lastAttempt = move;
     busyUntil = Number.POSITIVE_INFINITY;
-    moveByServer(options, revision, move, () => (watch === null ? null : wanted)).then(
+    moveByServer(options, revision, move, () => (watch === null ? null : latestDecision)).then(
       () => {
         busyUntil = Number.NEGATIVE_INFINITY;
         trouble = "";
@@ -110,62 +129,71 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
       },
     );
   };
+
   return {
-    own: own.status,
-    take: own.take,
-    unload: own.unload,
+    own: ownStage.status,
+    take: ownStage.take,
+    unload: ownStage.unload,
     poll() {
       const elapsedMs = Math.min(ELAPSED_MS_MAX, now() - polledAt);
       polledAt = now();
-      notice.poll();
-      own.poll(elapsedMs);
+      announcer.poll();
+      ownStage.poll(elapsedMs);
+
       const revision = stagedRevision(state);
       if (revision === null || !options.decides()) {
         watch = null;
         return;
       }
-      const decision = decideStage(revision, servers(), watch, elapsedMs);
-      [watch, wanted] = [decision.watch, decision.move];
+
+      const decision = decideStage(revision, listServers(), watch, elapsedMs);
+      [watch, latestDecision] = [decision.watch, decision.move];
       // A withdrawal does not wait for the review of a promotion.
-      const isUrgent = wanted?.percent === 0 && tried?.percent === 100;
-      if (wanted !== null && (isUrgent || now() >= busyUntil)) carryOut(revision, wanted);
+      const isUrgent = latestDecision?.percent === 0 && lastAttempt?.percent === 100;
+      if (latestDecision !== null && (isUrgent || now() >= busyUntil))
+        startMove(revision, latestDecision);
     },
-    document: (trouble) => documentOf(state.revisions, servers(), trouble),
+    document: (trouble) => describeRollout(state.revisions, listServers(), trouble),
     async move(request) {
       const warnings = await moveByOperator(options, request);
       return {
-        ...documentOf(state.revisions, servers()),
+        ...describeRollout(state.revisions, listServers()),
         ...(warnings.length > 0 && { warnings }),
       };
     },
-    withdrawn: notice.withdrawn,
+    withdrawn: announcer.withdrawn,
   };
 }
 
-type Decided = Pick<RolloutMove, "percent" | "reason">;
+type MoveDecision = Pick<RolloutMove, "percent" | "reason">;
 
 const NO_FINDINGS: PromotionDocument = { warnings: [], refusals: [] };
 
-const refusalText = (refusals: readonly string[]): string =>
+const describeRefusals = (refusals: readonly string[]): string =>
   `it would do harm: ${listText(refusals, REFUSALS_MAX, "; ")}`;
 
-/** `wanted`: the latest decision, since a guard may begin to fail during a review. */
+/**
+ * Carries out a move that this server has decided. A promotion to 100 % is reviewed first, and
+ * becomes a withdrawal if the review refuses it. `readLatestDecision` is checked again afterwards,
+ * since a guard may begin to fail during a review.
+ */
 async function moveByServer(
   { review, submit, log }: RolloutOptions,
   { number, rollout }: RolledOut,
-  decided: Decided,
-  wanted: () => Decided | null,
+  decided: MoveDecision,
+  readLatestDecision: () => MoveDecision | null,
 ): Promise<void> {
   const { warnings, refusals } = decided.percent === 100 ? await review() : NO_FINDINGS;
-  if (wanted()?.percent !== decided.percent) return;
-  const move = refusals.length > 0 ? { percent: 0, reason: refusalText(refusals) } : decided;
+  if (readLatestDecision()?.percent !== decided.percent) return;
+
+  const move = refusals.length > 0 ? { percent: 0, reason: describeRefusals(refusals) } : decided;
   const origin = { author: "", atMs: Date.now() };
   const isMade = await submit({ revision: number, step: rollout.step, ...move, ...origin });
   if (isMade && warnings.length > 0)
     log.warn({ warnings }, `the review of revision ${number} has warnings`);
 }
 
-/** Gives the warnings of its review. */
+/** Carries out a move that an operator has requested, and returns the warnings of its review. */
 async function moveByOperator(
   { state, confirmed, review, submit }: RolloutOptions,
   request: MoveRequest,
@@ -173,61 +201,77 @@ async function moveByOperator(
   await confirmed();
   const revision = stagedRevision(state);
   if (revision === null) {
-    throw new Error(`no revision is being rolled out${placeOf(state.revisions, ": ")}`);
+    throw new Error(`no revision is being rolled out${describeLastRollout(state.revisions, ": ")}`);
   }
+
   const { number, rollout } = revision;
-  const percent = wantedPercent(revision, request);
+  const percent = resolvePercent(revision, request);
   const { warnings, refusals } = percent === 100 ? await review() : NO_FINDINGS;
   if (refusals.length > 0 && !request.force) {
     throw new Error(
-      `revision ${number} stays at ${rollout.percent} % unless you use --force (API: "force": true), because ${refusalText(refusals)}`,
+      `revision ${number} stays at ${rollout.percent} % unless you use --force (API: "force": true), because ${describeRefusals(refusals)}`,
     );
   }
+
   const origin = { author: request.author, reason: request.reason, atMs: Date.now() };
   if (await submit({ revision: number, step: rollout.step, percent, ...origin })) return warnings;
   throw new Error(
-    `nothing was changed, because another change came first${placeOf(state.revisions, ": ")}`,
+    `nothing was changed, because another change came first${describeLastRollout(state.revisions, ": ")}`,
   );
 }
 
-/** Throws if the request does not fit the present stage. */
-function wantedPercent(
+/**
+ * Returns the percentage that the request asks for. Throws if the request does not fit the current
+ * stage.
+ */
+function resolvePercent(
   { number, rollout }: RolledOut,
   { percent, after, revision }: MoveRequest,
 ): number {
-  const { percent: now } = rollout;
-  // An undefined value arrives as null.
+  const { percent: current } = rollout;
+  // The encoding turns undefined into null.
   if ((revision ?? number) !== number) {
     throw new Error(`revision ${number} is being rolled out, not ${revision}: nothing was changed`);
   }
-  if ((after ?? now) !== now) {
-    throw new Error(`${placeText(number, now)}, not ${after} %: nothing was changed`);
+  if ((after ?? current) !== current) {
+    throw new Error(`${placeText(number, current)}, not ${after} %: nothing was changed`);
   }
+
   const wanted = percent ?? nextStage(rollout) ?? 100;
-  if (wanted === 0 || (wanted > now && wanted <= 100)) return wanted;
+  if (wanted === 0 || (wanted > current && wanted <= 100)) return wanted;
   throw new Error(
-    `${now} % of the clients have revision ${number} already: give a higher percentage`,
+    `${current} % of the clients have revision ${number} already: give a higher percentage`,
   );
 }
 
-/** The status of the revision on this server. */
+/**
+ * Tracks the state of the staged revision on this server, and how long it has served the current
+ * stage.
+ */
 function createOwnStage(state: Pick<ClusterState, "revisions">) {
   let loaded: Extract<ClusterReport, { readonly kind: "stage-loaded" }> | null = null;
   let figures: StageFigures | null = null;
-  /** `step` alone does not tell rollouts apart: each begins with the same one. */
+  /**
+   * How long the current stage has been served. It includes the revision, because each rollout
+   * begins with the same `step`.
+   */
   let held = { revision: 0, step: 0, ms: 0 };
-  const heldFor = ({ number, rollout }: RolledOut): number =>
+
+  const readHeldMs = ({ number, rollout }: RolledOut): number =>
     held.revision === number && held.step === rollout.step ? held.ms : 0;
   const servedPercent = (): number => (loaded?.inForce ? Math.round(loaded.share * 100) : 0);
-  /** Of a withdrawn revision that is still in the table. */
-  const lingering = (): StageStatus | null => {
+
+  /** The status of a withdrawn revision that is still in the table; null if there is none. */
+  const findLingeringStatus = (): StageStatus | null => {
     const percent = servedPercent();
     if (loaded === null || percent === 0) return null;
+
     const { revision } = loaded;
     const { rollout } = state.revisions.findLast(({ number }) => number === revision) ?? {};
     if (rollout?.percent !== 0) return null;
     return { revision, percent, isRefused: false, reasons: [], heldMs: 0, figures: null };
   };
+
   return {
     take(update: Parameters<RolloutService["take"]>[0]): void {
       if (update.kind === "stage-figures") ({ figures } = update);
@@ -242,23 +286,26 @@ function createOwnStage(state: Pick<ClusterState, "revisions">) {
         figures = null;
         return;
       }
+
       const { number, rollout } = revision;
       const { step, percent } = rollout;
       if (held.revision !== number) figures = null;
-      const isBegun = held.revision === number && held.step === step;
+      const isSameStage = held.revision === number && held.step === step;
       const isServed = loaded?.revision === number && servedPercent() === percent;
       held = {
         revision: number,
         step,
-        ms: heldFor(revision) + (isBegun && isServed ? elapsedMs : 0),
+        ms: readHeldMs(revision) + (isSameStage && isServed ? elapsedMs : 0),
       };
     },
     status(): StageStatus | null {
       const revision = stagedRevision(state);
-      if (revision === null) return lingering();
+      if (revision === null) return findLingeringStatus();
       if (loaded?.revision !== revision.number) return null;
+
       const { inForce, reasons, policies } = loaded;
-      // As a refusal, a loss ends the rollout at once, also if a server of an older release decides.
+      // Losses are reported as a refusal, which ends the rollout at once even if a server of an
+      // older release decides.
       const losses = revision.rollout.limits.allowsLoss ? [] : (loaded.losses ?? []);
       const percent = servedPercent();
       return {
@@ -267,27 +314,29 @@ function createOwnStage(state: Pick<ClusterState, "revisions">) {
         isRefused: !inForce || losses.length > 0,
         reasons: [...reasons, ...losses],
         policies,
-        heldMs: heldFor(revision),
+        heldMs: readHeldMs(revision),
         figures,
       };
     },
   };
 }
 
-/** Notices where each rollout has moved, also by moves of other servers. */
-function createNotice(
+/** Logs and announces each move of a rollout, including those that other servers have made. */
+function createMoveAnnouncer(
   state: Pick<ClusterState, "revisions">,
   { log, notify }: Pick<RolloutOptions, "log" | "notify">,
 ) {
   const startedAtMs = Date.now();
-  const rollouts = (): ReadonlyMap<number, Rollout> =>
+  const readRollouts = (): ReadonlyMap<number, Rollout> =>
     new Map(state.revisions.flatMap(({ number, rollout }) => (rollout ? [[number, rollout]] : [])));
-  let seen = rollouts();
+  let seen = readRollouts();
   let withdrawn = 0;
+
   const announce = (revision: number, from: number, rollout: Rollout): void => {
     const { percent } = rollout;
-    const reason = reasonOf(rollout);
+    const reason = describeMoveReason(rollout);
     notify({ kind: "rollout-moved", revision, from, to: percent, reason });
+
     const fields = reason === "" ? {} : { reason };
     if (percent > 0) log.info(fields, `revision ${revision} goes to ${percent} % of clients`);
     else {
@@ -295,53 +344,56 @@ function createNotice(
       log.warn(fields, `revision ${revision} was withdrawn`);
     }
   };
+
   return {
     withdrawn: () => withdrawn,
     poll(): void {
       // Between two polls one rollout may end and others begin.
-      const present = rollouts();
-      const latest = Math.max(...present.keys());
-      for (const [number, rollout] of present) {
-        const before = seen.get(number);
+      const current = readRollouts();
+      const latest = Math.max(...current.keys());
+      for (const [number, rollout] of current) {
+        const previous = seen.get(number);
         // A server that catches up also gets rollouts that had ended before its start.
-        const isHistory = !before && number < latest && rollout.movedAtMs < startedAtMs;
-        if (before?.step === rollout.step || isHistory) continue;
-        announce(number, before?.percent ?? 0, rollout);
+        const isHistory = !previous && number < latest && rollout.movedAtMs < startedAtMs;
+        if (previous?.step === rollout.step || isHistory) continue;
+        announce(number, previous?.percent ?? 0, rollout);
       }
-      seen = present;
+      seen = current;
     },
   };
 }
 
-function reasonOf({ movedBy, why }: Rollout): string {
-  return [movedBy === "" ? "" : `by ${movedBy}`, why].filter((one) => one !== "").join(": ");
+function describeMoveReason({ movedBy, why }: Rollout): string {
+  return [movedBy === "" ? "" : `by ${movedBy}`, why].filter((part) => part !== "").join(": ");
 }
 
-/** Of the last rollout; "" if there was none. */
-function placeOf(revisions: readonly Revision[], before: string): string {
+/** Describes where the last rollout stands, after `prefix`; "" if there was none. */
+function describeLastRollout(revisions: readonly Revision[], prefix: string): string {
   const last = revisions.findLast(({ rollout }) => rollout !== undefined);
   return last?.rollout === undefined
     ? ""
-    : `${before}${placeText(last.number, last.rollout.percent)}`;
+    : `${prefix}${placeText(last.number, last.rollout.percent)}`;
 }
 
-function documentOf(
+function describeRollout(
   revisions: readonly Revision[],
   servers: readonly StageServer[],
   trouble = "",
 ): RolloutDocument {
-  const found = revisions.findLast(({ rollout }) => rollout !== undefined);
-  if (found?.rollout === undefined) return NO_ROLLOUT;
-  const { number, rollout } = found;
-  const isOn = isRunning(rollout);
-  const next = isOn ? nextStage(rollout) : null;
+  const latest = revisions.findLast(({ rollout }) => rollout !== undefined);
+  if (latest?.rollout === undefined) return NO_ROLLOUT;
+
+  const { number, rollout } = latest;
+  const isInProgress = isRunning(rollout);
+  const next = isInProgress ? nextStage(rollout) : null;
   const serving = servers.find(({ stage }) => stage?.revision === number && !stage.isRefused);
   const policies = serving?.stage?.policies;
+
   return {
     revision: number,
-    author: found.author,
-    reason: found.reason,
-    at: iso(found.atMs),
+    author: latest.author,
+    reason: latest.reason,
+    at: iso(latest.atMs),
     percent: rollout.percent,
     since: iso(rollout.movedAtMs),
     movedBy: rollout.movedBy,
@@ -352,17 +404,17 @@ function documentOf(
       next === null
         ? null
         : { percent: next, inSecs: Math.ceil(leftMs(number, rollout, servers) / 1000) },
-    ...(isOn && policies && { policies }),
-    obstacles: isOn
+    ...(isInProgress && policies && { policies }),
+    obstacles: isInProgress
       ? [...(trouble === "" ? [] : [trouble]), ...obstacles(number, rollout, servers)]
       : lateWithdrawals(number, rollout, servers),
-    servers: isOn
+    servers: isInProgress
       ? servers.map(({ name, stage }) => {
-          const isIts = stage?.revision === number;
+          const hasRevision = stage?.revision === number;
           return {
             name,
-            percent: isIts ? stage.percent : 0,
-            guards: isIts ? guardsOf(stage, rollout) : [],
+            percent: hasRevision ? stage.percent : 0,
+            guards: hasRevision ? guardsOf(stage, rollout) : [],
           };
         })
       : [],

@@ -74,12 +74,12 @@ export interface ThreadContext {
   /** The changes made at run time. */
   readonly storeFile: StoreFile;
   readonly onFollowersProgress: (followers: FollowersProgress) => void;
-  /** These take the load figures of another server, and of a follower. */
+  /** These take the load notes of another server, and of a follower. */
   readonly onLoadNote: LoadBoard["take"];
   readonly onFollowerLoad: LoadBoard["followed"];
   /** Answers servers that lack signed zones or databases. */
   readonly bulk: AskBulk;
-  /** Handles the changes that followers pass on. */
+  /** Handles the changes that followers forward. */
   readonly passOn: PassOn;
   readonly surveys: Omit<Surveys, "close">;
   readonly proposals: Proposals;
@@ -108,7 +108,7 @@ export interface Backend extends Services {
   readonly others: OtherServers;
   /** Only if the cluster issues its own certificates. */
   readonly admission?: Admission | undefined;
-  /** Sends the load figures of this server to all reachable servers. */
+  /** Sends the load note of this server to all reachable servers. */
   sendLoadNote(note: LoadNote): void;
   /** The state of the cluster as `azimuth fleet` shows it, without followers. */
   document(): ClusterDocument;
@@ -119,7 +119,7 @@ export interface Backend extends Services {
   /** There is a leader, or etcd answers. */
   isConnected(): boolean;
   changeServer(options: ServerOptions): Promise<unknown>;
-  /** Rejects with the reason if this server must not begin a new cluster. Not given with etcd. */
+  /** Rejects with the reason if this server must not be recovered. Absent with etcd. */
   planRecovery?(revisionMin: number): Promise<RecoveryPlan>;
   onServed(report: ServedReport): void;
   /** Calls `poll` at the pace of this backend. Returns the function that stops it. */
@@ -176,14 +176,14 @@ export async function runBackend(
 
   // Requests of operators. The API audits its own requests, and marks them with `isAudited`.
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
-  const carryOut = async (asked: OperatorQuestion): Promise<unknown> => {
-    const question = await addRollbackFiles(backend.changes, asked);
+  const carryOut = async (request: OperatorQuestion): Promise<unknown> => {
+    const question = await addRollbackFiles(backend.changes, request);
     if (question.kind === "change") await proposals.prepare(question);
     return answerOperator(backend, earlier, question, ended.resolve);
   };
   const record = (entry: AuditDocument): void => post({ kind: "cluster-audited", entry });
-  const answer = async (asked: unknown): Promise<unknown> => {
-    const { isAudited, ...question } = asked as OperatorQuestion & { readonly isAudited?: true };
+  const answer = async (request: unknown): Promise<unknown> => {
+    const { isAudited, ...question } = request as OperatorQuestion & { readonly isAudited?: true };
     if (isAudited) return carryOut(question);
     return answerAndAudit(question, () => carryOut(question), record);
   };
@@ -234,7 +234,10 @@ export async function runBackend(
   return recovery;
 }
 
-/** The board collects the load figures of all servers. Figures that arrive before the backend is open wait for it. */
+/**
+ * The board collects the load notes of all servers. Notes that arrive before the backend is open
+ * wait for it.
+ */
 function openLoadBoard(name: string, opened: Promise<Backend>, notify: Post) {
   const board = opened.then(({ isConnected, signers, sendLoadNote, publishing }) =>
     createLoadBoard({
@@ -264,8 +267,8 @@ async function addRollbackFiles(
 ): Promise<OperatorQuestion> {
   if (question.kind !== "change" || !question.filesOf) return question;
 
-  const found = await changes.answer({ kind: "files", revision: question.filesOf });
-  return { ...question, files: (found as RevisionFiles).files };
+  const revisionFiles = await changes.answer({ kind: "files", revision: question.filesOf });
+  return { ...question, files: (revisionFiles as RevisionFiles).files };
 }
 
 /** Returns the plan of a recovery. With `order`, also begins it. */
@@ -313,7 +316,8 @@ async function answerOperator(
   switch (question.kind) {
     case "fleet": {
       const cluster = await describeCluster();
-      // The watch for troubles asks every few seconds, which keeps the list of earlier servers up to date.
+      // The monitor of troubles sends this request every few seconds, which keeps the list of
+      // earlier servers up to date.
       earlier.take(cluster);
       return withDifferences(cluster);
     }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Carries copies of secondary zones from a voter to a server that cannot reach their primaries. The
- * transfer threads of both read and write the pieces (src/features/transfers/cluster-copies.ts).
+ * Carries copies of secondary zones from a voter to a server that cannot reach their primaries.
+ * This file only routes, signs and verifies the pieces; the transfer threads at both ends read and
+ * write them (src/features/transfers/cluster-copies.ts).
  *
  * Invariants
- *   voters-only  Only voters give copies. A relay passes questions up and answers down.
- *   signed  A follower takes a piece only with the signature of a voter, so a relay cannot forge a zone.
+ *   voters-only  Only voters provide copies. A relay forwards requests and replies.
+ *   signed  A follower accepts a piece only with the signature of a voter, so a relay cannot forge a zone.
  */
 import { decode } from "@msgpack/msgpack";
 import { COPY_LINE, type CopyQuestion } from "../../runtime/dataplane/transfer-link.ts";
@@ -20,7 +21,7 @@ import { openLine } from "../signed/line.ts";
 type AskCopy = (question: CopyQuestion) => Promise<unknown>;
 
 interface CopyPost {
-  /** For followers and other servers. */
+  /** Answers followers and other servers. */
   readonly answer: AskCopy;
   close(): void;
 }
@@ -30,7 +31,7 @@ export function openMemberCopies(
   askOthers: AskCopy,
   isCutOff: () => boolean,
 ): CopyPost {
-  // Without a certificate nobody can ask it.
+  // Without a certificate, no other server can connect to this one.
   const files = "etcd" in cluster ? cluster.publish?.files : cluster.files;
   const sign = files && createSigner(name, files, "copy");
 
@@ -43,10 +44,11 @@ export function openMemberCopies(
 
   return {
     async answer(question) {
-      const own = await line.ask(question);
-      if (question.isLast) return own;
+      const localPiece = await line.ask(question);
+      // `isLast` marks the request of another voter, which is neither forwarded nor signed.
+      if (question.isLast) return localPiece;
 
-      const piece = own ?? (await askOthers(question));
+      const piece = localPiece ?? (await askOthers(question));
       return piece instanceof Uint8Array ? sign!(piece) : null;
     },
     close: line.close,
@@ -68,8 +70,8 @@ export function openFollowerCopies(
     })) as Signed | null;
     if (signed === null) return null;
 
-    const wrong = verify(signed);
-    if (wrong !== "") throw new Error(wrong);
+    const signatureFault = verify(signed);
+    if (signatureFault !== "") throw new Error(signatureFault);
     return decode(signed.payload);
   };
 

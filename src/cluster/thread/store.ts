@@ -1,24 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The revisions on disk, and the latest one as files that the server loads.
+ * Keeps the cluster state and its revisions of the configuration on disk, and writes the revision
+ * in force as plain files that the server loads ("shows" it). A "tree" is the list of a revision's
+ * files with their digests. This is not the store of changes made at run time (../store). The
+ * layout below `cluster/` in the state folder:
  *
  *   files/<digest>   every file of every revision that is kept
- *   revisions        the list, and up to which entry of the log it goes
- *   config/          the latest revision, as an operator would have it
+ *   revisions        the list of revisions, and the index of the last log entry that it includes
+ *   config/          the revision in force, as an operator would write it
  *   loaded           its number and its list of files, when config/ is complete
  *   next/            files on their way into config/
- *   incomplete       is there while config/ has files of two revisions
+ *   incomplete       exists while config/ has files of two revisions
  *   staged/          the revision that is rolled out in stages, in the same way
  *   staged-loaded    its number and its list of files, when staged/ is complete
  *
  * Invariants
  *   K1  A revision is added to the list only when all its files are on disk.
- *   K2  In config/ only changed files are replaced, each as a whole, and azimuth.yaml last. All are
- *       written before the first is replaced, so a full disk leaves the previous revision whole.
- *       The watcher leaves them alone until the revision is loaded (src/reconciler/reload/changed-files.ts).
+ *   K2  In config/ only changed files are replaced, each atomically, and azimuth.yaml last. All are
+ *       written before the first is replaced, so a full disk leaves the previous revision intact.
+ *       The watcher ignores them until the revision is loaded
+ *       (src/reconciler/reload/changed-files.ts).
  *   K3  Files of the previous revision are removed only when the latest one is in force. Until
- *       then, which may be long if the latest is refused, the previous revision has all its files.
- *       Only those go earlier whose paths the latest one needs as folders, or the other way round.
+ *       then, which may be long if the latest is refused, the previous revision keeps all its
+ *       files. The exception is a file whose path the latest one needs as a folder, or the reverse.
  *       The removal may change what a path means, so the configuration is loaded once more.
  */
 import {
@@ -71,36 +75,45 @@ import { type Files, openFiles, writeDurable } from "./files.ts";
 
 export interface Store extends Omit<Files, "retain"> {
   readonly state: ClusterState;
-  /** Takes an entry in; resolves when what it made is on disk. To be called one after the other. */
+  /** Applies a log entry, and resolves when the result is on disk. Calls must not overlap. */
   apply(
     index: number,
     command: Command,
     snapshot?: SavedCluster["snapshot"],
     persist?: Persist,
   ): Promise<Outcome | null>;
-  /** Makes config/ the revision in force; false if it was. Files that are no part of it stay. */
+  /**
+   * Writes the revision in force to config/. Returns false if it was already there. Files that are
+   * not part of it stay until `tidy`.
+   */
   show(): Promise<boolean>;
   /** The number of the revision in config/; 0 for none. */
   shown(): number;
-  /** Makes staged/ the revision that is rolled out; null without one. Its files stay for a while. */
+  /**
+   * Writes the staged revision to staged/, and describes it; null without one. Its files stay for a
+   * while after the rollout.
+   */
   showStaged(): Promise<StagedRevision | null>;
-  /** Removes those, when nothing in force needs them any more (K3); false if there are none. */
+  /**
+   * Removes the files in config/ that the revision in force does not have (K3). Returns false if
+   * there are none.
+   */
   tidy(): boolean;
   treeOf(revision: Pick<Revision, "tree">): Promise<Tree>;
-  /** Takes the state of another server, whose files are all there. */
+  /** Adopts the state of another server. All its files must already be here. */
   install(saved: SavedCluster): Promise<void>;
 }
 
-/** Files that are written at a time: the system waits for each one's disk. */
+/** How many files are written in parallel, since each write waits for the disk. */
 const AT_ONCE = 8;
 const RENAMES_AT_ONCE = 100;
-/** Below the state folder. */
+/** Relative to the state folder. */
 const NEXT_FOLDER = "cluster/next";
 
-/** The disk has damaged the list of revisions, or a file that it needs. */
+/** The list of revisions, or a file that it needs, is damaged. */
 export class StoreDamaged extends Error {}
 
-/** Rejects with StoreDamaged, or with what the system has refused. */
+/** Rejects with `StoreDamaged`, or with an error of the file system. */
 export async function openStore(stateFolder: string): Promise<Store> {
   try {
     return await readStore(stateFolder);
@@ -114,7 +127,9 @@ export async function openStore(stateFolder: string): Promise<Store> {
   }
 }
 
-/** For a server that gets everything again; what it serves stays. */
+/**
+ * Deletes the saved revisions, for a server that fetches them again. The files that it serves stay.
+ */
 export function forgetRevisions(stateFolder: string): void {
   for (const name of ["revisions", "files"]) {
     rmSync(join(stateFolder, "cluster", name), { recursive: true, force: true });
@@ -126,31 +141,32 @@ async function readStore(stateFolder: string): Promise<Store> {
   const { retain, ...files } = openFiles(join(stateFolder, FILES_FOLDER));
   const { keep, read } = files;
   const state = createClusterState();
-  const list = join(folder, "revisions");
+  const listPath = join(folder, "revisions");
 
   const treeOf: Store["treeOf"] = async ({ tree }) => {
-    const found = parseTree(new TextDecoder().decode(await read(tree)));
-    if (found === null) throw new Error(`${tree} is not a list of files`);
-    return found;
+    const parsed = parseTree(new TextDecoder().decode(await read(tree)));
+    if (parsed === null) throw new Error(`${tree} is not a list of files`);
+    return parsed;
   };
-  const save = (what = state): void => {
-    writePieces(list, [encode(savedOf(what))]);
+
+  const save = (toSave = state): void => {
+    writePieces(listPath, [encode(savedOf(toSave))]);
   };
   const sweep = createSweeper(state, treeOf, retain);
 
-  const treesOf = async (saved: SavedCluster): Promise<Pick<ClusterState, "tree" | "staged">> => {
-    const of = async (revision: Revision | null): Promise<Tree> =>
+  const readTrees = async (saved: SavedCluster): Promise<Pick<ClusterState, "tree" | "staged">> => {
+    const readTree = async (revision: Revision | null): Promise<Tree> =>
       revision === null ? new Map() : treeOf(revision);
     return {
-      tree: await of(currentRevision(saved.revisions) ?? null),
-      staged: await of(stagedRevision(saved)),
+      tree: await readTree(currentRevision(saved.revisions) ?? null),
+      staged: await readTree(stagedRevision(saved)),
     };
   };
 
-  const before = readList(list);
-  if (before !== null) {
-    Object.assign(state, before, await treesOf(before));
-    await removeLeftovers(stateFolder, before, sweep);
+  const savedState = readList(listPath);
+  if (savedState !== null) {
+    Object.assign(state, savedState, await readTrees(savedState));
+    await removeLeftovers(stateFolder, savedState, sweep);
   }
 
   return {
@@ -161,33 +177,39 @@ async function readStore(stateFolder: string): Promise<Store> {
       const { revisions } = state;
       const outcome = applyCommand(state, index, command);
       if (state.index === index) state.snapshot = snapshot;
+
       if (outcome?.kind === "done" || outcome?.kind === "moved") await persist(async () => save());
       if (outcome?.kind !== "accepted") return outcome;
+
       await persist(async () => {
         await inTurn([...outcome.files], ([digest, octets]) => keep(digest, octets));
-        // K1.
+        // The list is saved only after the files (K1).
         save();
-        if (isLess(revisions, state.revisions)) await sweep();
+        if (hasDroppedRevision(revisions, state.revisions)) await sweep();
       });
       return outcome;
     },
     async install(saved) {
       const { revisions } = state;
-      const trees = await treesOf(saved);
+      const trees = await readTrees(saved);
       const next = { ...state, ...NOTHING_SAVED, ...saved, ...trees, incoming: new Map() };
-      // First to the disk: a state that is only in memory would not be fetched again.
+
+      // Save first, because a state that is only in memory would not be fetched again.
       save(next);
       Object.assign(state, next);
-      if (isLess(revisions, saved.revisions)) await sweep();
+      if (hasDroppedRevision(revisions, saved.revisions)) await sweep();
     },
     tidy: () => removeOthers(stateFolder, state.tree),
     show: () => showInForce(stateFolder, state, read),
-    shown: () => Number.parseInt(textIn(join(stateFolder, SHARED_LOADED)), 10) || 0,
+    shown: () => Number.parseInt(readTextOrEmpty(join(stateFolder, SHARED_LOADED)), 10) || 0,
     showStaged: () => showStaged(stateFolder, state, read),
   };
 }
 
-/** Files of a rollout that has ended, and those that were sent for a change that was never made. */
+/**
+ * Removes the files of a rollout that has ended, and those uploaded for a change that was never
+ * made.
+ */
 async function removeLeftovers(
   stateFolder: string,
   saved: SavedCluster,
@@ -203,25 +225,27 @@ async function removeLeftovers(
 }
 
 /**
- * Gives the function that removes files that no revision has any more. It counts their uses, because the
- * lists of all revisions take too long to read at each change.
+ * Returns a function that removes the files which no revision uses any more. It keeps reference
+ * counts, because reading the lists of all revisions at each change would take too long.
  */
 function createSweeper(state: ClusterState, treeOf: Store["treeOf"], retain: Files["retain"]) {
-  const counted = new Set<FileDigest>();
+  const countedTrees = new Set<FileDigest>();
   const uses = new Map<FileDigest, number>();
-  const count = async (tree: FileDigest, by: 1 | -1): Promise<void> => {
+
+  const countUses = async (tree: FileDigest, delta: 1 | -1): Promise<void> => {
     for (const digest of [tree, ...(await treeOf({ tree })).values()]) {
-      const left = (uses.get(digest) ?? 0) + by;
-      if (left === 0) uses.delete(digest);
-      else uses.set(digest, left);
+      const useCount = (uses.get(digest) ?? 0) + delta;
+      if (useCount === 0) uses.delete(digest);
+      else uses.set(digest, useCount);
     }
-    if (by === 1) counted.add(tree);
-    else counted.delete(tree);
+    if (delta === 1) countedTrees.add(tree);
+    else countedTrees.delete(tree);
   };
+
   return async (): Promise<void> => {
     const retained = new Set(state.revisions.map(({ tree }) => tree));
-    for (const tree of retained) if (!counted.has(tree)) await count(tree, 1);
-    for (const tree of counted) if (!retained.has(tree)) await count(tree, -1);
+    for (const tree of retained) if (!countedTrees.has(tree)) await countUses(tree, 1);
+    for (const tree of countedTrees) if (!retained.has(tree)) await countUses(tree, -1);
     retain((digest) => uses.has(digest));
   };
 }
@@ -232,29 +256,32 @@ async function showInForce(
   read: Store["read"],
 ): Promise<boolean> {
   const latest = currentRevision(revisions);
-  // Of a server that has lost its list the files go on serving.
+  // A server that has lost its list of revisions keeps serving its files.
   if (latest === undefined) return false;
-  const wanted = loadedText(latest.number, treeText(tree), restoredBy(revisions, latest));
-  const at = join(stateFolder, SHARED_LOADED);
-  const present = textIn(at);
+
+  const wantedText = loadedText(latest.number, treeText(tree), restoredBy(revisions, latest));
+  const loadedPath = join(stateFolder, SHARED_LOADED);
+  const presentText = readTextOrEmpty(loadedPath);
   const marker = join(stateFolder, SHARED_INCOMPLETE);
-  // After a crash the list does not show which revision a file is of.
+  // After a crash during a replacement, it is unknown which revision each file belongs to.
   const isMixed = existsSync(marker);
-  const isOther = wanted !== present || isMixed;
-  if (isOther) {
-    const before = isMixed ? new Map() : loadedTree(present);
-    const writes = changesOf(join(stateFolder, SHARED_FOLDER), before, tree, read);
+  const isOutdated = wantedText !== presentText || isMixed;
+
+  if (isOutdated) {
+    const before = isMixed ? new Map() : loadedTree(presentText);
+    const writes = listChangedFiles(join(stateFolder, SHARED_FOLDER), before, tree, read);
     await replaceAll(
       stateFolder,
       [
         ...writes,
-        { folder: stateFolder, path: SHARED_LOADED, read: async () => Buffer.from(wanted) },
+        { folder: stateFolder, path: SHARED_LOADED, read: async () => Buffer.from(wantedText) },
       ],
       marker,
     );
   }
+
   noteJoined(stateFolder);
-  return isOther;
+  return isOutdated;
 }
 
 function noteJoined(stateFolder: string): void {
@@ -262,7 +289,8 @@ function noteJoined(stateFolder: string): void {
   try {
     if (!existsSync(file)) writeFileSync(file, "");
   } catch {
-    // It is needed only if the revisions are lost, and is written with the next one.
+    // The file is needed only if the revisions are lost. It is written again with the next
+    // revision.
   }
 }
 
@@ -273,15 +301,16 @@ async function showStaged(
 ): Promise<StagedRevision | null> {
   const revision = stagedRevision(state);
   if (revision === null) return null;
+
   const { number, rollout } = revision;
   const folder = join(stateFolder, STAGED_FOLDER);
-  const wanted = loadedText(number, treeText(state.staged));
-  const at = join(stateFolder, STAGED_LOADED);
-  if (wanted !== textIn(at)) {
+  const wantedText = loadedText(number, treeText(state.staged));
+  const loadedPath = join(stateFolder, STAGED_LOADED);
+  if (wantedText !== readTextOrEmpty(loadedPath)) {
     // A zone folder must not contain files of another revision.
     removeStaged(stateFolder);
-    await replaceAll(stateFolder, changesOf(folder, new Map(), state.staged, read), null);
-    writePieces(at, [Buffer.from(wanted)]);
+    await replaceAll(stateFolder, listChangedFiles(folder, new Map(), state.staged, read), null);
+    writePieces(loadedPath, [Buffer.from(wantedText)]);
   }
   return { revision: number, folder, share: rollout.percent / 100 };
 }
@@ -289,9 +318,9 @@ async function showStaged(
 /** Removes files that the revision in force does not have; false if there are none. */
 function removeOthers(stateFolder: string, tree: Tree): boolean {
   const folder = join(stateFolder, SHARED_FOLDER);
-  const left = filesBelow(folder).filter((path) => !tree.has(path));
-  for (const path of left) rmSync(join(folder, path));
-  return left.length > 0;
+  const leftovers = listFilesBelow(folder).filter((path) => !tree.has(path));
+  for (const path of leftovers) rmSync(join(folder, path));
+  return leftovers.length > 0;
 }
 
 function removeStaged(stateFolder: string): void {
@@ -299,8 +328,8 @@ function removeStaged(stateFolder: string): void {
   rmSync(join(stateFolder, STAGED_FOLDER), { recursive: true, force: true });
 }
 
-/** Whether a revision is there no more. */
-function isLess(before: readonly Revision[], after: readonly Revision[]): boolean {
+/** Whether a revision has been dropped from the list. */
+function hasDroppedRevision(before: readonly Revision[], after: readonly Revision[]): boolean {
   const trees = new Set(after.map(({ tree }) => tree));
   return before.some(({ tree }) => !trees.has(tree));
 }
@@ -311,8 +340,8 @@ interface Replacement {
   readonly read: () => Promise<Uint8Array>;
 }
 
-/** The files that differ, azimuth.yaml last. */
-function changesOf(
+/** Lists the files that differ between two trees, azimuth.yaml last. */
+function listChangedFiles(
   folder: string,
   before: Tree,
   after: Tree,
@@ -324,29 +353,35 @@ function changesOf(
     .map(([path, digest]) => ({ folder, path, read: () => read(digest) }));
 }
 
-/** K2. `marker`: a file that is there while only some are replaced. */
+/**
+ * Writes all files to a temporary folder, and then renames them into place (K2). The file `marker`
+ * exists while only some are replaced.
+ */
 async function replaceAll(
   stateFolder: string,
   files: readonly Replacement[],
   marker: string | null,
 ): Promise<void> {
-  const next = join(stateFolder, NEXT_FOLDER);
-  const moves = files.map((file, i) => ({ ...file, from: join(next, String(i)) }));
+  const nextFolder = join(stateFolder, NEXT_FOLDER);
+  const moves = files.map((file, i) => ({ ...file, from: join(nextFolder, String(i)) }));
+
   try {
     await inTurn(moves, async ({ from, read }) => writeDurable(from, await read()));
+
     if (marker !== null) writePieces(marker, []);
     for (const [i, { from, folder, path }] of moves.entries()) {
-      // Thousands of files would delay heartbeats.
+      // Yield now and then, because thousands of renames would delay heartbeats.
       if (i % RENAMES_AT_ONCE === RENAMES_AT_ONCE - 1) await turn();
       makeWay(folder, path);
       makeFolder(dirname(join(folder, path)), 0o700);
       renameSync(from, join(folder, path));
     }
+
     if (marker === null) return;
     syncFolder(dirname(marker));
     rmSync(marker);
   } finally {
-    rmSync(next, { recursive: true, force: true });
+    rmSync(nextFolder, { recursive: true, force: true });
   }
 }
 
@@ -354,37 +389,38 @@ async function replaceAll(
 function makeWay(folder: string, path: string): void {
   const parts = path.split("/");
   for (let count = 1; count <= parts.length; count += 1) {
-    const at = join(folder, ...parts.slice(0, count));
-    const isFolder = statSync(at, { throwIfNoEntry: false })?.isDirectory();
-    if (isFolder === (count === parts.length)) rmSync(at, { recursive: true });
+    const prefix = join(folder, ...parts.slice(0, count));
+    const isFolder = statSync(prefix, { throwIfNoEntry: false })?.isDirectory();
+    if (isFolder === (count === parts.length)) rmSync(prefix, { recursive: true });
   }
 }
 
-function filesBelow(folder: string): readonly string[] {
+function listFilesBelow(folder: string): readonly string[] {
   const entries = readdirSync(folder, { recursive: true, withFileTypes: true });
   return entries
     .filter((entry) => !entry.isDirectory())
     .map((entry) => relative(folder, join(entry.parentPath, entry.name)));
 }
 
+/** Runs `act` for all items, `atOnce` at a time. */
 export async function inTurn<T>(
   list: readonly T[],
   act: (one: T) => Promise<void>,
   atOnce = AT_ONCE,
 ): Promise<void> {
-  for (let at = 0; at < list.length; at += atOnce) {
-    // None goes on after a failure: the caller may try the same again.
-    const results = await Promise.allSettled(list.slice(at, at + atOnce).map(act));
-    for (const one of results) if (one.status === "rejected") throw one.reason;
+  for (let start = 0; start < list.length; start += atOnce) {
+    // Wait for the whole batch even after a failure, because the caller may retry the same items.
+    const results = await Promise.allSettled(list.slice(start, start + atOnce).map(act));
+    for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 }
 
 function readList(path: string): SavedCluster | null {
-  const text = octetsIn(path);
-  return text === null ? null : { ...NOTHING_SAVED, ...(decode(text) as SavedCluster) };
+  const octets = readIfExists(path);
+  return octets === null ? null : { ...NOTHING_SAVED, ...(decode(octets) as SavedCluster) };
 }
 
-function octetsIn(path: string): Uint8Array | null {
+function readIfExists(path: string): Uint8Array | null {
   try {
     return readFileSync(path);
   } catch (error) {
@@ -393,6 +429,6 @@ function octetsIn(path: string): Uint8Array | null {
   }
 }
 
-function textIn(path: string): string {
-  return new TextDecoder().decode(octetsIn(path) ?? new Uint8Array(0));
+function readTextOrEmpty(path: string): string {
+  return new TextDecoder().decode(readIfExists(path) ?? new Uint8Array(0));
 }
