@@ -1,19 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The cluster as other services of the control thread see it. src/features/cluster/service.ts implements it. */
+/**
+ * The interface through which other services of the control thread use the cluster: the role of
+ * this server, requests to the cluster thread, and surveys of all servers.
+ * src/features/cluster/service.ts implements it.
+ */
 
 import type { ControlView, ServiceKey } from "../runtime/http/view.ts";
 import type { Survey, SurveyQuestion } from "../state/documents/survey.ts";
 import type { ClusterQuestion, ClusterReply } from "../state/revision/documents.ts";
 import type { VaultQuestion } from "./keys/vault.ts";
 
-/** `leader`: also a single server. `alone`: it does not get the changes of its cluster at the moment. */
+/**
+ * The role of this server. A single server counts as `leader`. A `member` is any other server of
+ * the cluster, and a `follower` receives its changes without belonging to it. `alone` means that
+ * the server currently receives no changes from its cluster.
+ */
 export type Standing = "leader" | "member" | "follower" | "alone";
 
-/** A server without a cluster has one too. */
+/** A server without a cluster also has this service. */
 export interface Cluster {
-  /** Also `alone` if the store lacks changes and has not advanced since the last call. */
+  /**
+   * Like `role`, but also `alone` if the store lacks changes and has not advanced since the last
+   * call.
+   */
   standing(): Standing;
-  /** The same without regard to a store that lags, so it may be asked at any rate. */
+  /**
+   * The role, whether or not the store lags. It keeps no state, so it may be called at any rate.
+   */
   role(): Standing;
   /** Asks the cluster thread; "unreachable" without a cluster. */
   ask(question: ClusterQuestion | VaultQuestion): Promise<ClusterReply>;
@@ -21,13 +34,16 @@ export interface Cluster {
   survey(question: SurveyQuestion): Promise<Survey> | null;
   /** The voters and followers that were last seen with a release before 0.4.0. */
   earlierServers(): Promise<readonly string[]>;
-  /** A new server has its first revision, and does not serve the store yet. */
+  /** True while a new server has its first revision but does not serve the store yet. */
   awaitsFirstRows(): boolean;
 }
 
 const CLUSTER: ServiceKey<Cluster> = { name: "cluster" };
 
-/** A service that stands before "cluster" in src/features/index.ts must not call this during its creation. */
+/**
+ * A service that is listed before "cluster" in src/features/index.ts must not call this during its
+ * creation.
+ */
 export function getCluster(services: Pick<ControlView, "get">): Cluster {
   return services.get(CLUSTER);
 }

@@ -67,8 +67,8 @@ export function askCluster(
     socket.setTimeout(waitMs, () => socket.destroy(new Error("the server does not answer")));
     socket.on("error", (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";
-      const why = isMissing ? explainMissingSocket(dirname(path)) : reasonOf(error);
-      settle({ kind: "unreachable", detail: `${path}: ${why}` });
+      const reason = isMissing ? explainMissingSocket(dirname(path)) : reasonOf(error);
+      settle({ kind: "unreachable", detail: `${path}: ${reason}` });
     });
     socket.on("close", () =>
       settle({ kind: "unreachable", detail: `${path}: the server closed the connection` }),
@@ -103,8 +103,8 @@ export function sharedFiles(config: string, distrust?: Distrust): SharedFiles | 
   const file = resolve(config);
   const folder = dirname(file);
   const options = { defaultCountryFile: defaultCountryFile(), anywhere: true, isCheckout: true };
-  const ofCheckout = findCheckoutBounds(file, distrust);
-  const loaded = loadConfig(file, { ...options, bounds: ofCheckout });
+  const checkoutBounds = findCheckoutBounds(file, distrust);
+  const loaded = loadConfig(file, { ...options, bounds: checkoutBounds });
   if (loaded.value === null) return { error: `${config} has errors`, faults: loaded.faults };
 
   const octets = readConfig(file);
@@ -112,13 +112,13 @@ export function sharedFiles(config: string, distrust?: Distrust): SharedFiles | 
   const refusal = checkShareable(file, octets, sharedText);
   if (refusal !== null) return { error: `${config}: ${refusal}` };
 
-  const bounds = addKeyFiles(ofCheckout, loaded.value, folder);
+  const bounds = addKeyFiles(checkoutBounds, loaded.value, folder);
   const contents = new Map<string, Uint8Array>();
   contents.set(SHARED_CONFIG_NAME, new TextEncoder().encode(sharedText));
   let totalSize = 0;
 
   // The queue grows during the loop, by the files that zone files include.
-  const queue = listNamedFiles(loaded.value, folder, ofCheckout);
+  const queue = listNamedFiles(loaded.value, folder, checkoutBounds);
   for (const named of queue) {
     const path = relative(folder, named);
     if (contents.has(path)) continue;
@@ -151,12 +151,15 @@ export function sharedFiles(config: string, distrust?: Distrust): SharedFiles | 
   return { files };
 }
 
-/** A geofeed may have any content. If it were a key file, all servers would get that key, and a diff would show it. */
+/**
+ * Adds the key files to those that must not be read. A geofeed may have any content, so if one
+ * named a key file, all servers would get that key, and a diff would show it.
+ */
 function addKeyFiles(bounds: FileBounds | undefined, loaded: Loaded, folder: string): FileBounds {
-  const ofState = [IDENTITY_FOLDER, KEYS_FOLDER].map((name) =>
+  const secretFolders = [IDENTITY_FOLDER, KEYS_FOLDER].map((name) =>
     findRealPath(join(loaded.node.stateFolder, name)),
   );
-  const secrets = [...(bounds?.secrets ?? []), ...ofState, ...listKeyFiles(loaded)];
+  const secrets = [...(bounds?.secrets ?? []), ...secretFolders, ...listKeyFiles(loaded)];
   return { folder, kind: "checkout", readsOutside: true, ...bounds, secrets };
 }
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Repairs the files of a shared configuration at a start, before anything reads them. A file that was
- * cut short is often valid, and would be served.
+ * Repairs the files of a cluster's shared configuration at a start, before anything reads them. A
+ * truncated file is often still valid, and would be served.
  *
- * Each file is in the state folder twice: under its path, and under its digest (src/cluster/thread/store.ts).
- * Whichever is missing or cut short is written again from the other one.
+ * Each file is in the state folder twice: under its path, and under its digest
+ * (src/cluster/thread/store.ts). If one of the two is missing or truncated, it is rewritten from
+ * the other.
  */
 import { mkdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -23,18 +24,18 @@ import {
   STAGED_LOADED,
 } from "../state/revision/revision.ts";
 
-/** Gives a line for the log about each damaged file. Does nothing in a folder without a revision. */
+/** Returns a log message for each damaged file. Does nothing in a folder without a revision. */
 export function repairShared(stateFolder: string): readonly string[] {
   const revisions = [
     [SHARED_LOADED, SHARED_FOLDER],
     [STAGED_LOADED, STAGED_FOLDER],
   ] as const;
   return revisions.flatMap(([list, folder]) => {
-    const tree = loadedTree(textOf(octetsIn(join(stateFolder, list))));
+    const tree = loadedTree(textOf(readOrEmpty(join(stateFolder, list))));
     return [...tree].flatMap(([path, digest]) => {
       const file = join(stateFolder, folder, path);
       try {
-        return repair(file, join(stateFolder, FILES_FOLDER, digest), digest, path) ?? [];
+        return repairFile(file, join(stateFolder, FILES_FOLDER, digest), digest, path) ?? [];
       } catch (error) {
         return `${file} is damaged, and could not be repaired: ${reasonOf(error)}`;
       }
@@ -42,33 +43,39 @@ export function repairShared(stateFolder: string): readonly string[] {
   });
 }
 
-/** Null if there is nothing to repair. */
-function repair(file: string, copy: string, digest: string, path: string): string | null {
+/** Repairs `file` or its `copy`, and returns a log message; null if there is nothing to repair. */
+function repairFile(file: string, copy: string, digest: string, path: string): string | null {
   const isConfig = path === SHARED_CONFIG_NAME;
-  // To read all zones would delay the first answer.
-  if (!isConfig && sizeOf(file) >= 0 && sizeOf(file) === sizeOf(copy)) return null;
-  const [present, whole] = [octetsIn(file), octetsIn(copy)];
-  const isWhole = (at: string, octets: Uint8Array) =>
-    sizeOf(at) >= 0 && octetsDigest(octets) === digest;
-  if (isWhole(file, present)) return isWhole(copy, whole) ? null : write(copy, present);
-  if (!isWhole(copy, whole))
+  // Zone files are only compared by size, because reading them all would delay the first answer.
+  if (!isConfig && readFileSize(file) >= 0 && readFileSize(file) === readFileSize(copy))
+    return null;
+
+  const [fileOctets, copyOctets] = [readOrEmpty(file), readOrEmpty(copy)];
+  const isIntact = (location: string, octets: Uint8Array) =>
+    readFileSize(location) >= 0 && octetsDigest(octets) === digest;
+  if (isIntact(file, fileOctets))
+    return isIntact(copy, copyOctets) ? null : rewriteFile(copy, fileOctets);
+  if (!isIntact(copy, copyOctets))
     return `${copy} is damaged, and ${file} may be damaged too: copy both from another server`;
-  // Other differences of a zone file stay: `azimuth zone flush` of release 0.2.0 wrote updates there.
-  const isCut = Buffer.compare(present, whole.subarray(0, present.length)) === 0;
-  return isCut || isConfig ? write(file, whole) : null;
+
+  // A zone file that differs in another way is left alone: `azimuth zone flush` of release 0.2.0
+  // wrote updates there.
+  const isTruncated = Buffer.compare(fileOctets, copyOctets.subarray(0, fileOctets.length)) === 0;
+  return isTruncated || isConfig ? rewriteFile(file, copyOctets) : null;
 }
 
-function write(file: string, octets: Uint8Array): string {
+function rewriteFile(file: string, octets: Uint8Array): string {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
   writePieces(file, [octets]);
   return `${file} was missing or damaged, and is written again`;
 }
 
-function sizeOf(file: string): number {
+/** Returns -1 for a missing file. */
+function readFileSize(file: string): number {
   return statSync(file, { throwIfNoEntry: false })?.size ?? -1;
 }
 
-function octetsIn(file: string): Uint8Array {
-  const read = readRegular(file);
-  return typeof read === "string" ? new Uint8Array(0) : read;
+function readOrEmpty(file: string): Uint8Array {
+  const content = readRegular(file);
+  return typeof content === "string" ? new Uint8Array(0) : content;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The revisions in a state folder, for backups: a server may be writing there meanwhile. */
+/**
+ * Reads the revisions of a cluster's configuration from a state folder, for backups and restores. A
+ * server may be writing there at the same time.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,45 +18,48 @@ import {
 import { digestOf } from "./thread/files.ts";
 import { openStore } from "./thread/store.ts";
 
-const LIST = "cluster/revisions";
+const REVISIONS_FILE = "cluster/revisions";
 
 /**
- * The list of revisions and drains, and each file that it needs, by path below the state folder. The log
- * is left out: a restored one would lack votes that the server has given since.
+ * Yields the list of revisions and drains, and each file that it refers to, with paths relative to
+ * the state folder. The Raft log is left out, because a restored one would lack the votes that the
+ * server has cast since.
  */
 export async function* revisionFiles(stateFolder: string) {
-  if (!existsSync(join(stateFolder, LIST))) return;
-  const list = readFileSync(join(stateFolder, LIST));
-  yield { path: LIST, octets: list };
+  if (!existsSync(join(stateFolder, REVISIONS_FILE))) return;
+  const list = readFileSync(join(stateFolder, REVISIONS_FILE));
+  yield { path: REVISIONS_FILE, octets: list };
   if (existsSync(join(stateFolder, UPGRADED_FILE)))
     yield { path: UPGRADED_FILE, octets: Buffer.alloc(0) };
+
   const seen = new Set<FileDigest>();
-  const read = async (digest: FileDigest) => {
+  const readVerified = async (digest: FileDigest) => {
     const path = `${FILES_FOLDER}/${digest}`;
     const octets = await readFile(join(stateFolder, path));
     if (digestOf(octets) !== digest) throw new Error(`${join(stateFolder, path)} is damaged`);
     seen.add(digest);
     return { path, octets };
   };
+
   for (const { tree } of (decode(list) as SavedCluster).revisions) {
     if (seen.has(tree)) continue;
-    const file = await read(tree);
+    const file = await readVerified(tree);
     yield file;
     for (const digest of parseTree(textOf(file.octets))?.values() ?? []) {
-      if (!seen.has(digest)) yield await read(digest);
+      if (!seen.has(digest)) yield await readVerified(digest);
     }
   }
 }
 
 /** Writes the revision in force as files that the server loads. Does nothing without revisions. */
 export async function showRevision(stateFolder: string): Promise<void> {
-  if (existsSync(join(stateFolder, LIST))) await (await openStore(stateFolder)).show();
+  if (existsSync(join(stateFolder, REVISIONS_FILE))) await (await openStore(stateFolder)).show();
 }
 
 /** The number of the last revision in a state folder; 0 if none can be read. */
 export function lastRevisionIn(stateFolder: string): number {
   try {
-    const { revisions } = decode(readFileSync(join(stateFolder, LIST))) as SavedCluster;
+    const { revisions } = decode(readFileSync(join(stateFolder, REVISIONS_FILE))) as SavedCluster;
     return revisions.at(-1)?.number ?? 0;
   } catch {
     return 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The backend of the store in a cluster: the transfer thread's end of it. It keeps one connection to the
- * socket of the cluster thread, which answers each call when it is done.
+ * The transfer thread's client for changing the store in a cluster. It forwards each call over one
+ * connection to the socket of the cluster thread, which replies when the call is done.
  */
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
@@ -22,15 +22,19 @@ export function createClusterBackend(stateFolder: string): StoreBackend {
   return {
     async apply(transactions) {
       const batch = await encodeBatch(transactions);
-      if (batch.length <= BATCH_SIZE_MAX || transactions.some((one) => one.isIndivisible))
+      if (
+        batch.length <= BATCH_SIZE_MAX ||
+        transactions.some((transaction) => transaction.isIndivisible)
+      )
         return call({ method: "apply", batch });
+
       const size = `${Math.ceil(batch.length / MIB)} MiB after compression`;
       throw new TooLarge(
         `the change has ${size}, but a cluster accepts at most ${BATCH_SIZE_MAX / MIB} MiB in one change: split it`,
       );
     },
     confirm: coalesce(() => call({ method: "confirm" })),
-    // The change is made, so this must not look like a refusal.
+    // The change is already committed, so an error here must not look like a refusal.
     served: (change) =>
       call({ method: "served", change }).catch((error: Error) => [
         { name: "the other servers", reason: error.message, isAbsent: true },
@@ -42,20 +46,22 @@ export function createClusterBackend(stateFolder: string): StoreBackend {
 function createCaller(path: string) {
   const pending = createPending();
   let socket: Socket | null = null;
+
   const open = (): Socket => {
-    const own = connect(path);
+    const opened = connect(path);
     let wasOpen = false;
-    own.on("connect", () => {
+    opened.on("connect", () => {
       wasOpen = true;
     });
-    own.on("error", () => {});
-    own.on("close", () => {
+    opened.on("error", () => {});
+    opened.on("close", () => {
       socket = null;
       pending.rejectAll(wasOpen ? new Disconnected(MAY_BE_MADE) : new Error(NOT_RUNNING));
     });
-    receiveFrames(own, BATCH_SIZE_MAX, (reply) => pending.settle(reply as Reply));
-    return own;
+    receiveFrames(opened, BATCH_SIZE_MAX, (reply) => pending.settle(reply as Reply));
+    return opened;
   };
+
   return {
     call: (call: ReplicaCall): Promise<never> =>
       pending
@@ -64,6 +70,7 @@ function createCaller(path: string) {
           sendFrame(socket, { kind: "store", id, call } satisfies ReplicaQuestion);
         })
         .catch((error: Error) => {
+          // Only for `apply` does a lost connection mean that a change may have been made.
           const isChange = call.method === "apply";
           throw error instanceof Disconnected && !isChange ? new Error(NOT_RUNNING) : error;
         }),
