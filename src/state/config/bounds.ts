@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the files that a checkout or a revision may read (src/state/config/file-bounds.ts).
+ * Decides which files a configuration may read, depending on its author. A checkout is a copy of a
+ * cluster's configuration outside the servers, such as a pull request. A revision is a version of
+ * the configuration that a cluster shares. Neither is trusted like the operator's own file.
+ * src/state/config/file-bounds.ts enforces the bounds that are chosen here.
  *
- * | The files of | Outside their folder |
+ * | Configuration | Files outside its folder |
  * |---|---|
- * | the operator, on a single server | are read and quoted |
+ * | the operator's own, on a single server | are read, and may be quoted in findings |
  * | a checkout | are not read |
  * | a revision | are read, since a server may have its own includes and lists, but not quoted. Secrets are not read |
  */
@@ -19,15 +22,20 @@ import { credentialFiles } from "./credential-files.ts";
 import { type FileBounds, findRealPath } from "./file-bounds.ts";
 import type { NodeConfig } from "./node.ts";
 
-/** What a command knows of a configuration from its options and environment, which a pull request cannot change. */
+/**
+ * Why a command distrusts a configuration. It comes from the command's options and environment,
+ * which a pull request cannot change.
+ */
 export interface Distrust {
   /** False if it may also be the configuration of a single server, whose zones can be anywhere. */
   readonly isCheckout: boolean;
-  /** The token of the command; "" for none. */
+  /** The file with the command's API token, which the configuration must not read; "" for none. */
   readonly tokenFile: string;
 }
 
-/** Undefined for the operator's own files. */
+/**
+ * Returns the bounds of the configuration file `config`, or undefined if it is the operator's own.
+ */
 export function findCheckoutBounds(config: string, distrust?: Distrust): FileBounds | undefined {
   const isCheckout = distrust?.isCheckout || isCheckoutFile(config);
   if (!isCheckout && distrust === undefined) return undefined;
@@ -45,10 +53,13 @@ interface ServerFiles {
   readonly state: Parameters<typeof listKeyFiles>[0]["state"];
 }
 
-/** Each zone job asks for them. */
+/** A cache by loaded configuration, because every job that loads a zone needs the bounds. */
 const boundsInForce = new WeakMap<object, FileBounds>();
 
-/** Of the configuration that a server has loaded; undefined if that is no revision. */
+/**
+ * Returns the bounds of the configuration that a server has loaded, or undefined if that is not a
+ * revision.
+ */
 export function findRevisionBounds(
   loaded: ServerFiles & { readonly revision?: number },
 ): FileBounds | undefined {
@@ -58,7 +69,10 @@ export function findRevisionBounds(
   return boundsInForce.get(loaded);
 }
 
-/** For the revision in force. A review replaces `folder` with that of its copy. */
+/**
+ * Creates the bounds of the revision in force. To review another revision, the caller replaces
+ * `folder` with that of its copy.
+ */
 export function createRevisionBounds(server: ServerFiles): FileBounds {
   const { stateFolder } = server.node;
   const folders = [stateFolder, KEYS_FOLDER, "/run/credentials"].map(findRealPath);
@@ -75,17 +89,18 @@ export function listKeyFiles(server: {
   readonly node: NodeConfig;
   readonly state: Pick<PlainState, "keys" | "probes" | "loads" | "remotes" | "sources">;
 }): string[] {
-  const ofSources = (server.state.sources ?? []).flatMap(({ lookup }) =>
+  const sourceKeyFiles = (server.state.sources ?? []).flatMap(({ lookup }) =>
     Object.entries(lookup).flatMap(([key, file]) => (SOURCE_KEY_FILES.has(key) && file) || []),
   );
-  return withRealPaths([...credentialFiles(server), ...ofSources]);
+  return withRealPaths([...credentialFiles(server), ...sourceKeyFiles]);
 }
 
 const SOURCE_KEY_FILES = new Set(["tokenFile", "keyFile", "kubeconfig"]);
 
 /**
- * Returns a function that says whether a path leads to a secret of section `node`. A revision must not name one:
- * as the `tokenFile` of a probe it would be sent to any endpoint. Bearer tokens and PEM files may be shared on purpose.
+ * Returns a function that tests whether a path leads to a secret of section `node`. A revision must
+ * not name one: as the `tokenFile` of a probe it would be sent to any endpoint. Bearer tokens and
+ * PEM files are not tested, because they may be shared on purpose.
  */
 export function createNodeSecretTest(node: NodeConfig): (file: string) => boolean {
   const secrets = new Set(
@@ -106,7 +121,10 @@ export function nodeSecretFault(file: string): Fault {
   return fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, detail);
 }
 
-/** A credential of systemd is a copy, so its source counts too. */
+/**
+ * Resolves links. A systemd credential is a copy of a file, so the path of the original is included
+ * too.
+ */
 function withRealPaths(files: readonly string[]): string[] {
   return files
     .filter((file) => file !== "")

@@ -1,43 +1,52 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A checkout: the sections that the servers of a cluster share, kept on any machine.
+ * Marks and recognises a checkout: a copy of the configuration that the servers of a cluster share,
+ * kept on any machine. It has no section `node` and no secrets.
  *
- * A single server may also have a file without section `node`, and `azimuth check` must still miss its secrets.
- * So an export marks a checkout with a comment. That line is no part of a revision.
+ * The file of a single server may also lack section `node`, and for that file `azimuth check` must
+ * still report missing secrets. So `azimuth export` marks a checkout with a comment line. That line
+ * is not part of a revision.
  */
 import { readdirSync } from "node:fs";
 import { textOf } from "../../base/common/text.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { CONFIG_SIZE_MAX } from "./read-text.ts";
 
-/** Stands for a secret: see inline-secrets.ts. */
+/** The placeholder that a checkout has instead of a secret. See inline-secrets.ts. */
 export const KEPT_SECRET = "kept-on-servers";
 
-const START = "# azimuth checkout:";
-const LINE = new RegExp(`^${START}.*\\r?\\n?`, "m");
+const MARK_PREFIX = "# azimuth checkout:";
+const MARK_LINE = new RegExp(`^${MARK_PREFIX}.*\\r?\\n?`, "m");
 const NODE_KEY = /^["']?node["']?\s*:/m;
 
 export function withCheckoutLine(text: string): string {
   const rest = withoutCheckoutLine(text.replace(/^\ufeff/, ""));
-  return `${START} keep this line. Section node, secrets and databases are on the servers.\n${rest}`;
+  return `${MARK_PREFIX} keep this line. Section node, secrets and databases are on the servers.\n${rest}`;
 }
 
 export function withoutCheckoutLine(text: string): string {
-  return text.replace(LINE, "");
+  return text.replace(MARK_LINE, "");
 }
 
-/** With a section `node` it has become the configuration of a server. */
+/**
+ * Whether the file has the mark of a checkout. A file that has gained a section `node` counts as
+ * the configuration of a server.
+ */
 export function isCheckoutFile(file: string): boolean {
   const octets = readRegular(file, CONFIG_SIZE_MAX);
-  if (typeof octets === "string" || !Buffer.from(octets).includes(START)) return false;
+  if (typeof octets === "string" || !Buffer.from(octets).includes(MARK_PREFIX)) return false;
 
   const text = textOf(octets);
-  return LINE.test(text) && !NODE_KEY.test(text);
+  return MARK_LINE.test(text) && !NODE_KEY.test(text);
 }
 
-/** Whether a server has run with this state folder. In an export of release 0.4.0 it has only links. */
+/**
+ * Whether a server has run with this state folder. The state folder in an export of release 0.4.0
+ * contains only links.
+ */
 export function isUsedStateFolder(folder: string | null): boolean {
   if (folder === null) return false;
+
   try {
     return readdirSync(folder, { withFileTypes: true }).some((entry) => entry.isFile());
   } catch (error) {

@@ -4,7 +4,7 @@ import type { PlainState } from "../../steering/resource/types.ts";
 import { NO_ACCESS } from "./node/api.ts";
 import type { NodeConfig } from "./node.ts";
 
-/** Files of certificates and secrets that a configuration names. Absolute, each once. */
+/** Returns the absolute paths of all certificates and secret files, without duplicates. */
 export function credentialFiles({
   node,
   state,
@@ -18,23 +18,26 @@ export function credentialFiles({
   const { certificate = "", key = "" } = node.tls.files ?? {};
   const files = new Set([certificate, key, node.edns.cookies.secretFile]);
   files.add(node.tls.files?.clientCa ?? "");
-  const { files: ofApi, clientCa, tokens, oidc } = node.apiAccess ?? NO_ACCESS;
+
+  const { files: apiFiles, clientCa, tokens, oidc } = node.apiAccess ?? NO_ACCESS;
   files
-    .add(ofApi?.certificate ?? "")
-    .add(ofApi?.key ?? "")
+    .add(apiFiles?.certificate ?? "")
+    .add(apiFiles?.key ?? "")
     .add(clientCa);
   for (const { file } of tokens) files.add(file);
   files.add(oidc?.secretFile ?? "").add(oidc?.ca ?? "");
+
   files.add(node.otlp?.tokenFile ?? "").add(node.signing?.secretFile ?? "");
-  for (const file of clusterFiles(node.cluster)) files.add(file);
+  for (const file of listClusterFiles(node.cluster)) files.add(file);
   for (const { secretFile, ca } of node.webhooks ?? []) files.add(secretFile).add(ca);
   for (const { secretFile, ca } of node.databases ?? []) files.add(secretFile).add(ca);
   for (const file of sharedCredentialFiles(state)) files.add(file);
+
   files.delete("");
   return [...files];
 }
 
-/** Those of them that sections other than `node` name. */
+/** Returns the certificates and secret files that sections other than `node` name. */
 export function sharedCredentialFiles(
   state: Pick<PlainState, "keys" | "probes" | "loads" | "remotes">,
 ): readonly string[] {
@@ -44,19 +47,22 @@ export function sharedCredentialFiles(
     files.add(ca);
     for (const { file } of secrets) files.add(file);
   }
-  for (const { ca, tokenFile, certificate, key: own } of state.loads ?? []) {
-    for (const file of [ca, tokenFile, certificate, own]) files.add(file);
+
+  for (const { ca, tokenFile, certificate, key: clientKey } of state.loads ?? []) {
+    for (const file of [ca, tokenFile, certificate, clientKey]) files.add(file);
   }
   for (const { tls } of state.remotes) {
     for (const file of [tls?.ca, tls?.own?.certificate, tls?.own?.key]) files.add(file ?? "");
   }
+
   files.delete("");
   return [...files];
 }
 
-function clusterFiles(cluster: NodeConfig["cluster"]): readonly string[] {
+function listClusterFiles(cluster: NodeConfig["cluster"]): readonly string[] {
   if (!cluster) return [];
   if (!("etcd" in cluster)) return Object.values(cluster.files);
+
   const { ca, certificate, key, passwordFile } = cluster.etcd;
   return [ca, certificate, key, passwordFile, ...Object.values(cluster.publish?.files ?? {})];
 }

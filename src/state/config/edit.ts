@@ -62,7 +62,7 @@ const ZONE_SECTIONS = ["keys", "remotes", "signing", "zoneDefaults"];
  * A fragment with a YAML anchor or merge key cannot be parsed alone. A false match, such as `&` in a
  * string, only costs a full load.
  */
-const LINK = /&|<</;
+const ANCHOR_OR_MERGE_KEY = /&|<</;
 
 /**
  * Loads `octets`, the new content of `file`, and the current files of its zone folders.
@@ -158,7 +158,7 @@ function createFragmentParser(
 
   // `nodeSign` is 1 for text that the edit adds, -1 for text that it removes, and 0 for unchanged text.
   const parse = (text: string, nodeSign = 0): Rows | null => {
-    if (LINK.test(text)) return null;
+    if (ANCHOR_OR_MERGE_KEY.test(text)) return null;
 
     const { value, faults, nodes = 0 } = parseYaml(file, Buffer.from(text));
     parser.addedNodes += nodeSign * nodes;
@@ -255,14 +255,14 @@ function listZoneFiles(
     changedPaths && updateFiles(raw["zoneFolders"], resolvePath, zoneFiles, changedPaths);
   if (updated !== null) return updated;
 
-  const found = expandFolders(raw["zoneFolders"], resolvePath, placeNowhere(file));
-  const areSameFolders = `${found.folders}` === `${folders}`;
-  return found.faults.length === 0 && areSameFolders ? found.files : null;
+  const expanded = expandFolders(raw["zoneFolders"], resolvePath, placeNowhere(file));
+  const areSameFolders = `${expanded.folders}` === `${folders}`;
+  return expanded.faults.length === 0 && areSameFolders ? expanded.files : null;
 }
 
 /**
  * Moves the earlier warnings to their new lines: if two lines are inserted at line 10, a warning at
- * line 30 moves to line 32. Returns null if a warning lies in a fragment that was parsed again,
+ * line 30 moves to line 32. Returns null if a warning is in a fragment that was parsed again,
  * because it may no longer apply.
  */
 function carryOverWarnings(

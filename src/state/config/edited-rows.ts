@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares two texts of a configuration, and finds the rows of one section in which they differ.
+ * Compares two versions of a configuration file as text, and finds the rows in which they differ. A
+ * section is a top-level key, such as `zones`, and a row is one entry of it. edit.ts then parses
+ * only those rows.
  *
  * Nothing is parsed here. In a block mapping, whatever continues a value is indented more than its key
  * (YAML 1.2 §8.2.2). So the beginning of a line shows whether a section or a row begins there.
  *
- * The texts are octets and not strings: a string of each version would outlive the young heap.
+ * The texts are kept as bytes. A string of each version would survive into the old generation of
+ * the heap.
  *
  * Invariant
- *   E1  If the old text is valid, the rows mean the same by themselves as in the whole text, and no
- *       other part of the text changes its meaning. Where that is in doubt, nothing is found.
+ *   E1  If the old text is valid, the rows mean the same alone as in the whole text, and no other
+ *       part of the text changes its meaning. If that is not certain, null is returned.
  */
 import { isUtf8 } from "node:buffer";
 import { encodingOf, textOf } from "../../base/common/text.ts";
 
-/** Offsets of a part of a text. */
+/** A range of bytes, from `at` up to but not including `end`. */
 export interface Span {
   readonly at: number;
   readonly end: number;
@@ -22,29 +25,38 @@ export interface Span {
 
 export interface EditedRows {
   readonly section: string;
-  /** Whole rows of the old text. */
+  /** The range of the old text that is replaced. It consists of whole rows. */
   readonly span: Span;
-  /** What stands in their place in the new one. */
+  /** The rows that replace `span` in the new text. */
   readonly rows: Buffer;
 }
 
 const NEWLINE = 0x0a;
 
-/** What `textOf` gives, as UTF-8; usually the same memory. Null if it may not be valid. */
+/**
+ * Returns the result of `textOf` as UTF-8, usually without a copy. Returns null if the encoding may
+ * be invalid.
+ */
 export function plainText(octets: Uint8Array): Buffer | null {
-  const given = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
-  const isPlain = encodingOf(given) === "utf-8" && given[0] !== 0xef && !given.includes("\r");
-  if (isPlain) return isUtf8(given) ? given : null;
-  const text = textOf(given);
+  const buffer = Buffer.from(octets.buffer, octets.byteOffset, octets.length);
+  const isPlain = encodingOf(buffer) === "utf-8" && buffer[0] !== 0xef && !buffer.includes("\r");
+  if (isPlain) return isUtf8(buffer) ? buffer : null;
+
+  const text = textOf(buffer);
   return text.includes("\ufffd") ? null : Buffer.from(text);
 }
 
-/** The sections of a text in their order; null if it is no plain block mapping. */
+/**
+ * Finds the range of each top-level section, in file order. Returns null if the text is not a plain
+ * block mapping.
+ */
 export function sectionsIn(octets: Buffer): ReadonlyMap<string, Span> | null {
   const text = octets.toString("latin1");
-  // A list may be as far to the left as its key. The mark of the document is no section either.
-  const later = [...text.matchAll(/\n[^ #\r\n-]/g)].map(({ index }) => index + 1);
-  const starts = /^[^ #\r\n-]/.test(text) ? [0, ...later] : later;
+  // A line that begins with `-` starts no section: it is an unindented list item, or the document
+  // mark `---`.
+  const laterStarts = [...text.matchAll(/\n[^ #\r\n-]/g)].map(({ index }) => index + 1);
+  const starts = /^[^ #\r\n-]/.test(text) ? [0, ...laterStarts] : laterStarts;
+
   const sections = new Map<string, Span>();
   for (const [i, at] of starts.entries()) {
     const name = /^([A-Za-z]\w*):(?:\s|$)/.exec(octets.toString("latin1", at, at + 100))?.[1];
@@ -54,93 +66,115 @@ export function sectionsIn(octets: Buffer): ReadonlyMap<string, Span> | null {
   return sections;
 }
 
-/** The sections of the text in which the rows have taken the place of their span. */
+/** Returns the ranges of the sections after the edit. */
 export function sectionsAfter(
   sections: ReadonlyMap<string, Span>,
   { span, rows }: EditedRows,
 ): ReadonlyMap<string, Span> {
-  const grown = rows.length - (span.end - span.at);
-  const moved = (offset: number): number => (offset >= span.end ? offset + grown : offset);
+  const growth = rows.length - (span.end - span.at);
+  const shift = (offset: number): number => (offset >= span.end ? offset + growth : offset);
   return new Map(
-    [...sections].map(([name, { at, end }]) => [name, { at: moved(at), end: moved(end) }]),
+    [...sections].map(([name, { at, end }]) => [name, { at: shift(at), end: shift(end) }]),
   );
 }
 
-/** The key of a section, lines without content, and the indent of its first row. */
-const BLOCK = /^\w+:(?: +#.*| *)\r?\n((?: *(?:#.*)?\r?\n)* +)[\w"']/;
-/** Octets in which that is looked for. */
-const BLOCK_SIZE_MAX = 16 * 1024;
+/** Matches the key of a section, any empty or comment lines, and the indent of its first row. */
+const SECTION_START = /^\w+:(?: +#.*| *)\r?\n((?: *(?:#.*)?\r?\n)* +)[\w"']/;
+/** SECTION_START is matched against this many bytes at most. */
+const SECTION_START_SIZE_MAX = 16 * 1024;
 
-/** Null unless the texts differ only in rows of one section. `sections` are those of `before`. */
+/**
+ * Returns the edited rows, or null unless the texts differ only in rows of one section. `sections`
+ * are those of `before`.
+ */
 export function editedRows(
   before: Buffer,
   after: Buffer,
   sections: ReadonlyMap<string, Span>,
 ): EditedRows | null {
-  const [same, sameEnd] = findCommonEnds(
+  const [prefixSize, suffixSize] = findCommonEnds(
     before.length,
     after.length,
     (oldAt, newAt, size) => before.compare(after, newAt, newAt + size, oldAt, oldAt + size) === 0,
   );
-  const [section, whole] = [...sections].findLast(([, { at }]) => at < same) ?? [];
-  const block = whole && BLOCK.exec(before.toString("latin1", whole.at, whole.at + BLOCK_SIZE_MAX));
-  if (!block || section === undefined) return null;
-  const first = whole.at + block[0].length - 1 - block[1]!.length;
-  const indent = block[1]!.slice(block[1]!.lastIndexOf("\n") + 1);
-  const grown = after.length - before.length;
+  const [section, sectionSpan] = [...sections].findLast(([, { at }]) => at < prefixSize) ?? [];
+  const header =
+    sectionSpan &&
+    SECTION_START.exec(
+      before.toString("latin1", sectionSpan.at, sectionSpan.at + SECTION_START_SIZE_MAX),
+    );
+  if (!header || section === undefined) return null;
+
+  const firstRowAt = sectionSpan.at + header[0].length - 1 - header[1]!.length;
+  const indent = header[1]!.slice(header[1]!.lastIndexOf("\n") + 1);
+  const growth = after.length - before.length;
   const beginsRow = (at: number): boolean =>
     /[\w"']/.test(String.fromCharCode(before[at + indent.length] ?? 0));
-  // A merged row would take the place of one that is removed.
-  const rowsBefore = before.subarray(first - 1, whole.end);
-  if (first > same || (rowsBefore.includes("<") && rowsBefore.includes(`\n${indent}<<`)))
+
+  // With a merge key (`<<`), an inherited row could take the place of one that is removed.
+  const oldRows = before.subarray(firstRowAt - 1, sectionSpan.end);
+  if (firstRowAt > prefixSize || (oldRows.includes("<") && oldRows.includes(`\n${indent}<<`)))
     return null;
 
-  let at = same - indent.length;
+  // Go back from the first difference to the start of its row.
+  let at = prefixSize - indent.length;
   do at = before.lastIndexOf(`\n${indent}`, Math.max(0, at - 2)) + 1;
-  while (at > first && !beginsRow(at));
-  at = Math.max(at, first);
+  while (at > firstRowAt && !beginsRow(at));
+  at = Math.max(at, firstRowAt);
 
-  const lastChanged = before.length - sameEnd;
-  if (lastChanged > whole.end) return null;
-  const isEnd = (end: number): boolean => beginsRow(end) && after[end + grown - 1] === NEWLINE;
+  // Go forward from the last difference to the start of the next row, or to the end of the section.
+  const lastChanged = before.length - suffixSize;
+  if (lastChanged > sectionSpan.end) return null;
+  const isRowBoundary = (end: number): boolean =>
+    beginsRow(end) && after[end + growth - 1] === NEWLINE;
   let end = lastChanged - 1;
   do end = before.indexOf(`\n${indent}`, end) + 1;
-  while (end > 0 && end < whole.end && !isEnd(end));
-  end = end === 0 ? whole.end : Math.min(end, whole.end);
+  while (end > 0 && end < sectionSpan.end && !isRowBoundary(end));
+  end = end === 0 ? sectionSpan.end : Math.min(end, sectionSpan.end);
 
-  const rows = after.subarray(at, end + grown);
-  const isWhole = rows.at(-1) === NEWLINE || end === before.length;
-  return isWhole && areRows(rows.toString(), indent) ? { section, span: { at, end }, rows } : null;
+  const rows = after.subarray(at, end + growth);
+  const endsWithWholeLine = rows.at(-1) === NEWLINE || end === before.length;
+  return endsWithWholeLine && areRows(rows.toString(), indent)
+    ? { section, span: { at, end }, rows }
+    : null;
 }
 
-/** The first line with content begins a row, and none is further to the left. */
+/** Whether the first line with content begins a row, and no line is indented less. */
 function areRows(text: string, indent: string): boolean {
   const lines = text.split("\n").filter((line) => !/^ *(?:#|\r?$)/.test(line));
   const isIndented = lines.every((line) => line.startsWith(indent));
   return isIndented && /^[\w"']/.test(lines[0]?.slice(indent.length) ?? "");
 }
 
-/** Lines that end within a part of a text. */
+/** Counts the newlines in a range of the text. */
 export function countLines(text: Buffer, at = 0, end = text.length): number {
   let count = 0;
   for (let i = at; i < end; i += 1) if (text[i] === NEWLINE) count += 1;
   return count;
 }
 
-/** Octets that two texts begin with, and of the rest those that they end with. */
+/**
+ * Returns the sizes of the common prefix and the common suffix of two texts. The two do not
+ * overlap.
+ */
 export function findCommonEnds(
   oldSize: number,
   newSize: number,
   isEqual: (oldAt: number, newAt: number, size: number) => boolean,
 ): readonly [number, number] {
   const size = Math.min(oldSize, newSize);
-  const front = longest(size, (from, to) => isEqual(from, from, to - from));
-  const back = longest(size - front, (from, to) => isEqual(oldSize - to, newSize - to, to - from));
-  return [front, back];
+  const prefixSize = findLongestMatch(size, (from, to) => isEqual(from, from, to - from));
+  const suffixSize = findLongestMatch(size - prefixSize, (from, to) =>
+    isEqual(oldSize - to, newSize - to, to - from),
+  );
+  return [prefixSize, suffixSize];
 }
 
-/** By bisection, since the engine compares long parts far faster than a loop compares octets. */
-function longest(sizeMax: number, isEqual: (from: number, to: number) => boolean): number {
+/**
+ * Finds the length of the longest equal run. It bisects, because a native comparison of long ranges
+ * is far faster than a loop over bytes.
+ */
+function findLongestMatch(sizeMax: number, isEqual: (from: number, to: number) => boolean): number {
   let low = 0;
   let high = sizeMax;
   while (low < high) {

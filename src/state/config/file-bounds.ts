@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Limits which files somebody else's configuration may read: that of a pull request, or a revision of a cluster.
+ * Limits which files an untrusted configuration may read: that of a pull request (a checkout), or a
+ * revision of a cluster.
  *
- * A finding quotes the text that it is about. So `$INCLUDE ../ci.token` in a zone file would print that token, and a
- * symbolic link would do the same. The decision is made on the real path, where a file is opened, because a text has
- * many ways to spell a path.
+ * An error or warning (a finding) quotes the text that it is about. So `$INCLUDE ../ci.token` in a
+ * zone file would print that token, and a symbolic link would do the same. The decision is made on
+ * the real path, when a file is opened, because there are many ways to spell a path.
  */
 
 import { realpathSync } from "node:fs";
@@ -15,9 +16,9 @@ import { SHARED_CONFIG_NAME } from "../revision/revision.ts";
 
 /** Plain data, which can go to another thread with a job. */
 export interface FileBounds {
-  /** Has the files that came with the configuration. Absolute. */
+  /** The absolute path of the folder with the files that came with the configuration. */
   readonly folder: string;
-  /** What the folder is, for messages. */
+  /** The name for the folder in messages. */
   readonly kind: "checkout" | "revision";
   /** Whether files outside the folder are read. Findings never quote them. */
   readonly readsOutside: boolean;
@@ -25,13 +26,13 @@ export interface FileBounds {
   readonly secrets: readonly string[];
 }
 
-const HIDDEN = {
+const HIDDEN_TEXT_DETAILS = {
   revision: "the text is not shown, because the file is outside the revision",
   checkout:
     "the text is not shown, because the file is outside the folder and AZIMUTH_SERVER is set",
 };
 
-/** The reason why the file must not be read, or null. */
+/** Returns the reason why the file must not be read, or null if it may be read. */
 export function refuseFile(bounds: FileBounds | undefined, file: string): string | null {
   if (bounds === undefined) return null;
   if (isRevisionConfig(bounds, file)) return "it is the configuration, which may have secrets";
@@ -51,7 +52,10 @@ export function isOutside(bounds: FileBounds | undefined, file: string): boolean
   return !isWorkingFile(bounds, findRealPath(file));
 }
 
-/** Removes the text of outside files from findings. The key and the line still say what to repair. */
+/**
+ * Removes the text of outside files from findings. The key and the line number still show what to
+ * repair.
+ */
 export function hideOutsideText(
   bounds: FileBounds | undefined,
   faults: readonly Fault[],
@@ -60,25 +64,27 @@ export function hideOutsideText(
 
   const files = new Set(faults.map(({ place }) => place.file));
   const outside = new Set(files.values().filter((file) => isOutside(bounds, file)));
-  const detail = HIDDEN[bounds.kind];
+  const detail = HIDDEN_TEXT_DETAILS[bounds.kind];
 
-  return faults.map((found) => {
+  return faults.map((finding) => {
     // A finding without a line is about the file as a whole, such as a missing one.
-    const mayQuote = found.place.line > 0 && outside.has(found.place.file);
-    return mayQuote ? { ...found, place: { ...found.place, column: 1 }, detail } : found;
+    const mayQuote = finding.place.line > 0 && outside.has(finding.place.file);
+    return mayQuote ? { ...finding, place: { ...finding.place, column: 1 }, detail } : finding;
   });
 }
 
-/** Follows all links. Of a path that does not exist, it follows those in the part that does. */
+/**
+ * Resolves all links. If the path does not exist, it resolves those in the leading part that does.
+ */
 export function findRealPath(file: string): string {
-  const rest: string[] = [];
+  const missingParts: string[] = [];
   // The path is not normalised first: after a link, `..` leads to the parent of its target.
   for (let path = locateCredential(file); ; path = dirname(path)) {
     try {
-      return join(realpathSync.native(path), ...rest);
+      return join(realpathSync.native(path), ...missingParts);
     } catch {
       if (path === dirname(path)) return resolve(file);
-      rest.unshift(basename(path));
+      missingParts.unshift(basename(path));
     }
   }
 }
@@ -88,18 +94,26 @@ export function isAtOrBelow(folder: string, path: string): boolean {
   return path.length === folder.length || path[folder.length] === sep || folder.endsWith(sep);
 }
 
-/** A revision has no links, so its thousands of files need no system call. */
+/**
+ * Whether the file is in the folder of a revision. A revision has no links, so its thousands of
+ * files need no system call.
+ */
 function isRevisionFile({ kind, folder }: FileBounds, file: string): boolean {
   return kind === "revision" && resolve(file) === file && isAtOrBelow(folder, file);
 }
 
-/** `apply` has put the secrets back into it, which the author of a pull request has not seen. */
+/**
+ * Whether the file is the revision's own configuration file. `azimuth apply` has put secrets back
+ * into it, which the author of a pull request must not see.
+ */
 function isRevisionConfig({ kind, folder }: FileBounds, file: string): boolean {
-  const mayBeIt = kind === "revision" && file.endsWith(SHARED_CONFIG_NAME);
-  return mayBeIt && resolve(file) === join(folder, SHARED_CONFIG_NAME);
+  const hasConfigName = kind === "revision" && file.endsWith(SHARED_CONFIG_NAME);
+  return hasConfigName && resolve(file) === join(folder, SHARED_CONFIG_NAME);
 }
 
-/** The folder .git is no part of a checkout. A CI job often has a credential in it. */
+/**
+ * Whether a real path is in the folder, but not in `.git`, where a CI job often keeps a credential.
+ */
 function isWorkingFile(bounds: FileBounds, real: string): boolean {
   const folder = realFolders.get(bounds) ?? findRealPath(bounds.folder);
   realFolders.set(bounds, folder);

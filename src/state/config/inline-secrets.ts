@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The secrets that are written in the shared sections of a configuration, and must not get into a checkout or a diff:
- * those of TSIG keys, and tokens in the query of a source's address.
+ * Removes, restores and masks the secrets that are written directly in the shared sections of a
+ * configuration: those of TSIG keys, and tokens in the query string of a source's address. They
+ * must not get into a checkout or a diff.
  *
- * An export writes `kept-on-servers` in their place, and `azimuth apply` puts back the secret of the key or source
- * with that id. A server that gets the word by another way refuses it.
+ * An export writes the placeholder `kept-on-servers` in their place, and `azimuth apply` puts back
+ * the secret of the key or source with that id. A server that gets the placeholder in any other way
+ * rejects it.
  */
 import { isScalar, parseDocument, stringify } from "yaml";
 import { valueAt } from "../../steering/resource/place.ts";
@@ -27,13 +29,14 @@ export function readInlineSecrets(text: string): InlineSecrets {
   const sections = mayHaveAny ? parseConfig("", Buffer.from(text)).value : null;
 
   for (const id of listIds(sections, "keys")) {
-    const secret = valueAt(sections, findPath(id));
+    const secret = valueAt(sections, findSecretPath(id));
     if (typeof secret === "string" && secret !== "") secrets.set(id, secret);
   }
 
   for (const id of listIds(sections, "sources").flatMap((id) => [`${id} url`, `${id} consul`])) {
-    const address = valueAt(sections, findPath(id));
-    if (typeof address === "string" && listParameters(address).length > 0) secrets.set(id, address);
+    const address = valueAt(sections, findSecretPath(id));
+    if (typeof address === "string" && listSecretParameters(address).length > 0)
+      secrets.set(id, address);
   }
   return secrets;
 }
@@ -43,23 +46,25 @@ function listIds(sections: unknown, section: string): string[] {
   return isMapping(rows) ? Object.keys(rows) : [];
 }
 
-const isOfSource = (id: string): boolean => id.includes(" ");
+const isSourceId = (id: string): boolean => id.includes(" ");
 
-function findPath(id: string): string[] {
-  return isOfSource(id) ? ["sources", ...id.split(" "), "address"] : ["keys", id, "secret"];
+/** Returns the path of YAML keys at which the secret with this id is written. */
+function findSecretPath(id: string): string[] {
+  return isSourceId(id) ? ["sources", ...id.split(" "), "address"] : ["keys", id, "secret"];
 }
 
-const listParameters = (address: string): string[] =>
+const listSecretParameters = (address: string): string[] =>
   Array.from(address.matchAll(SECRET_PARAMETER), (match) => match[2]!);
 
-/** What a checkout has in the place of a secret or an address. */
-function leaveOut(id: string, value: string): string {
-  return isOfSource(id) ? value.replace(SECRET_PARAMETER, `$1${KEPT_SECRET}`) : KEPT_SECRET;
+/** Returns the value as a checkout has it, with the placeholder instead of the secret. */
+function withPlaceholder(id: string, value: string): string {
+  return isSourceId(id) ? value.replace(SECRET_PARAMETER, `$1${KEPT_SECRET}`) : KEPT_SECRET;
 }
 
 /**
- * Finds the values for the secrets that `text` leaves out. `unknown`: the keys and sources that `known` lacks.
- * An address counts only if it is otherwise equal, so that an edit cannot send its token to another host.
+ * Looks up in `known` the real value of each placeholder in `text`. `unknown` lists the keys and
+ * sources that have none. The address of a source must be equal apart from the token, so that an
+ * edit cannot send the token to another host.
  */
 export function findKeptSecrets(text: string, known: InlineSecrets) {
   const secrets = new Map<string, string>();
@@ -69,25 +74,30 @@ export function findKeptSecrets(text: string, known: InlineSecrets) {
     if (!written.includes(KEPT_SECRET)) continue;
 
     const value = known.get(id) ?? KEPT_SECRET;
-    if (!value.includes(KEPT_SECRET) && leaveOut(id, value) === written) secrets.set(id, value);
-    else if (isOfSource(id)) unknown.sources.push(id.split(" ")[0]!);
+    if (!value.includes(KEPT_SECRET) && withPlaceholder(id, value) === written)
+      secrets.set(id, value);
+    else if (isSourceId(id)) unknown.sources.push(id.split(" ")[0]!);
     else unknown.keys.push(id);
   }
   return { secrets, unknown };
 }
 
-/** Changes no other byte if it can, so that the way back gives the same revision. */
+/**
+ * Writes new values for the secrets. It changes no other byte if it can, so that export and apply
+ * give the same revision again.
+ */
 export function replaceInlineSecrets(text: string, next: InlineSecrets): string {
   if (next.size === 0) return text;
 
   let wanted = parseYaml("", Buffer.from(text)).value;
-  for (const [id, secret] of next) wanted = withValue(wanted, findPath(id), secret);
+  for (const [id, secret] of next) wanted = withValue(wanted, findSecretPath(id), secret);
 
   const edited = replaceScalars(text, next);
   const value = parseYaml("", Buffer.from(edited)).value;
   if (canonicalText(value) === canonicalText(wanted)) return edited;
 
-  // A secret that comes by a merge, is written with escapes, or has an alias in another place.
+  // The edit in place has failed, so the whole text is written anew. This happens if a secret comes
+  // from a merge key, is written with escapes, or has an alias elsewhere.
   const written = stringify(wanted, { lineWidth: 0, aliasDuplicateObjects: false });
   return withExportMark(written, exportMarkOf(Buffer.from(text)));
 }
@@ -101,7 +111,7 @@ function withValue(mapping: unknown, [key, ...rest]: readonly string[], value: s
 function replaceScalars(text: string, next: InlineSecrets): string {
   const document = parseDocument(text, { merge: true });
   const places = [...next].flatMap(([id, secret]) => {
-    const node = document.getIn(findPath(id), true);
+    const node = document.getIn(findSecretPath(id), true);
     if (!isScalar(node) || !node.range) return [];
     return { from: node.range[0], to: node.range[1], old: String(node.value), secret };
   });
@@ -117,20 +127,32 @@ function replaceScalars(text: string, next: InlineSecrets): string {
 export const NOT_SHOWN = "(not shown)";
 const SECRET_FIELD = /(\bsecrets?["']?\s*:\s*)([^\s,}]+)/g;
 const URL_PASSWORD = /(:\/\/[^\s/:@]*:)([^\s/@]+)(?=@)/g;
-/** A shorter secret may be an ordinary word too. Characters. */
+/**
+ * A secret is searched for in other text only if it has this many characters. A shorter one may be
+ * an ordinary word too.
+ */
 const SEARCHED_MIN = 16;
 const LIKE_A_SECRET = new RegExp(`[A-Za-z\\d+/=]{${SEARCHED_MIN},}`);
-/** A secret that is written in several lines, or with escapes, is found by pieces of this length. Characters. */
+/**
+ * A secret that is written in several lines, or with escapes, is recognised by pieces of at least
+ * this many characters.
+ */
 const PIECE_MIN = 8;
-/** A word as the tools for keys write it, for a secret that no parser finds: in a comment, or after a typo. */
+/**
+ * Matches a Base64 word as key generators write it. It finds secrets that the parser misses: in a
+ * comment, or after a typo.
+ */
 const GENERATED_SECRET = /(?<![^\s"'])[A-Za-z\d+/]{22,}={1,2}(?![^\s"',;}])/g;
 const BASE64_WORD = /[A-Za-z\d+/]+={0,2}/g;
 
-/** For a checkout. Comments may have secrets too, such as that of a former key. */
+/**
+ * Replaces all secrets by the placeholder, for a checkout. Comments are masked too, since they may
+ * contain a former key.
+ */
 export function withoutSecrets(text: string): string {
   const secrets = readInlineSecrets(text);
-  const kept = new Map([...secrets].map(([id, value]) => [id, leaveOut(id, value)]));
-  const searched = listValues(secrets).filter((secret) => secret.length >= SEARCHED_MIN);
+  const kept = new Map([...secrets].map(([id, value]) => [id, withPlaceholder(id, value)]));
+  const searched = listSecretValues(secrets).filter((secret) => secret.length >= SEARCHED_MIN);
 
   const maskComment = (comment: string): string => {
     // Prose such as "secret: ask the partner" stays.
@@ -143,13 +165,15 @@ export function withoutSecrets(text: string): string {
   return replaceInlineSecrets(text, kept).replace(/#.*/g, maskComment);
 }
 
-function listValues(secrets: InlineSecrets): string[] {
-  return [...secrets].flatMap(([id, value]) => (isOfSource(id) ? listParameters(value) : value));
+function listSecretValues(secrets: InlineSecrets): string[] {
+  return [...secrets].flatMap(([id, value]) =>
+    isSourceId(id) ? listSecretParameters(value) : value,
+  );
 }
 
-/** Gives a function that removes secrets from the lines of these configurations. */
+/** Returns a function that masks the secrets in a line of any of these configurations. */
 export function createSecretMask(texts: readonly string[]): (line: string) => string {
-  const secrets = new Set(texts.flatMap((text) => listValues(readInlineSecrets(text))));
+  const secrets = new Set(texts.flatMap((text) => listSecretValues(readInlineSecrets(text))));
   secrets.delete(KEPT_SECRET);
   const searched = [...secrets].filter((secret) => secret.length >= SEARCHED_MIN);
   const joined = [...secrets].join(" ");

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Listen addresses: `127.0.0.1:5300`, `[::1]:5300`, `*:53`, `:53`.
+ * Parses and compares listen addresses: `127.0.0.1:5300`, `[::1]:5300`, `*:53`, `:53`.
  *
  * The syntax is strict, because otherwise only users would notice a server on a wrong address: the
  * port is required, IPv6 addresses are in brackets, and host names are not allowed. A wildcard
  * means every address that the machine has. The daemon binds each one separately, so that
  * a UDP answer is sent from the address that was queried (RFC 2181 §4).
  *
- * Only another server of a cluster may have a host name: `peerAddress`.
+ * Only the address of another server of a cluster may be a host name. See `peerAddress`.
  */
 import { addressText } from "../../base/common/address.ts";
 import { parseAddress, parseLogged } from "../../steering/geo/prefix.ts";
@@ -19,15 +19,15 @@ export interface ListenAddress {
   readonly address: string;
   /** 0 lets the system choose. */
   readonly port: number;
-  /** Stands for every address of this family that the machine has. */
+  /** True for a wildcard: every address of this family that the machine has. */
   readonly every: boolean;
-  /** Of TLS and HTTPS: connections come from balancers, with a PROXY header. */
+  /** For TLS and HTTPS: connections come from load balancers, and begin with a PROXY header. */
   readonly isProxied?: true;
 }
 
 /**
- * What an address means; a text says why it means nothing. `*:53` and `:53` are both families.
- * `usualPort` is for a text that has none.
+ * Parses a listen address, or returns an error message. `*:53` and `:53` give one address for each
+ * family. `usualPort` is suggested in the message if the text has no port.
  */
 export function parseListen(text: string, usualPort = "PORT"): readonly ListenAddress[] | string {
   const match = /^(\[[^\]]*\]|[^:[\]]*):(\d{1,5})$/.exec(text);
@@ -41,21 +41,25 @@ export function parseListen(text: string, usualPort = "PORT"): readonly ListenAd
     }
     return `${JSON.stringify(text)} is not an address with a port, such as 192.0.2.1:53 or [::1]:53`;
   }
+
   const [, host = "", portText = ""] = match;
   const port = Number(portText);
   if (port > 65_535) return `port ${port} is too large: the maximum is 65535`;
+
   if (host === "" || host === "*") {
     return [
       { family: 4, address: "0.0.0.0", port, every: true },
       { family: 6, address: "::", port, every: true },
     ];
   }
+
   const isBracketed = host.startsWith("[");
   // An IPv4 address that is written as an IPv6 one (::ffff:192.0.2.1) is reached over IPv4.
   const address = parseLogged(isBracketed ? host.slice(1, -1) : host);
   if (address === null || isBracketed !== host.includes(":")) {
     return `${JSON.stringify(host)} is not an IP address`;
   }
+
   const canonical = addressText(address.octets);
   const every = address.octets.every((octet) => octet === 0);
   return [{ family: address.family, address: canonical, port, every }];
@@ -69,19 +73,25 @@ export function parseDnsListen(text: string): readonly ListenAddress[] | string 
 
   const parsed = parseListen(`[${host}]${port}`);
   if (typeof parsed === "string") return parsed;
+
   const listen = parsed[0]!;
   if (!/^fe[89ab].:/.test(listen.address))
     return `${host} is not link-local, so it takes no interface: remove %${name}`;
   return [{ ...listen, address: `${listen.address}%${name}` }];
 }
 
-/** One address to listen on or to connect to; null for none. `*` is IPv6 and IPv4 by one socket. */
+/**
+ * Parses a text to a single address, or null if it is invalid. `*` gives `::`, which serves IPv6
+ * and IPv4 on one socket.
+ */
 export function lastAddress(text: string): ListenAddress | null {
   const parsed = parseListen(text);
   return typeof parsed === "string" ? null : (parsed.at(-1) ?? null);
 }
 
-/** 127.0.0.0/8 and ::1: reached by nobody outside of the machine. */
+/**
+ * Whether the address is in 127.0.0.0/8 or is ::1, and so cannot be reached from other machines.
+ */
 export function isLoopback(listen: ListenAddress): boolean {
   if (listen.every) return false;
   return listen.family === 4 ? listen.address.startsWith("127.") : listen.address === "::1";
@@ -89,34 +99,39 @@ export function isLoopback(listen: ListenAddress): boolean {
 
 /** Whether a connection to `address` from this machine reaches its own port `listen`. */
 export function isSamePlace(listen: ListenAddress, address: PeerAddress): boolean {
-  // What a host name stands for is known only when it is called.
+  // A host name never matches, because it is resolved only when connecting.
   const other = lastAddress(listenText(address));
   if (other === null || listen.port !== other.port) return false;
   return listen.every ? isLoopback(other) : listen.address === other.address;
 }
 
-/** The text that `parseListen` or `peerAddress` reads. */
+/** Formats an address so that `parseListen` or `peerAddress` can read it. */
 export function listenText({ address, port }: PeerAddress): string {
   return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-/** Where another server of a cluster is called. */
+/** The address at which another server of a cluster is reached. */
 export interface PeerAddress {
   /** An IP address, or a host name, which the system resolves again for each connection. */
   readonly address: string;
   readonly port: number;
 }
 
-/** `192.0.2.1:5301` or `ns1.example.net:5301`; null for what cannot be called, such as `*:5301`. */
+/**
+ * Parses `192.0.2.1:5301` or `ns1.example.net:5301`. Returns null for a text that cannot be
+ * connected to, such as `*:5301`.
+ */
 export function peerAddress(text: string): PeerAddress | null {
   const literal = lastAddress(text);
   if (literal !== null) return literal.every || literal.port === 0 ? null : literal;
+
   const [, name = "", portText = ""] = /^([^:]+):(\d{1,5})$/.exec(text) ?? [];
   const host = asciiHost(name);
   const port = Number(portText);
   if (host === null || port === 0 || port > 65_535) return null;
-  // A mistyped address, such as 192.0.2.300 or 10.1, is no name (RFC 1123 §2.1).
+  // A mistyped address, such as 192.0.2.300 or 10.1, is not a host name (RFC 1123 §2.1).
   if (/(^|\.)(\d+|0x[\da-f]*)$/.test(host)) return null;
+
   // The final dot keeps the resolver from trying its search domains.
   return { address: name.endsWith(".") ? `${host}.` : host, port };
 }

@@ -55,21 +55,33 @@ import { FAULTS_MAX } from "./yaml-values.ts";
 export interface Loaded {
   readonly node: NodeConfig;
   readonly state: PlainState;
-  /** To be watched: this file, folders, databases, certificates, secrets; not the files of zones. Absolute, sorted, each once. */
+  /**
+   * The paths to watch: this file, zone folders, databases, certificates and secrets, but not zone
+   * files. Absolute, sorted, without duplicates.
+   */
   readonly files: readonly string[];
-  /** Those of `files` that are folders: a zone file may come or go in them. */
+  /** The zone folders among `files`. Zone files may be added to them or removed. */
   readonly folders: readonly string[];
-  /** The files in those folders, sorted. Not given: unknown, as in a configuration that was kept. */
+  /**
+   * The files in those folders, sorted. Absent if unknown, as in a configuration that was restored
+   * from the state folder.
+   */
   readonly zoneFiles?: readonly string[];
-  /** A server of a cluster has no revision, and its own file has no other sections, or outdated ones. */
+  /**
+   * Set if this server of a cluster has no revision yet, and its own file has only section `node`,
+   * or outdated other sections.
+   */
   readonly awaitsRevision?: true;
-  /** It is a checkout without section `node`: `node` has defaults, which say nothing of the servers. */
+  /**
+   * Set for a checkout without section `node`. `node` then holds defaults, which do not describe
+   * the servers.
+   */
   readonly lacksNode?: true;
-  /** Of the cluster's configuration that it was read from; not given without one. */
+  /** The number of the cluster's revision that was read, if any. */
   readonly revision?: number;
-  /** Of the text that it was read from: an equal text gives the same result, unless it names folders. */
+  /** The digest of the text. An equal text gives the same result, unless it names zone folders. */
   readonly digest: string;
-  /** Of that text, for the limit of yaml-values.ts. Not given: unknown. */
+  /** The number of YAML nodes in the text, for the limit in yaml-values.ts. Absent if unknown. */
   readonly nodes?: number;
   readonly placeOf: PlaceOf;
 }
@@ -77,26 +89,38 @@ export interface Loaded {
 export interface LoadOptions {
   /** The absolute path for `country: default`. Read only if a map uses it. */
   readonly defaultCountryFile: string;
-  /** As a server reads it: with `node.cluster` the shared sections count, and not those of the file. */
+  /**
+   * Loads as a running server does: with `node.cluster`, the sections of the cluster's revision
+   * replace those of the file.
+   */
   readonly served?: boolean;
-  /** The same with the revision in this folder, which is not in force. */
+  /** With `served`: uses the revision in this folder instead of the one in force. */
   readonly stagedFolder?: string;
-  /** For other servers, each of which has a place of its own (`node.location`). */
+  /**
+   * Does not apply `node.location`, because the result is for other servers, each with its own
+   * location.
+   */
   readonly anywhere?: boolean;
-  /** Never for a server: secrets may be left out, and without section `node` its limits are unknown. */
+  /**
+   * Loads a checkout, which a server never does. Secrets may be left out, and without section
+   * `node` the server's limits are unknown.
+   */
   readonly isCheckout?: boolean;
-  /** Of a checkout: this file and its zone folders must be within them. */
+  /** For a checkout: this file and its zone folders must be within these bounds. */
   readonly bounds?: FileBounds | undefined;
-  /** Zone folders count as empty, and rows without a file as correct. Only `node` is of use then. */
+  /**
+   * Treats zone folders as empty, and accepts zones without a file. Only `node` of the result is
+   * usable then.
+   */
   readonly skipsFolders?: boolean;
   /** For tests; this machine unless given. */
   readonly machine?: Machine;
 }
 
-/** Below the state folder: zones that were received or updated. */
+/** The folder, below the state folder, for zones that were transferred or updated. */
 export const SAVED_ZONES_FOLDER = "zones";
 
-/** Reads and checks a configuration. Paths in it count from its own folder. */
+/** Reads and checks a configuration. Relative paths in it start at its own folder. */
 export function loadConfig(file: string, options: LoadOptions): Result<Loaded> {
   const refusal = refuseFile(options.bounds, file);
   if (refusal !== null)
@@ -106,6 +130,7 @@ export function loadConfig(file: string, options: LoadOptions): Result<Loaded> {
   return octets === null ? bad(faults) : loadConfigText(file, octets, options);
 }
 
+/** Reads the bytes of a configuration file. `spare` is a buffer that may be reused for them. */
 export function readConfigFile(file: string, spare?: Uint8Array): Result<Uint8Array> {
   let octets: Uint8Array;
   try {
@@ -120,7 +145,10 @@ export function readConfigFile(file: string, spare?: Uint8Array): Result<Uint8Ar
   return good(octets);
 }
 
-/** `loadConfig` from octets; `file` appears in places, and relative paths start at its folder. */
+/**
+ * Like `loadConfig`, for a file that is already read. `file` appears in findings, and relative
+ * paths start at its folder.
+ */
 export function loadConfigText(
   file: string,
   octets: Uint8Array,
@@ -128,9 +156,11 @@ export function loadConfigText(
 ): Result<Loaded> {
   const folder = dirname(resolve(file));
   const resolvePath = (path: string) => resolve(folder, path);
+
   const parsed = parseConfig(file, octets);
   const { value, placeOf: ownPlaceOf, faults: textFaults, blocks } = parsed;
   if (value === null && hasError(textFaults)) return bad(textFaults);
+
   const faults: Fault[] = [...textFaults];
   if (value !== null && (typeof value !== "object" || Array.isArray(value))) {
     // The file may be a token that was named by mistake.
@@ -139,27 +169,95 @@ export function loadConfigText(
     return bad([...faults, fault("CONFIG_TYPE", { file, line: 1, column: 1 }, detail)]);
   }
   const ownRaw = (value ?? {}) as Readonly<Record<string, unknown>>;
-  append(faults, unknownSections(ownRaw, ownPlaceOf));
+  append(faults, findUnknownSections(ownRaw, ownPlaceOf));
 
   const machine = options.machine ?? { hostName: hostname(), cpuCount: availableParallelism() };
   const lacksNode = options.isCheckout === true && ownRaw["node"] === undefined;
   const rawNode = lacksNode ? { limits: { tableMiB: TABLE_MIB.max } } : ownRaw["node"];
   const decodedNode = decodeNode(rawNode, machine, resolvePath, ownPlaceOf);
-  const node = options.isCheckout ? withinBounds(decodedNode, options.bounds) : decodedNode;
+  const node = options.isCheckout ? confineNodeFolders(decodedNode, options.bounds) : decodedNode;
+
+  // In a cluster, all sections but `node` come from the shared revision.
   const paths = { resolvePath, resolveZones: resolvePath };
-  const own = { raw: ownRaw, placeOf: ownPlaceOf, blocks, mark: exportMarkOf(octets), ...paths };
+  const ownSections = {
+    raw: ownRaw,
+    placeOf: ownPlaceOf,
+    blocks,
+    mark: exportMarkOf(octets),
+    ...paths,
+  };
   const isShared = options.served === true && (node.node?.cluster ?? null) !== null;
   const stateFolder = node.node?.stateFolder ?? folder;
   const isSecret = isShared ? createNodeSecretTest(node.node!) : () => false;
   const sections: Sections = isShared
-    ? sharedSections(stateFolder, { ...own, file, octets, isSecret }, faults, options.stagedFolder)
-    : own;
+    ? sharedSections(
+        stateFolder,
+        { ...ownSections, file, octets, isSecret },
+        faults,
+        options.stagedFolder,
+      )
+    : ownSections;
   const { placeOf, mark } = sections;
   const raw = withDefaultMap(sections.raw);
+
   if ((raw["zones"] ?? raw["zoneFolders"] ?? null) === null && !isOnlyNode(ownRaw)) {
     const detail = `the file ${value === null ? "is empty" : "has neither zones nor zoneFolders"}`;
     faults.push(fault("CONFIG_EMPTY", { file, line: 0, column: 0 }, detail));
   }
+
+  const context = { sections, raw, node, lacksNode, stateFolder };
+  const { placedState, folders } = decodeAndCheckSections(context, options, faults);
+  faults.sort(byPlace);
+  if (node.node === null || hasError(faults)) return bad(limitFaults(faults));
+
+  const state = {
+    ...withCutNames(placedState, sections.blocks),
+    written: writtenRows(raw),
+    ...mark,
+  };
+  const signatureFaults = lacksNode
+    ? []
+    : budgetFaults(state, signingOf(node.node).variantsMax, placeOf);
+  if (signatureFaults.length > 0) return bad(limitFaults([...faults, ...signatureFaults]));
+
+  const files = listWatchedFiles(resolve(file), node.node, state, folders.folders);
+  const { revision } = sections;
+  const digest = isShared ? stampedDigest(octets, revision?.stamp ?? "") : octetsDigest(octets);
+  const folderFields = { folders: folders.folders, zoneFiles: folders.files };
+  const nodeCountField = parsed.isMostlyCut ? {} : { nodes: parsed.nodes ?? 0 };
+  const loaded: Loaded = {
+    node: node.node,
+    state,
+    files,
+    ...folderFields,
+    digest,
+    ...nodeCountField,
+    placeOf,
+  };
+
+  if (lacksNode) return good({ ...loaded, lacksNode }, faults);
+  if (revision !== undefined) return good({ ...loaded, revision: revision.number }, faults);
+  const isWaiting =
+    isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));
+  return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
+}
+
+interface SectionsContext {
+  readonly sections: Sections;
+  /** `sections.raw` with the default map. */
+  readonly raw: Sections["raw"];
+  readonly node: ReturnType<typeof decodeNode>;
+  readonly lacksNode: boolean;
+  readonly stateFolder: string;
+}
+
+/** Decodes and checks all sections but `node`. Appends their faults, and those of `node`, to `faults`. */
+function decodeAndCheckSections(
+  { sections, raw, node, lacksNode, stateFolder }: SectionsContext,
+  options: LoadOptions,
+  faults: Fault[],
+) {
+  const { placeOf } = sections;
   const folderRows = options.skipsFolders ? [] : raw["zoneFolders"];
   const folders = expandFolders(folderRows, sections.resolveZones, placeOf, {
     hasFile: sections.hasFile,
@@ -175,44 +273,33 @@ export function loadConfigText(
     zonesFolder: join(stateFolder, SAVED_ZONES_FOLDER),
     learnedFolder: stateFolder,
   });
-  const counts = (found: Fault): boolean => {
-    if (found.key === "CONFIG_ZONE_NO_FILE") return !options.skipsFolders;
-    return !(options.isCheckout && isOfKeptSecret(found, decoded.state, placeOf));
+
+  const isReported = (finding: Fault): boolean => {
+    if (finding.key === "CONFIG_ZONE_NO_FILE") return !options.skipsFolders;
+    return !(options.isCheckout && isPlaceholderFault(finding, decoded.state, placeOf));
   };
-  append(faults, [...node.faults, ...folders.faults, ...shapeFaults.filter(counts)]);
+  append(faults, [...node.faults, ...folders.faults, ...shapeFaults.filter(isReported)]);
   if (!options.isCheckout) append(faults, findKeptTokens(decoded.state, placeOf));
-  const placed =
+
+  const placedState =
     options.anywhere || node.node === null
       ? decoded.state
       : placeSite(decoded, node.node, placeOf, faults);
-  const found = checkState(decoded, raw, placeOf);
+  const checkFaults = checkState(decoded, raw, placeOf);
   if (node.node && !lacksNode)
     append(faults, learnFaults(decoded.state, node.node.edns.reportAgent, placeOf));
-  append(faults, withoutFalseUnused(found, faults));
-  faults.sort(byPlace);
-  if (node.node === null || hasError(faults)) return bad(firstOf(faults));
-
-  const state = { ...withCutNames(placed, sections.blocks), written: writtenRows(raw), ...mark };
-  const excess = lacksNode ? [] : budgetFaults(state, signingOf(node.node).variantsMax, placeOf);
-  if (excess.length > 0) return bad(firstOf([...faults, ...excess]));
-  const files = filesOf(resolve(file), node.node, state, folders.folders);
-  const { revision } = sections;
-  const digest = isShared ? stampedDigest(octets, revision?.stamp ?? "") : octetsDigest(octets);
-  const listed = { folders: folders.folders, zoneFiles: folders.files };
-  const counted = parsed.isMostlyCut ? {} : { nodes: parsed.nodes ?? 0 };
-  const loaded: Loaded = { node: node.node, state, files, ...listed, digest, ...counted, placeOf };
-  if (lacksNode) return good({ ...loaded, lacksNode }, faults);
-  if (revision !== undefined) return good({ ...loaded, revision: revision.number }, faults);
-  const isWaiting =
-    isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));
-  return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
+  append(faults, withoutFalseUnused(checkFaults, faults));
+  return { placedState, folders };
 }
 
-/** The home of users who have none, by convention. */
+/** By convention, the home folder of users without one. It does not exist. */
 const NO_FOLDER = "/nonexistent";
 
-/** The author of a checkout must not have a program of theirs run, nor the state of a server on this machine read. */
-function withinBounds(
+/**
+ * Removes two folders from the options of a checkout. Its author must not be able to run a program,
+ * or to read the state of a server on this machine.
+ */
+function confineNodeFolders(
   decoded: ReturnType<typeof decodeNode>,
   bounds: FileBounds | undefined,
 ): ReturnType<typeof decodeNode> {
@@ -221,14 +308,22 @@ function withinBounds(
   return { ...decoded, node: { ...node, stateFolder: NO_FOLDER, strategiesFolder: null } };
 }
 
-function isOfKeptSecret({ key, place }: Fault, { keys }: PlainState, placeOf: PlaceOf): boolean {
+/** Whether a fault is only about the placeholder that a checkout has instead of a TSIG secret. */
+function isPlaceholderFault(
+  { key, place }: Fault,
+  { keys }: PlainState,
+  placeOf: PlaceOf,
+): boolean {
   if (key !== "CONFIG_SECRET") return false;
   return keys.some(
     ({ id, secret }) => secret === KEPT_SECRET && sameValue(placeOf(["keys", id, "secret"]), place),
   );
 }
 
-/** A server would send the word in the place of the token, and the source would stop without a clear cause. */
+/**
+ * Reports sources whose address still has the placeholder. A server would send it as the token, and
+ * the source would stop without a clear cause.
+ */
 function findKeptTokens({ sources = [] }: PlainState, placeOf: PlaceOf): Fault[] {
   return sources.flatMap(({ id, lookup }) => {
     if (!("url" in lookup && lookup.url.includes(`=${KEPT_SECRET}`))) return [];
@@ -237,16 +332,27 @@ function findKeptTokens({ sources = [] }: PlainState, placeOf: PlaceOf): Fault[]
   });
 }
 
-/** What seems unused may be used by what an error has left out. */
-function withoutFalseUnused(found: readonly Fault[], others: readonly Fault[]): readonly Fault[] {
-  const isWhole = !hasError(found) && !hasError(others);
-  return found.filter(({ key }) => isWhole || key !== "CONFIG_UNUSED");
+/**
+ * Drops the warnings about unused resources if there is an error, because a row that failed to
+ * decode may use them.
+ */
+function withoutFalseUnused(
+  checkFaults: readonly Fault[],
+  others: readonly Fault[],
+): readonly Fault[] {
+  const hasNoErrors = !hasError(checkFaults) && !hasError(others);
+  return checkFaults.filter(({ key }) => hasNoErrors || key !== "CONFIG_UNUSED");
 }
 
-/** Browsers can only ask for names below the agent domain, and each query must reach the server (RFC 8198 §5.3). */
+/**
+ * Checks the maps with `resolvers: learned`. They need `node.reportAgent`, the domain below which
+ * browsers look up test names. It must not be in a signed zone, because resolvers would answer from
+ * cached denials and the queries would not reach the server (RFC 8198 §5.3).
+ */
 export function learnFaults({ maps, zones }: PlainState, agent: string, placeOf: PlaceOf): Fault[] {
   return maps.flatMap(({ id, learnsResolvers }) => {
     if (!learnsResolvers) return [];
+
     const place = placeOf(["maps", id, "resolvers"]);
     if (agent === "")
       return fault(
@@ -266,13 +372,19 @@ export function learnFaults({ maps, zones }: PlainState, agent: string, placeOf:
   });
 }
 
-/** In a cluster the file of a machine needs no other section, whatever is wrong with this one. */
+/**
+ * Whether the file has only a section `node` with `cluster`, valid or not. Such a file needs no
+ * zones.
+ */
 function isOnlyNode(raw: Readonly<Record<string, unknown>>): boolean {
   const { cluster = null } = (raw["node"] ?? {}) as { readonly cluster?: unknown };
   return cluster !== null && Object.keys(raw).join() === "node";
 }
 
-/** See Loaded; `node` if it was read as served. */
+/**
+ * Computes `Loaded.digest` without loading the text. Pass `node` if the text was loaded with the
+ * option `served`.
+ */
 export function textDigest(octets: Uint8Array, node: NodeConfig | null): string {
   return node?.cluster
     ? stampedDigest(octets, sharedStamp(node.stateFolder))
@@ -283,7 +395,7 @@ function stampedDigest(octets: Uint8Array, stamp: string): string {
   return hash("sha256", octetsDigest(octets) + stamp);
 }
 
-function unknownSections(raw: object, placeOf: PlaceOf): Fault[] {
+function findUnknownSections(raw: object, placeOf: PlaceOf): Fault[] {
   const known = keysOf(fileFields);
   return Object.keys(raw)
     .filter((key) => !known.includes(key))
@@ -293,7 +405,10 @@ function unknownSections(raw: object, placeOf: PlaceOf): Fault[] {
     });
 }
 
-/** The databases and lists that an operator has named in a map. A list that is learned is announced by its writer. */
+/**
+ * Lists the databases and lists that the operator has named in a map. A learned list of resolvers
+ * is left out, because its writer announces changes itself.
+ */
 export function mapFiles(map: GeoMap): readonly string[] {
   const {
     cityFile,
@@ -307,28 +422,30 @@ export function mapFiles(map: GeoMap): readonly string[] {
   return [cityFile, countryFile, asnFile, ...lists].filter((file) => file !== "");
 }
 
-function filesOf(
+function listWatchedFiles(
   file: string,
   node: NodeConfig,
   state: PlainState,
   folders: readonly string[],
 ): string[] {
   const all = new Set([file, ...folders, ...credentialFiles({ node, state })]);
-  for (const one of state.maps.flatMap(mapFiles)) all.add(one);
+  for (const mapFile of state.maps.flatMap(mapFiles)) all.add(mapFile);
   return [...all].sort();
 }
 
-/** As many as help; an error is among them if there is one. */
-function firstOf(faults: readonly Fault[]): readonly Fault[] {
+/**
+ * Keeps the first `FAULTS_MAX` faults, and makes sure that an error is among them if there is one.
+ */
+function limitFaults(faults: readonly Fault[]): readonly Fault[] {
   const first = faults.slice(0, FAULTS_MAX);
   return hasError(first) ? first : [...first, ...faults.filter(isError).slice(0, 1)];
 }
 
-function isError(f: Fault): boolean {
-  return severityOf(f) === "error";
+function isError(finding: Fault): boolean {
+  return severityOf(finding) === "error";
 }
 
-/** In the order of the text, as people read it. The sort is stable. */
+/** Orders faults by their position in the text. The sort is stable. */
 export function byPlace(a: Fault, b: Fault): number {
   return a.place.line - b.place.line || a.place.column - b.place.column;
 }

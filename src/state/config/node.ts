@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decodes the options of this node for the daemon: addresses are parsed, paths made absolute, and
- * defaults that depend on the machine (its name, its processors) filled in.
+ * Decodes the section `node` of `azimuth.yaml`, which holds the options of this server. Addresses
+ * are parsed, paths are made absolute, and defaults that depend on the machine (its name, its
+ * processors) are filled in.
  *
  * The properties of the machine are an argument, so tests and containers do not depend on the host.
  */
@@ -35,12 +36,15 @@ import {
 } from "./node/telemetry.ts";
 import { type NodeFields, nodeFields } from "./schema.ts";
 
-/** Plain data: passes between threads. */
+/**
+ * Plain data, so that it can be sent between threads. It is also saved in the state folder, so a
+ * field is optional if a copy saved by an earlier release may lack it.
+ */
 export interface NodeConfig {
   readonly name: string;
-  /** A POP or a location path; null if not set, and absent in files saved by older versions. */
+  /** A POP or a location path; null if not set. */
   readonly location?: string | null;
-  /** Each address once. */
+  /** Without duplicates. */
   readonly listen: readonly ListenAddress[];
   /** UDP threads, at least one. */
   readonly workers: number;
@@ -49,21 +53,19 @@ export interface NodeConfig {
   readonly udp: Readonly<NodeFields["udp"]>;
   /** TCP threads, at least one. */
   readonly streamWorkers: number;
-  /** Missing if it is false, as in what a version without it has kept. */
+  /** Absent if false, so that it equals a copy saved by an earlier release. */
   readonly keepPriorities?: true;
   readonly requireForce?: true;
   /** Absolute path. */
   readonly stateFolder: string;
   /** Null if the API is off. */
   readonly api: ListenAddress | null;
-  /** Missing in what a version without it has kept. */
   readonly apiAccess?: ApiAccess;
   readonly tls: NodeTls;
   readonly proxy: NodeProxy;
-  /** Octets. */
+  /** In bytes. */
   readonly udpPayloadSizeMax: number;
   readonly logLevel: NodeFields["log"]["level"];
-  /** Missing in what a version without them has kept. */
   readonly webhooks?: readonly WebhookConfig[];
   readonly dnstap?: DnstapConfig | null;
   readonly otlp?: OtlpConfig | null;
@@ -71,24 +73,23 @@ export interface NodeConfig {
   readonly limits: Readonly<NodeFields["limits"]>;
   readonly watch: boolean;
   readonly historyMiB: number;
-  /** Absolute path; null without strategies of the operator's own. */
+  /** Absolute path of the folder with the operator's own strategies; null if there is none. */
   readonly strategiesFolder: string | null;
-  /** Absolute path; not given: no command runs. */
+  /** Absolute path of the folder with the programs that may be run. If absent, none may run. */
   readonly commandsFolder?: string;
   readonly edns: EdnsConfig;
-  /** Answers inside the system's kernel; without interfaces there are none. */
+  /** Options for answering inside the Linux kernel. XDP is off if no interface is listed. */
   readonly xdp: Readonly<NodeFields["xdp"]>;
-  /** Missing in what a version without them has kept. */
   readonly controls?: readonly ControlTarget[];
-  /** With ports; empty: those of the system. Missing in what a version without them has kept. */
+  /** Addresses with ports. If empty, the resolvers of the system are used. */
   readonly resolvers?: readonly string[];
-  /** Null without a cluster; missing in what a version without it has kept. */
+  /** Null without a cluster. */
   readonly cluster?: ClusterConfig | null;
-  /** Null if no address is announced; missing in what a version without it has kept. */
+  /** Null if no address is announced. */
   readonly anycast?: AnycastConfig | null;
-  /** Missing in what a version without it has kept: use `overloadOf`. */
+  /** Read it with `overloadOf`, which supplies the defaults. */
   readonly overload?: OverloadConfig;
-  /** Missing in what a version without it has kept: use `signingOf`. */
+  /** Read it with `signingOf`, which supplies the defaults. */
   readonly signing?: NodeSigning;
 }
 
@@ -98,9 +99,9 @@ export function overloadOf(node: Pick<NodeConfig, "overload">): OverloadConfig {
   return node.overload ?? overloadFields.parse({});
 }
 
-/** Settings of the kernels: the one part that a reload brings into force. */
+/** Settings of the code that answers queries (the kernels). They take effect with a reload. */
 export interface EdnsConfig {
-  /** "" disables it, as with the next two. */
+  /** "" disables it. The same holds for `serverId` and `version`. */
   readonly nsid: string;
   readonly serverId: string;
   readonly version: string;
@@ -113,7 +114,7 @@ export interface EdnsConfig {
     readonly secretFile: string;
   };
   readonly extendedErrors: boolean;
-  /** Text of a name, or "". */
+  /** The agent domain for error reports, or "". */
   readonly reportAgent: string;
   readonly rateLimit: Readonly<NodeFields["rateLimit"]>;
 }
@@ -125,7 +126,7 @@ export interface NodeTls {
     readonly key: string;
     readonly clientCa?: string;
   } | null;
-  /** Both end with the addresses of `proxy`. */
+  /** Both lists end with the addresses from `node.proxy`, which have `isProxied`. */
   readonly listen: readonly ListenAddress[];
   readonly listenHttps: readonly ListenAddress[];
   readonly httpsPath: string;
@@ -142,7 +143,9 @@ export interface Machine {
   readonly cpuCount: number;
 }
 
-/** Reads the section `node`; null if its shape is broken. */
+/**
+ * Decodes the section `node`. The result's `node` is null if the section does not match the schema.
+ */
 export function decodeNode(
   raw: unknown,
   machine: Machine,
@@ -154,11 +157,13 @@ export function decodeNode(
   if (fields === null) return { node: null, faults: shape.faults };
 
   const faults: Fault[] = [];
-  const taken = new Set<string>();
-  const listenAt = (texts: readonly string[], path: readonly (string | number)[]) =>
-    decodeListen(texts, ["node", ...path], taken, placeOf, faults);
-  const listen = listenAt(fields.listen, ["listen"]);
-  // The stream workers read the table, too, and so do control and transfer, and the program at XDP.
+  const usedAddresses = new Set<string>();
+  const decodeAddresses = (texts: readonly string[], path: readonly (string | number)[]) =>
+    decodeListen(texts, ["node", ...path], usedAddresses, placeOf, faults);
+  const listen = decodeAddresses(fields.listen, ["listen"]);
+
+  // The table has a limited number of readers. The control and transfer threads take one slot each,
+  // as does the XDP program.
   const threadsMax = WORKERS_MAX - 2 - (fields.xdp.interfaces.length === 0 ? 0 : 1);
   const workersMax = threadsMax - fields.streamWorkers;
   const workers = fields.workers === 0 ? Math.min(machine.cpuCount, workersMax) : fields.workers;
@@ -166,6 +171,7 @@ export function decodeNode(
     const detail = `${workers} UDP and ${fields.streamWorkers} TCP threads exceed the maximum of ${threadsMax} in total`;
     faults.push(fault("CONFIG_LIMIT", placeOf(["node", "workers"]), detail));
   }
+
   const name = fields.name ?? machine.hostName;
   const node: NodeConfig = {
     name,
@@ -181,24 +187,24 @@ export function decodeNode(
     stateFolder: resolvePath(fields.state),
     api: decodeApi(fields.api),
     apiAccess: decodeApiAccess(fields, resolvePath, placeOf, faults),
-    tls: decodeTls(fields, listenAt, resolvePath, placeOf, faults),
-    proxy: decodeProxy(fields.proxy, listenAt, placeOf, faults),
+    tls: decodeTls(fields, decodeAddresses, resolvePath, placeOf, faults),
+    proxy: decodeProxy(fields.proxy, decodeAddresses, placeOf, faults),
     udpPayloadSizeMax: fields.udpPayloadSizeMax,
     logLevel: fields.log.level,
     webhooks: decodeWebhooks(fields, resolvePath),
     dnstap: decodeDnstap(fields, resolvePath, placeOf, faults),
     otlp: decodeOtlp(fields, resolvePath),
     databases: decodeDatabases(fields, resolvePath, placeOf, faults),
-    limits: limitsOf(fields, raw, placeOf, faults),
+    limits: decodeLimits(fields, raw, placeOf, faults),
     watch: fields.watch,
     historyMiB: fields.historyMiB,
     strategiesFolder: fields.strategies === undefined ? null : resolvePath(fields.strategies),
     ...(fields.commands !== undefined && { commandsFolder: resolvePath(fields.commands) }),
-    edns: ednsOf(fields, name, resolvePath),
+    edns: decodeEdns(fields, name, resolvePath),
     xdp: fields.xdp,
     overload: fields.overload,
-    signing: nodeSigningOf(fields, resolvePath),
-    // One that is listed twice would count twice.
+    signing: decodeNodeSigning(fields, resolvePath),
+    // Duplicates are rejected, because they would count twice.
     controls: decodeListen(fields.controls, ["node", "controls"], new Set(), placeOf, faults).map(
       ({ family, address, port }) => ({ family, address, port }),
     ),
@@ -206,6 +212,7 @@ export function decodeNode(
     cluster: decodeCluster(fields, name, resolvePath, placeOf, faults),
     anycast: decodeAnycast(fields, name, listen, resolvePath, placeOf, faults),
   };
+
   const { secrets, secretFile } = fields.cookies;
   if (secrets.length > 0 && secretFile !== undefined) {
     const detail = "give either secrets or secretFile, not both";
@@ -214,23 +221,29 @@ export function decodeNode(
   return { node, faults };
 }
 
-function nodeSigningOf(
+function decodeNodeSigning(
   { signing: { secretFile, ...limits } }: NodeFields,
   resolvePath: (path: string) => string,
 ): NodeSigning {
   return { secretFile: secretFile === undefined ? "" : resolvePath(secretFile), ...limits };
 }
 
-function limitsOf(
+/**
+ * With XDP the table has a lower default and maximum size. `raw` shows whether the operator has set
+ * the size.
+ */
+function decodeLimits(
   { limits, xdp }: NodeFields,
   raw: unknown,
   placeOf: PlaceOf,
   faults: Fault[],
 ): NodeFields["limits"] {
   if (xdp.interfaces.length === 0) return limits;
+
   const configured = (raw as { readonly limits?: { readonly tableMiB?: unknown } }).limits
     ?.tableMiB;
   if (configured === undefined) return { ...limits, tableMiB: XDP_TABLE_MIB.default };
+
   if (limits.tableMiB > XDP_TABLE_MIB.max) {
     const detail = `with node.xdp the maximum is ${XDP_TABLE_MIB.max} MiB`;
     faults.push(fault("CONFIG_LIMIT", placeOf(["node", "limits", "tableMiB"]), detail));
@@ -238,7 +251,7 @@ function limitsOf(
   return limits;
 }
 
-function ednsOf(
+function decodeEdns(
   { identity, cookies, extendedErrors, reportAgent = "", rateLimit }: NodeFields,
   name: string,
   resolvePath: (path: string) => string,
@@ -256,35 +269,42 @@ function ednsOf(
   };
 }
 
-type ListenAt = (
+type AddressDecoder = (
   texts: readonly string[],
   path: readonly (string | number)[],
 ) => readonly ListenAddress[];
 
-/** A listener needs both files. Their content is checked when they are opened. */
+/**
+ * A TLS listener needs both a certificate and a key. Their content is checked when they are opened.
+ */
 function decodeTls(
   { tls: fields, proxy }: NodeFields,
-  listenAt: ListenAt,
+  decodeAddresses: AddressDecoder,
   resolvePath: (path: string) => string,
   placeOf: PlaceOf,
   faults: Fault[],
 ): NodeTls {
   const { certificate, key, clientCa, httpsPath } = fields;
-  const proxied = (key: "listenTls" | "listenHttps"): ListenAddress[] =>
-    listenAt(proxy[key], ["proxy", key]).map((address) => ({ ...address, isProxied: true }));
-  const listen = [...listenAt(fields.listen, ["tls", "listen"]), ...proxied("listenTls")];
-  const listenHttps = [
-    ...listenAt(fields.listenHttps, ["tls", "listenHttps"]),
-    ...proxied("listenHttps"),
+  const decodeProxied = (key: "listenTls" | "listenHttps"): ListenAddress[] =>
+    decodeAddresses(proxy[key], ["proxy", key]).map((address) => ({ ...address, isProxied: true }));
+  const listen = [
+    ...decodeAddresses(fields.listen, ["tls", "listen"]),
+    ...decodeProxied("listenTls"),
   ];
-  const isUsed = listen.length + listenHttps.length > 0;
+  const listenHttps = [
+    ...decodeAddresses(fields.listenHttps, ["tls", "listenHttps"]),
+    ...decodeProxied("listenHttps"),
+  ];
+
+  const hasListeners = listen.length + listenHttps.length > 0;
   if (certificate === undefined || key === undefined) {
-    if (isUsed || (certificate ?? key ?? clientCa) !== undefined) {
+    if (hasListeners || (certificate ?? key ?? clientCa) !== undefined) {
       const missing = certificate === undefined ? "certificate" : "key";
       faults.push(fault("CONFIG_KEY_MISSING", placeOf(["node", "tls"]), `${missing} is missing`));
     }
     return { files: null, listen, listenHttps, httpsPath };
   }
+
   const files = {
     certificate: resolvePath(certificate),
     key: resolvePath(key),
@@ -295,43 +315,50 @@ function decodeTls(
 
 function decodeProxy(
   fields: NodeFields["proxy"],
-  listenAt: ListenAt,
+  decodeAddresses: AddressDecoder,
   placeOf: PlaceOf,
   faults: Fault[],
 ): NodeProxy {
   const allow = fields.allow.map(parseNetwork).filter((prefix) => typeof prefix !== "string");
-  const isUsed = fields.listen.length + fields.listenTls.length + fields.listenHttps.length > 0;
-  if (isUsed && allow.length === 0) {
+  const hasListeners =
+    fields.listen.length + fields.listenTls.length + fields.listenHttps.length > 0;
+  if (hasListeners && allow.length === 0) {
     const detail =
       "allow is missing: it must list the proxies, because a sender of PROXY headers can claim any client address";
     faults.push(fault("CONFIG_KEY_MISSING", placeOf(["node", "proxy"]), detail));
   }
-  return { listen: listenAt(fields.listen, ["proxy", "listen"]), allow };
+
+  return { listen: decodeAddresses(fields.listen, ["proxy", "listen"]), allow };
 }
 
+/**
+ * Parses a list of addresses. One that is already in `usedAddresses` is a fault; the others are
+ * added to it.
+ */
 function decodeListen(
-  written: readonly string[],
+  texts: readonly string[],
   path: readonly (string | number)[],
-  taken: Set<string>,
+  usedAddresses: Set<string>,
   placeOf: PlaceOf,
   faults: Fault[],
 ): ListenAddress[] {
-  const list: ListenAddress[] = [];
-  written.forEach((text, i) => {
-    // The schema has refused an interface in the lists that take none.
+  const addresses: ListenAddress[] = [];
+  texts.forEach((text, i) => {
+    // The schema has already rejected interface names in the lists that do not allow them.
     const parsed = parseDnsListen(text);
     if (typeof parsed === "string") return;
+
     for (const listen of parsed) {
       const key = listenText(listen);
-      // The system gives each of several zero ports another one.
-      if (listen.port !== 0 && taken.has(key)) {
+      // Port 0 may be repeated, because the system picks another free port each time.
+      if (listen.port !== 0 && usedAddresses.has(key)) {
         const detail = `${key} is listed twice`;
         faults.push(fault("CONFIG_LISTEN", placeOf([...path, i]), detail));
         continue;
       }
-      taken.add(key);
-      list.push(listen);
+      usedAddresses.add(key);
+      addresses.push(listen);
     }
   });
-  return list;
+  return addresses;
 }

@@ -1,37 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the text of a configuration.
+ * Reads the bytes of a configuration file, up to a size limit.
  *
- * Apart from load.ts, because a start with an unchanged configuration parses nothing, and importing
- * the parsers would take longer than all the rest of it.
+ * This is separate from load.ts, because a start with an unchanged configuration parses nothing,
+ * and importing the parsers would take longer than the rest of that start.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
-/** Octets that the parser takes: 65,535 endpoints take about 5 MiB, and are read in some seconds. */
+/**
+ * The most bytes that the parser accepts. 65,535 endpoints take about 5 MiB, and are parsed in a
+ * few seconds.
+ */
 export const PARSED_SIZE_MAX = 8 * 1024 * 1024;
-/** Octets of a configuration with its long lists of steered names. */
+/** The most bytes of a file, including its long lists of steered names, which bypass the parser. */
 export const CONFIG_SIZE_MAX = 64 * 1024 * 1024;
-/** Room for a later version that is a few rows longer. */
+/** Spare room in the buffer, so that it can be reused for a version that is a few rows longer. */
 const GROWTH_SIZE = 16 * 1024;
 
 /**
- * All octets, or one more than are allowed: a device may never end, and says nothing of its size.
- * `spare`: an earlier result that is needed no more, and whose memory may be used.
+ * Returns the whole file, or more than CONFIG_SIZE_MAX bytes of one that is too large. The reported
+ * size is only a hint: a device has none, and may never end. `spare` is an earlier result that is
+ * no longer needed, and whose memory may be reused.
  */
 export function readConfig(path: string, spare?: Uint8Array): Uint8Array {
   const fd = openSync(path, "r");
   try {
     const { size } = fstatSync(fd);
-    const isSpare = spare !== undefined && spare.buffer.byteLength > size;
-    let octets = isSpare
+    const canReuseSpare = spare !== undefined && spare.buffer.byteLength > size;
+    let octets = canReuseSpare
       ? new Uint8Array(spare.buffer)
       : new Uint8Array(Math.min(size + GROWTH_SIZE, CONFIG_SIZE_MAX) + 1);
-    let at = 0;
+
+    let filled = 0;
     for (;;) {
-      const got = readSync(fd, octets, at, octets.length - at, null);
-      at += got;
-      if (got === 0 || at > CONFIG_SIZE_MAX) return octets.subarray(0, at);
-      if (at < octets.length) continue;
+      const bytesRead = readSync(fd, octets, filled, octets.length - filled, null);
+      filled += bytesRead;
+      if (bytesRead === 0 || filled > CONFIG_SIZE_MAX) return octets.subarray(0, filled);
+      if (filled < octets.length) continue;
+
       const larger = new Uint8Array(Math.min(CONFIG_SIZE_MAX + 1, octets.length * 2 + 4096));
       larger.set(octets);
       octets = larger;

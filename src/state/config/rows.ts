@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The options of the schema as a flat list, from which the reference page and the sample are
- * generated.
+ * Flattens the schema of `azimuth.yaml` into a list of options, from which the reference page and
+ * the sample are generated.
  *
  * The list is made from the JSON schema and not from zod's definitions, because the former is a
  * standard and the latter are internals of a library.
@@ -10,7 +10,7 @@ import * as z from "zod";
 import { fileFields } from "./schema.ts";
 
 export interface OptionRow {
-  /** Below the section: `limits.tcpIdleSecs`, `<id>.endpoints.<id>.v4`, `[].folder`. */
+  /** The path within the section: `limits.tcpIdleSecs`, `<id>.endpoints.<id>.v4`, `[].folder`. */
   readonly key: string;
   readonly type: string;
   /** As YAML; "" if the key must be given, "none" if it may be left out. */
@@ -28,7 +28,7 @@ export interface OptionSection {
   readonly rows: readonly OptionRow[];
 }
 
-/** The part of JSON Schema that is met here. */
+/** The subset of JSON Schema that occurs here. */
 interface Schema {
   readonly type?: string;
   readonly description?: string;
@@ -45,57 +45,62 @@ interface Schema {
   readonly "x-type"?: string;
 }
 
-/** Sections in the order of the file. */
+/** Lists the sections with their options, in the order of the schema. */
 export function optionRows(): readonly OptionSection[] {
   const file = z.toJSONSchema(fileFields, { io: "input" }) as Schema;
   return Object.entries(file.properties ?? {}).map(([key, schema]) => {
     const rows: OptionRow[] = [];
-    walk("", schema, rows);
-    if (rows.length === 0) rows.push(rowOf(key, schema, false));
+    collectRows("", schema, rows);
+    if (rows.length === 0) rows.push(createRow(key, schema, false));
     return { key, doc: schema.description ?? "", rows };
   });
 }
 
-function walk(prefix: string, schema: Schema, rows: OptionRow[]): void {
-  const inner = schema.additionalProperties;
-  if (typeof inner === "object" && isDeep(objectOf(inner))) {
-    walk(`${prefix}<id>.`, objectOf(inner), rows);
-  } else if (schema.items !== undefined && isDeep(objectOf(schema.items))) {
-    walk(`${prefix}[].`, objectOf(schema.items), rows);
+/** Appends a row for each option below `schema`, recursively. */
+function collectRows(prefix: string, schema: Schema, rows: OptionRow[]): void {
+  const valueSchema = schema.additionalProperties;
+  if (typeof valueSchema === "object" && hasNestedOptions(pickLongForm(valueSchema))) {
+    collectRows(`${prefix}<id>.`, pickLongForm(valueSchema), rows);
+  } else if (schema.items !== undefined && hasNestedOptions(pickLongForm(schema.items))) {
+    collectRows(`${prefix}[].`, pickLongForm(schema.items), rows);
   }
+
   for (const [key, row] of Object.entries(schema.properties ?? {})) {
     const isRequired = schema.required?.includes(key) ?? false;
-    if (row.properties === undefined) rows.push(rowOf(`${prefix}${key}`, row, isRequired));
-    const long = objectOf(row);
-    if (isDeep(long)) walk(`${prefix}${key}.`, long, rows);
+    if (row.properties === undefined) rows.push(createRow(`${prefix}${key}`, row, isRequired));
+    const longForm = pickLongForm(row);
+    if (hasNestedOptions(longForm)) collectRows(`${prefix}${key}.`, longForm, rows);
   }
 }
 
-/** Whether rows of its own stand below a schema. */
-function isDeep(schema: Schema): boolean {
+/** Whether a schema has nested options, directly or in its items or values. */
+function hasNestedOptions(schema: Schema): boolean {
   if (schema.properties !== undefined) return true;
   const { items, additionalProperties: inner } = schema;
-  if (items !== undefined) return isDeep(items);
-  return typeof inner === "object" && isDeep(objectOf(inner));
+  if (items !== undefined) return hasNestedOptions(items);
+  return typeof inner === "object" && hasNestedOptions(pickLongForm(inner));
 }
 
-/** Of a short and a long form the long one. */
-function objectOf(schema: Schema): Schema {
+/**
+ * Returns the mapping form of an option that also has a short form. Other schemas are returned as
+ * they are.
+ */
+function pickLongForm(schema: Schema): Schema {
   return schema.anyOf?.find((branch) => branch.properties !== undefined) ?? schema;
 }
 
-function rowOf(key: string, schema: Schema, isRequired: boolean): OptionRow {
+function createRow(key: string, schema: Schema, isRequired: boolean): OptionRow {
   return {
     key,
-    type: typeOf(schema),
+    type: describeType(schema),
     default: isRequired ? "" : schema.default === undefined ? "none" : yamlOf(schema.default),
-    bounds: boundsOf(schema),
+    bounds: describeBounds(schema),
     unit: schema["x-unit"] ?? "",
     doc: schema.description ?? "",
   };
 }
 
-function typeOf(schema: Schema): string {
+function describeType(schema: Schema): string {
   if (schema["x-type"] !== undefined) return schema["x-type"];
   if (schema.enum !== undefined) return "word";
   const words: Readonly<Record<string, string>> = {
@@ -109,13 +114,13 @@ function typeOf(schema: Schema): string {
   return words[schema.type ?? ""] ?? "";
 }
 
-function boundsOf(schema: Schema): string {
+function describeBounds(schema: Schema): string {
   if (schema.enum !== undefined) return schema.enum.join(", ");
   if (schema.minimum === undefined || schema.maximum === undefined) return "";
   return `${schema.minimum}..${schema.maximum}`;
 }
 
-/** Flow form, which is the same in JSON but for the quotes that words do not need. */
+/** Formats a value in YAML's flow style, which is JSON without the quotes around plain words. */
 export function yamlOf(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(yamlOf).join(", ")}]`;
   if (typeof value === "object" && value !== null) {

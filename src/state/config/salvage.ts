@@ -19,27 +19,33 @@ import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
 import { readConfig } from "./read-text.ts";
 
 /** Options without which a saved table cannot be served as it was. */
-const ESSENTIAL: readonly string[] = ["name", "listen", "state", "api", "log", "limits"];
+const ESSENTIAL_OPTIONS: readonly string[] = ["name", "listen", "state", "api", "log", "limits"];
 
-/** The whole section, despite errors in others; a returned string is its own error. */
-export function readNode(file: string, machine = thisMachine()): NodeConfig | string {
+/**
+ * Reads the whole section `node`, despite errors in other sections. Returns an error message if the
+ * section itself has an error.
+ */
+export function readNode(file: string, machine = describeThisMachine()): NodeConfig | string {
   const path = resolve(file);
-  const { octets, reason } = octetsOf(path);
+  const { octets, reason } = tryReadConfig(path);
   if (octets === null) return `${file}: ${reason}`;
+
   const { options, isWhole, placeOf } = writtenNode(path, octets);
   const resolvePath = (text: string): string => resolve(dirname(path), text);
   const { node, faults } = decodeNode(options, machine, resolvePath, placeOf);
-  const found = faults.find((one) => severityOf(one) === "error");
-  if (found === undefined && node !== null && isWhole) return node;
-  const { line = 0, column = 0 } = found?.place ?? {};
-  return `${file}:${line}:${column}: ${found?.detail ?? "section node is missing or cannot be read"}`;
+
+  const firstError = faults.find((finding) => severityOf(finding) === "error");
+  if (firstError === undefined && node !== null && isWhole) return node;
+  const { line = 0, column = 0 } = firstError?.place ?? {};
+  return `${file}:${line}:${column}: ${firstError?.detail ?? "section node is missing or cannot be read"}`;
 }
 
-/** Null if the file has no listen addresses, or cannot be read. */
-export function salvageNode(file: string, machine = thisMachine()): NodeConfig | null {
+/** Returns the valid options, or null if the listen addresses or the file cannot be read. */
+export function salvageNode(file: string, machine = describeThisMachine()): NodeConfig | null {
   const path = resolve(file);
-  const { octets } = octetsOf(path);
+  const { octets } = tryReadConfig(path);
   if (octets === null) return null;
+
   const { options, isWhole } = writtenNode(path, octets);
   const placeOf = placeNowhere(path);
   const resolvePath = (text: string): string => resolve(dirname(path), text);
@@ -48,15 +54,19 @@ export function salvageNode(file: string, machine = thisMachine()): NodeConfig |
     return hasError(faults) ? null : node;
   };
 
-  const written = { ...options, ...listenOf(options) };
-  const sound = Object.entries(written).filter(([key, value]) => decode({ [key]: value }) !== null);
-  const isComplete = isWhole && sound.length === Object.keys(options).length;
-  if (!isComplete && !sound.some(([key]) => key === "listen")) return null;
-  const essential = sound.filter(([key]) => ESSENTIAL.includes(key));
-  return decode(Object.fromEntries(sound)) ?? decode(Object.fromEntries(essential));
+  const written = { ...options, ...keepValidListen(options) };
+  const validOptions = Object.entries(written).filter(
+    ([key, value]) => decode({ [key]: value }) !== null,
+  );
+
+  const isComplete = isWhole && validOptions.length === Object.keys(options).length;
+  if (!isComplete && !validOptions.some(([key]) => key === "listen")) return null;
+  // Options that are valid alone may still conflict. Then only the essential ones are used.
+  const essential = validOptions.filter(([key]) => ESSENTIAL_OPTIONS.includes(key));
+  return decode(Object.fromEntries(validOptions)) ?? decode(Object.fromEntries(essential));
 }
 
-function octetsOf(path: string) {
+function tryReadConfig(path: string) {
   try {
     return { octets: readConfig(path), reason: "" };
   } catch (error) {
@@ -64,14 +74,14 @@ function octetsOf(path: string) {
   }
 }
 
-function thisMachine(): Machine {
+function describeThisMachine(): Machine {
   return { hostName: hostname(), cpuCount: availableParallelism() };
 }
 
-/** Of several addresses those that can be read. */
-function listenOf({ listen }: Options): Options {
+/** Keeps the valid addresses of the option `listen`. */
+function keepValidListen({ listen }: Options): Options {
   if (!Array.isArray(listen)) return {};
-  const isSound = (one: unknown): boolean =>
-    typeof one === "string" && typeof parseDnsListen(one) !== "string";
-  return { listen: listen.filter(isSound) };
+  const isValid = (address: unknown): boolean =>
+    typeof address === "string" && typeof parseDnsListen(address) !== "string";
+  return { listen: listen.filter(isValid) };
 }

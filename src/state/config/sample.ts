@@ -11,26 +11,31 @@ import { type OptionRow, optionRows } from "./rows.ts";
 
 /** The sample as YAML text. It loads without faults where `zones/example.org.zone` exists. */
 export function sample(): string {
-  const all = optionRows().find((section) => section.key === "node")?.rows ?? [];
-  // What stands below an id needs one.
-  const node = all.filter(({ key }) => !key.includes("<id>"));
-  return `node:\n${node.map((row, i) => lineOf(row, node[i - 1])).join("")}${RESOURCES}`;
+  const nodeRows = optionRows().find((section) => section.key === "node")?.rows ?? [];
+  // Options below an id are left out, because the sample would have to invent one.
+  const rows = nodeRows.filter(({ key }) => !key.includes("<id>"));
+  return `node:\n${rows.map((row, i) => formatOption(row, rows[i - 1])).join("")}${RESOURCES}`;
 }
 
-/** One option in YAML; what has no default is commented out. */
-function lineOf(row: OptionRow, before: OptionRow | undefined): string {
+/**
+ * Formats one option with its description, and with the keys of any groups that `previous` has not
+ * opened. An option without a default is commented out.
+ */
+function formatOption(row: OptionRow, previous: OptionRow | undefined): string {
   const groups = row.key.split(".");
   const key = groups.pop()!;
-  const known = before?.key.split(".").slice(0, -1) ?? [];
-  const firstNew = groups.findIndex((group, i) => group !== known[i]);
-  const heads = groups.map((group, i) => `${"  ".repeat(i + 1)}${group}:\n`);
-  const head = firstNew < 0 ? "" : heads.slice(firstNew).join("");
+  const openGroups = previous?.key.split(".").slice(0, -1) ?? [];
+  const firstNew = groups.findIndex((group, i) => group !== openGroups[i]);
+  const groupLines = groups.map((group, i) => `${"  ".repeat(i + 1)}${group}:\n`);
+  const newGroupLines = firstNew < 0 ? "" : groupLines.slice(firstNew).join("");
+
   const indent = "  ".repeat(groups.length + 1);
   const facts = [row.bounds, row.unit].filter((fact) => fact !== "").join(" ");
   const doc = `${indent}# ${row.doc}${facts === "" ? "" : ` (${facts})`}\n`;
   const line = row.default === "none" ? `# ${key}:` : `${key}: ${row.default}`;
-  const text = `${head}${doc}${indent}${line.trimEnd()}\n`;
-  // This section has keys without a default, so it cannot be given in part.
+  const text = `${newGroupLines}${doc}${indent}${line.trimEnd()}\n`;
+
+  // The group `oidc` has required keys without a default, so all of it is commented out.
   return groups.includes("oidc") ? text.replaceAll(/^( +)(?=\w)/gm, "$1# ") : text;
 }
 

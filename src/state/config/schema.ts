@@ -45,8 +45,8 @@ const apiField = z
   .string()
   .check((context) => {
     if (context.value === "off") return;
-    const isNo = /^(?:off|false|no|none|disabled)$/i.test(context.value);
-    const listen = isNo ? "write off for no API" : parseListen(context.value, "8443");
+    const meansOff = /^(?:off|false|no|none|disabled)$/i.test(context.value);
+    const listen = meansOff ? "write off for no API" : parseListen(context.value, "8443");
     if (typeof listen === "string") push(context, "CONFIG_LISTEN", listen);
   })
   .meta({

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The shared configuration of a cluster, which the cluster thread writes into the state folder.
+ * Reads the shared configuration of a cluster (a revision), which the cluster thread writes into
+ * the state folder.
  *
  * With `node.cluster`, only section `node` comes from the machine's own file; all others are in the
  * latest revision. Until there is a revision, the other sections of the own file are used. So a
@@ -9,8 +10,9 @@
  * Zone files are beside the shared configuration. All other paths in it, such as databases and
  * secrets, refer to files of this machine, relative to the folder of its own configuration.
  *
- * The cluster thread may write the next revision at any time. So the stamp is read first and only
- * once, and it decides which text and which zone files are meant.
+ * The cluster thread may write the next revision at any time. So the stamp, a small file with the
+ * revision's number and list of files, is read first and only once. It decides which text and which
+ * zone files are used.
  */
 
 import { existsSync, readFileSync } from "node:fs";
@@ -38,24 +40,30 @@ import { type CutBlock, parseConfig } from "./steer-cut.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { parseYaml } from "./yaml.ts";
 
-/** Where sections stand, and what paths in them mean. */
+/**
+ * The parsed sections of a configuration, with the functions that locate their text and resolve
+ * their paths.
+ */
 export interface Sections {
-  /** Of the whole text; null if that is no mapping. */
+  /** The parsed value of the whole text. */
   readonly raw: Readonly<Record<string, unknown>>;
   readonly placeOf: PlaceOf;
-  /** What was cut out of `raw`. */
+  /** The long lists of steered names that were cut out of `raw` (steer-cut.ts). */
   readonly blocks: readonly CutBlock[];
   readonly mark: ExportMark;
   readonly resolvePath: (path: string) => string;
   /** For folders and patterns of zone files. */
   readonly resolveZones: (path: string) => string;
-  /** Of a revision: whether a file in a zone folder is one of its own, and not left of another one. */
+  /**
+   * For a revision: whether a file in a zone folder belongs to it, and is not left over from
+   * another revision.
+   */
   readonly hasFile?: (file: string) => boolean;
-  /** Of the revision in force: its number, and the stamp that was read before its text. */
+  /** For the revision in force: its number, and the stamp that was read before its text. */
   readonly revision?: { readonly number: number; readonly stamp: string };
 }
 
-/** Those of the machine's own file. */
+/** The sections of the machine's own file. */
 interface OwnSections extends Sections {
   readonly file: string;
   readonly octets: Uint8Array;
@@ -63,7 +71,10 @@ interface OwnSections extends Sections {
   readonly isSecret: (file: string) => boolean;
 }
 
-/** The number and the files of the revision that is there; "" for none. It changes with any of them. */
+/**
+ * Reads the stamp of the current revision, or "" if there is none. It changes with the revision's
+ * number and with any of its files.
+ */
 export function sharedStamp(stateFolder: string): string {
   return readStamp(stateFolder, []);
 }
@@ -75,99 +86,121 @@ function readStamp(stateFolder: string, faults: Fault[]): string {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOENT" || code === "ENOTDIR") return "";
-    // It must not be taken for a server without a revision, which serves something else.
+    // Other errors are reported, because a server without a revision would serve something else.
     faults.push(fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, reasonOf(error)));
     return "";
   }
 }
 
-/** This server has served a revision: the other sections of its own file are older than that. */
+/**
+ * Whether this server has ever served a revision. If so, the other sections of its own file are
+ * outdated.
+ */
 export function hasJoined(stateFolder: string): boolean {
   return existsSync(join(stateFolder, JOINED_FILE));
 }
 
 /**
- * The sections in force: those of the latest revision, or of the machine's own file without any.
- * `staged`: the folder of a revision that is read instead.
+ * Returns the sections in force: those of the latest revision, or those of the machine's own file
+ * if there is none. If `stagedFolder` is given, the revision in that folder is read instead.
  */
 export function sharedSections(
   stateFolder: string,
   own: OwnSections,
   faults: Fault[],
-  staged = "",
+  stagedFolder = "",
 ): Sections {
-  const stamp = staged === "" ? readStamp(stateFolder, faults) : "";
-  if (staged === "" && stamp === "") return own;
+  const stamp = stagedFolder === "" ? readStamp(stateFolder, faults) : "";
+  if (stagedFolder === "" && stamp === "") return own;
+
   const tree = loadedTree(stamp);
-  const folder = staged || join(stateFolder, SHARED_FOLDER);
+  const folder = stagedFolder || join(stateFolder, SHARED_FOLDER);
   const file = join(folder, "azimuth.yaml");
-  // The error is not that the file of this machine has no zones.
-  const nothing = { ...own, raw: { zones: {} }, blocks: [] };
+  // The result after an error. It has `zones: {}`, so that the machine's own file is not also
+  // blamed for lacking zones.
+  const emptySections = { ...own, raw: { zones: {} }, blocks: [] };
+
   let octets: Uint8Array;
   try {
-    octets = readShared(stateFolder, file, tree);
+    octets = readRevisionConfig(stateFolder, file, tree);
   } catch (error) {
     faults.push(fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, reasonOf(error)));
-    return nothing;
+    return emptySections;
   }
-  const { value, placeOf, faults: found, blocks } = parseConfig(file, octets);
-  faults.push(...found);
-  if (hasError(found)) return nothing;
+
+  const { value, placeOf, faults: parseFaults, blocks } = parseConfig(file, octets);
+  faults.push(...parseFaults);
+  if (hasError(parseFaults)) return emptySections;
   const raw = (value ?? {}) as Sections["raw"];
-  // `azimuth init` writes `zones: {}` and a template, which are no edits that anybody waits for.
-  const isOfInit = (key: string, section: unknown): boolean =>
+
+  // Warn if the machine's own file has sections that are ignored. `zones: {}` and the template,
+  // which `azimuth init` writes, do not count.
+  const isWrittenByInit = (key: string, section: unknown): boolean =>
     isDeepStrictEqual({ ...(section as object) }, {}) ||
     (key === "zoneTemplate" && isDeepStrictEqual(section, raw[key]));
-  const hasOthers = Object.entries(own.raw).some(
-    ([key, section]) => key !== "node" && !isOfInit(key, section),
+  const hasOtherSections = Object.entries(own.raw).some(
+    ([key, section]) => key !== "node" && !isWrittenByInit(key, section),
   );
-  if (staged === "" && hasOthers && withoutNode(textOf(own.octets)) !== textOf(octets)) {
+  if (
+    stagedFolder === "" &&
+    hasOtherSections &&
+    withoutNode(textOf(own.octets)) !== textOf(octets)
+  ) {
     const detail =
       "the sections other than node differ from the cluster's configuration and are ignored: run `azimuth apply`, or remove them";
     faults.push(fault("CONFIG_SHARED", { file: own.file, line: 0, column: 0 }, detail));
   }
-  const ownFiles = join(folder, sep);
+
+  const folderPrefix = join(folder, sep);
   const hasFile = (path: string): boolean => tree.size === 0 || tree.has(relative(folder, path));
   const sections: Sections = {
     raw,
-    placeOf: placesOf(own.placeOf, placeOf),
+    placeOf: combinePlaces(own.placeOf, placeOf),
     blocks,
     mark: { ...exportMarkOf(octets), ...(stamp !== "" && loadedNumbers(stamp)) },
     resolvePath(path) {
       const shared = join(folder, path);
-      // A file of the revision before may still be there, and is about to be removed.
-      const isLeftover = shared.startsWith(ownFiles) && !hasFile(shared);
+      // A file of the previous revision may still be there, and is about to be removed.
+      const isLeftover = shared.startsWith(folderPrefix) && !hasFile(shared);
       const isShared = !isAbsolute(path) && !isLeftover && existsSync(shared);
       const resolved = isShared ? shared : own.resolvePath(path);
-      if (!resolved.startsWith(ownFiles) && own.isSecret(resolved))
+      if (!resolved.startsWith(folderPrefix) && own.isSecret(resolved))
         faults.push(nodeSecretFault(resolved));
       return resolved;
     },
     resolveZones: (path) => join(folder, path),
     hasFile,
   };
-  if (staged !== "") return sections;
+
+  if (stagedFolder !== "") return sections;
   return { ...sections, revision: { number: Number.parseInt(stamp, 10), stamp } };
 }
 
-/** The text that the list of files names, even if `file` is that of the next revision by now. */
-function readShared(stateFolder: string, file: string, tree: Tree): Uint8Array {
+/**
+ * Reads the configuration that the stamp lists. If `file` has been replaced by the next revision,
+ * it reads the stored copy with the right digest.
+ */
+function readRevisionConfig(stateFolder: string, file: string, tree: Tree): Uint8Array {
   const octets = readFileSync(file);
   const digest = tree.get(SHARED_CONFIG_NAME);
   if (digest === undefined || octetsDigest(octets) === digest) return octets;
+
   const copy = join(stateFolder, FILES_FOLDER, digest);
-  const kept = existsSync(copy) ? readFileSync(copy) : null;
-  return kept !== null && octetsDigest(kept) === digest ? kept : octets;
+  const copyOctets = existsSync(copy) ? readFileSync(copy) : null;
+  return copyOctets !== null && octetsDigest(copyOctets) === digest ? copyOctets : octets;
 }
 
-/** Places in the configuration in force; `own` are those in the file of the machine. */
+/**
+ * Returns a function that finds positions in the configuration in force. `own` finds those in the
+ * machine's own file.
+ */
 export function sharedPlaces(stateFolder: string, own: PlaceOf): PlaceOf {
   if (sharedStamp(stateFolder) === "") return own;
   const file = sharedFile(stateFolder);
-  return placesOf(own, parseConfig(file, readFileSync(file)).placeOf);
+  return combinePlaces(own, parseConfig(file, readFileSync(file)).placeOf);
 }
 
-function placesOf(own: PlaceOf, shared: PlaceOf): PlaceOf {
+function combinePlaces(own: PlaceOf, shared: PlaceOf): PlaceOf {
   return (path, part) => (path[0] === "node" ? own : shared)(path, part);
 }
 
@@ -176,30 +209,39 @@ function sharedFile(stateFolder: string): string {
 }
 
 /**
- * A configuration as it is shared. Its lines stay if section `node` is a block that nothing else refers to.
- * Otherwise, as in JSON, the other sections are written anew.
+ * Removes section `node`, which gives the text that a cluster shares. The other lines are kept if
+ * `node` is a block that nothing else refers to. Otherwise, as in JSON, the other sections are
+ * written anew.
  */
 export function withoutNode(text: string): string {
   const lines = withoutCheckoutLine(text).replace(NODE_BLOCK, "");
-  const shared = partOf(text, lines, (key) => key !== "node");
+  const shared = keepOrRewriteSections(text, lines, (key) => key !== "node");
   return withExportMark(shared, exportMarkOf(Buffer.from(text)));
 }
 
-/** What `withoutNode` removes, as whole lines. */
+/** Returns the part that `withoutNode` removes, as whole lines. */
 export function nodeText(text: string): string {
   const block = NODE_BLOCK.exec(text)?.[0].replace(/\n?$/, "\n") ?? "";
-  return partOf(text, block, (key) => key === "node");
+  return keepOrRewriteSections(text, block, (key) => key === "node");
 }
 
 const NODE_BLOCK = /^node:.*(?:\r?\n(?:[ \t].*)?(?=\r?\n|$))*\r?\n?/m;
 
-/** `lines` if the parser reads the wanted sections of `text` in them, or else a text in which it does. */
-function partOf(text: string, lines: string, isWanted: (key: string) => boolean): string {
-  const sections = (from: string, parse: typeof parseYaml) =>
-    Object.entries(parse("", Buffer.from(from)).value ?? {});
-  const wanted = (parse: typeof parseYaml) =>
-    sections(text, parse).filter(([key]) => isWanted(key));
-  if (isDeepStrictEqual(sections(lines, parseConfig), wanted(parseConfig))) return lines;
+/**
+ * Returns `lines` if they parse to exactly the wanted sections of `text`. Otherwise it writes those
+ * sections anew.
+ */
+function keepOrRewriteSections(
+  text: string,
+  lines: string,
+  isWanted: (key: string) => boolean,
+): string {
+  const parseSections = (source: string, parse: typeof parseYaml) =>
+    Object.entries(parse("", Buffer.from(source)).value ?? {});
+  const parseWanted = (parse: typeof parseYaml) =>
+    parseSections(text, parse).filter(([key]) => isWanted(key));
+  if (isDeepStrictEqual(parseSections(lines, parseConfig), parseWanted(parseConfig))) return lines;
+
   // parseConfig leaves out most entries of long lists of steered names.
-  return stringify(Object.fromEntries(wanted(parseYaml)), { aliasDuplicateObjects: false });
+  return stringify(Object.fromEntries(parseWanted(parseYaml)), { aliasDuplicateObjects: false });
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells the policies with `client: site` where this server is (`node.location`).
+ * Copies the location of this server (`node.location`) into the policies with `client: site`, which
+ * steer by the server's location and not by the client's.
  *
- * The place is written into the policies, because it has to come and go with them: a saved table
- * keeps it, and a reload with another place makes new plans like any other change of a policy.
+ * The location is stored in the policies so that it shares their life cycle: a saved table keeps
+ * it, and a reload with another location makes new plans, like any other change of a policy.
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { placeOfPop } from "../../steering/geo/places.ts";
@@ -17,47 +18,55 @@ import type { NodeConfig } from "./node.ts";
 
 const listSitePolicies = createPolicyFilter(({ client }) => client === "site");
 
-/** A server without a location is refused by policies that need one. */
+/**
+ * Returns the state with the server's location in its site policies. Adds a fault if the location
+ * is invalid, or is needed and missing.
+ */
 export function placeSite(
   { state, broken }: Pick<Decoded, "state" | "broken">,
   { location = null, cluster = null }: Pick<NodeConfig, "location" | "cluster">,
   placeOf: PlaceOf,
   faults: Fault[],
 ): PlainState {
-  const asking = listSitePolicies(state.policies);
+  const sitePolicies = listSitePolicies(state.policies);
   if (location === null) {
-    for (const { id } of asking) {
+    for (const { id } of sitePolicies) {
       const detail = `policy ${id}: client: site needs node.location, the place of this server, such as EU/DE or the id of a POP`;
       faults.push(fault("CONFIG_KEY_MISSING", placeOf(["policies", id, "client"]), detail));
     }
     return state;
   }
-  // A POP with errors of its own is none of these.
+
+  // The location is a POP whose own errors are already reported.
   if (broken.pops.has(location)) return state;
-  // The POPs of a cluster come when the server belongs to it.
-  if (cluster !== null && asking.length === 0) return state;
+  // The location may be a POP of the cluster, which is unknown until the server has joined.
+  if (cluster !== null && sitePolicies.length === 0) return state;
+
   const place = serverPlace(location, state.pops);
-  if (typeof place !== "string") return asking.length === 0 ? state : atSite(state, place);
+  if (typeof place !== "string") return sitePolicies.length === 0 ? state : atSite(state, place);
   faults.push(fault("CONFIG_LOCATION", placeOf(["node", "location"]), place));
   return state;
 }
 
-/** The same configuration on a server at that place. */
+/** Returns the state as a server at `site` has it. */
 export function atSite(state: PlainState, site: ServerPlace): PlainState {
-  const policies = state.policies.map((one) => (one.client === "site" ? { ...one, site } : one));
+  const policies = state.policies.map((policy) =>
+    policy.client === "site" ? { ...policy, site } : policy,
+  );
   return { ...state, policies };
 }
 
-/** The place of a POP or a location path; a returned string is the error message. */
+/** Resolves the id of a POP, or a location path. A returned string is an error message. */
 export function serverPlace(location: string, pops: readonly Pop[]): ServerPlace | string {
   const pop = pops.find(({ id }) => id === location);
   if (pop !== undefined) {
     const { location: path, point } = placeOfPop(pop);
     return { location: path, ...point };
   }
+
   const refusal = locationRefusal(location);
   if (refusal === null) return { location, latitude: null, longitude: null };
   const ids = pops.map(({ id }) => id);
-  const meant = suggestionText(location, ids);
-  return `${location} is neither a POP nor a location${meant === "" ? `: ${refusal}` : meant}`;
+  const suggestion = suggestionText(location, ids);
+  return `${location} is neither a POP nor a location${suggestion === "" ? `: ${refusal}` : suggestion}`;
 }

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the entries of a long `steer` block without parsing their values, and follows edits of it.
+ * Scans the entries of a long `steer` block, the `name: policy` lines of a zone, without the YAML
+ * parser. After an edit, it scans only the changed entries.
  *
- * A million steered names have only a few different values. Equal text at equal indentation means the same,
- * so the parser and the checks need to see only one entry for each value. All others are known by their
- * owner and the text of their value.
+ * A million steered names have only a few different values. Equal text at equal indentation means
+ * the same, so the parser and the checks need only one entry for each value. Those entries are
+ * "kept". Of all others, only the owner name and the text of the value are stored.
  *
  * Invariant
- *   B1  `kept` has an entry for each value, and every entry whose key has a finding: it is no name of the
- *       zone, lacks its dot, or stands for the same owner as another key.
+ *   B1  `kept` has an entry for each value, and every entry whose key has a finding: the key is not
+ *       a name in the zone, lacks its final dot, or has the same owner as another key.
  */
 import {
   lookUp,
@@ -21,207 +22,247 @@ import type { KeyReader } from "../../steering/resource/decode/decode-zones.ts";
 import { findCommonEnds } from "./edited-rows.ts";
 
 export interface SteerEntry {
-  /** Offsets of its lines in the block. */
+  /** The start and end of its lines in the block. */
   readonly at: number;
   readonly end: number;
-  /** Null if its key is no name of the zone. */
+  /** Null if its key is not a name in the zone. */
   readonly owner: string | null;
   readonly hasWarning: boolean;
-  /** What follows the colon. */
+  /** The text after the colon. */
   readonly value: string;
 }
 
 export interface SteerBlock {
-  /** Whole lines, one character for each octet. */
+  /** The lines of the block, decoded as Latin-1 so that offsets count bytes. */
   readonly text: string;
   /** By owner: the text of its value, or SEVERAL. */
   readonly values: PackedMap<string>;
-  /** In the order of the text. */
+  /** The entries that the parser must see, in the order of the text. */
   readonly kept: readonly SteerEntry[];
 }
 
-/** The value of an owner that has several entries. No other value ends with a newline. */
+/** Marks an owner that has several entries. No real value ends with a newline. */
 export const SEVERAL = "\n";
 
-/** Octets of changed entries up to which an edit is followed. */
+/** If an edit changes more bytes than this, the whole block is scanned again. */
 const EDIT_SIZE_MAX = 256 * 1024;
 
-/** Lines without content. */
-const EMPTY = String.raw`(?: *(?:#.*)?\n)*`;
+/** Matches empty lines and comment lines. */
+const BLANK_LINES = String.raw`(?: *(?:#.*)?\n)*`;
+/** Matches a plain, double-quoted or single-quoted key in ASCII. */
 const KEY = String.raw`(\w[\w./*-]*)|"([ !#-\[\]-~]+)"|'([ -&(-~]+)'`;
 
 interface Source {
   readonly text: string;
-  /** Of the keys. */
+  /** The indentation of the keys. */
   readonly indent: string;
   readonly keys: KeyReader;
 }
 
-/** Null if the block has to be parsed as it is. `before`: an earlier block of the same zone. */
+/**
+ * Scans a block. Returns null if it has entries that only the parser can read. `before` is an
+ * earlier block of the same zone.
+ */
 export function readSteerBlock(
   text: string,
   keys: KeyReader,
   before?: SteerBlock,
 ): SteerBlock | null {
   if (before?.text === text) return before;
-  const indent = indentOf(text);
+
+  const indent = findIndent(text);
   const source = { text, indent, keys };
-  const isComparable = before !== undefined && indentOf(before.text) === indent;
-  return (isComparable ? readEdit(source, before) : null) ?? readWhole(source);
+  const isComparable = before !== undefined && findIndent(before.text) === indent;
+  return (isComparable ? scanEdit(source, before) : null) ?? scanWholeBlock(source);
 }
 
-/** Offset of the first entry that only the parser can read, in a block that has one. */
+/** Returns the offset of the first entry that only the parser can read. The block must have one. */
 export function firstOtherEntry(text: string, keys: KeyReader): number {
-  let end = new RegExp(EMPTY).exec(text)![0].length;
-  scan({ text, indent: indentOf(text), keys }, 0, text.length, (entry) => {
+  let end = new RegExp(BLANK_LINES).exec(text)![0].length;
+  scanEntries({ text, indent: findIndent(text), keys }, 0, text.length, (entry) => {
     end = entry.end;
   });
   return end;
 }
 
-function indentOf(text: string): string {
+function findIndent(text: string): string {
   return /^ +(?=[^ #\n])/m.exec(text)?.[0] ?? "";
 }
 
-/** Visits the entries in [from, to) until `visit` gives true. False if something else stands there. */
-function scan(
+/**
+ * Visits the entries in [from, to) until `visit` returns true. Returns false at text that is not a
+ * simple entry.
+ */
+function scanEntries(
   { text, indent, keys }: Source,
   from: number,
   to: number,
   visit: (entry: SteerEntry) => unknown,
 ): boolean {
-  const empty = new RegExp(EMPTY, "y");
-  // A list may be as far to the left as its key.
-  const more = `(?:${EMPTY}${indent}(?: +[^ #\\n]|- ).*\\n)*`;
-  const pattern = new RegExp(`${indent}(?:${KEY}):((?: .*)?\\n${more})${EMPTY}`, "y");
-  empty.lastIndex = from;
-  empty.test(text);
-  let [written, value] = ["", ""];
-  for (let at = empty.lastIndex; at < to; at = pattern.lastIndex) {
-    pattern.lastIndex = at;
-    const found = pattern.exec(text);
-    if (found === null) return false;
-    if (found[4] !== written) {
-      written = found[4]!;
-      value = (/["']/.test(written) ? written : written.replace(/ +#.*/g, "")).trimEnd();
+  const blankLines = new RegExp(BLANK_LINES, "y");
+  // The further lines of a value are indented more than its key, or are list items at the key's
+  // indentation.
+  const continuation = `(?:${BLANK_LINES}${indent}(?: +[^ #\\n]|- ).*\\n)*`;
+  const pattern = new RegExp(`${indent}(?:${KEY}):((?: .*)?\\n${continuation})${BLANK_LINES}`, "y");
+
+  blankLines.lastIndex = from;
+  blankLines.test(text);
+
+  let [rawValue, value] = ["", ""];
+  for (let offset = blankLines.lastIndex; offset < to; offset = pattern.lastIndex) {
+    pattern.lastIndex = offset;
+    const match = pattern.exec(text);
+    if (match === null) return false;
+
+    if (match[4] !== rawValue) {
+      rawValue = match[4]!;
+      value = (/["']/.test(rawValue) ? rawValue : rawValue.replace(/ +#.*/g, "")).trimEnd();
       // Other parts of the text may depend on an anchor.
       if (value.includes("&")) return false;
     }
-    const key = found[1] ?? found[2] ?? found[3]!;
+
+    const key = match[1] ?? match[2] ?? match[3]!;
     const owner = keys.ownerOf(key);
     const hasWarning = owner !== null && keys.hasWarning(key, owner);
-    if (visit({ at, end: pattern.lastIndex, owner, hasWarning, value }) === true) break;
+    if (visit({ at: offset, end: pattern.lastIndex, owner, hasWarning, value }) === true) break;
   }
   return true;
 }
 
-function readWhole(source: Source): SteerBlock | null {
+function scanWholeBlock(source: Source): SteerBlock | null {
   const { text } = source;
   const kept: SteerEntry[] = [];
-  const seen = new Map<string, string>();
-  const twice = new Set<string>();
-  let isPlain = true;
+  const valueCopies = new Map<string, string>();
+  const duplicateOwners = new Set<string>();
+  let isScannable = true;
+
   const values = packEntries<string>(
     (add) => {
-      isPlain = scan(source, 0, text.length, (entry) => {
+      isScannable = scanEntries(source, 0, text.length, (entry) => {
         const { owner, hasWarning, value } = entry;
-        const known = seen.get(value);
-        if (known === undefined) seen.set(value, ownCopy(value));
+        const known = valueCopies.get(value);
+        if (known === undefined) valueCopies.set(value, copyString(value));
         if (known === undefined || owner === null || hasWarning) kept.push(entry);
-        if (owner !== null) add(owner, known ?? seen.get(value)!);
+        if (owner !== null) add(owner, known ?? valueCopies.get(value)!);
       });
     },
     (_earlier, _later, owner) => {
-      twice.add(owner);
+      duplicateOwners.add(owner);
       return SEVERAL;
     },
   );
-  if (!isPlain) return null;
-  if (twice.size > 0) {
-    scan(source, 0, text.length, (entry) => {
-      if (twice.has(entry.owner!)) kept.push(entry);
+  if (!isScannable) return null;
+
+  if (duplicateOwners.size > 0) {
+    scanEntries(source, 0, text.length, (entry) => {
+      if (duplicateOwners.has(entry.owner!)) kept.push(entry);
     });
   }
-  return completed(source, values, kept);
+  return completeBlock(source, values, kept);
 }
 
-/** A part of a string keeps the whole one alive, and the text of a block is replaced with each edit. */
-function ownCopy(text: string): string {
+/**
+ * Copies a string. A slice would keep the whole text of the block alive, which is replaced with
+ * each edit.
+ */
+function copyString(text: string): string {
   return Buffer.from(text, "latin1").toString("latin1");
 }
 
-/** B1: adds an entry for each value that has none. */
-function completed(source: Source, values: PackedMap<string>, some: SteerEntry[]): SteerBlock {
-  const standsForValue = ({ owner, value }: SteerEntry): boolean =>
+/** Builds the block, and adds to `entries` an example of each value that has none (B1). */
+function completeBlock(
+  source: Source,
+  values: PackedMap<string>,
+  entries: SteerEntry[],
+): SteerBlock {
+  const isExampleOfValue = ({ owner, value }: SteerEntry): boolean =>
     owner !== null && lookUp(values, owner) === value;
+
   const missing = new Set(valuesOf(values));
   missing.delete(SEVERAL);
-  for (const entry of some) {
-    if (missing.has(entry.value) && standsForValue(entry)) missing.delete(entry.value);
+  for (const entry of entries) {
+    if (missing.has(entry.value) && isExampleOfValue(entry)) missing.delete(entry.value);
   }
+
   if (missing.size > 0) {
-    scan(source, 0, source.text.length, (entry) => {
-      if (!missing.has(entry.value) || !standsForValue(entry)) return false;
+    scanEntries(source, 0, source.text.length, (entry) => {
+      if (!missing.has(entry.value) || !isExampleOfValue(entry)) return false;
       missing.delete(entry.value);
-      some.push(entry);
+      entries.push(entry);
       return missing.size === 0;
     });
   }
-  const kept = [...new Map(some.map((entry) => [entry.at, entry])).values()]
+
+  const kept = [...new Map(entries.map((entry) => [entry.at, entry])).values()]
     .sort((a, b) => a.at - b.at)
     .map((entry) => {
-      return { ...entry, owner: entry.owner && ownCopy(entry.owner), value: ownCopy(entry.value) };
+      return {
+        ...entry,
+        owner: entry.owner && copyString(entry.owner),
+        value: copyString(entry.value),
+      };
     });
   return { text: source.text, values, kept };
 }
 
-/** Null if the whole block has to be read. */
-function readEdit(source: Source, before: SteerBlock): SteerBlock | null {
+/**
+ * Updates `before` by scanning only the edited entries. Returns null if the whole block has to be
+ * scanned.
+ */
+function scanEdit(source: Source, before: SteerBlock): SteerBlock | null {
   const old = { ...source, text: before.text };
-  const [from, to] = editedSpan(before.text, source.text, source.indent);
-  const grown = source.text.length - before.text.length;
-  if (to - from + Math.max(0, grown) > EDIT_SIZE_MAX) return null;
-  const [gone, come]: [SteerEntry[], SteerEntry[]] = [[], []];
-  const isPlain =
-    scan(old, from, to, (entry) => gone.push(entry)) &&
-    scan(source, from, to + grown, (entry) => come.push(entry));
-  if (!isPlain) return null;
+  const [from, to] = findEditedSpan(before.text, source.text, source.indent);
+  const growth = source.text.length - before.text.length;
+  if (to - from + Math.max(0, growth) > EDIT_SIZE_MAX) return null;
+
+  const [removed, added]: [SteerEntry[], SteerEntry[]] = [[], []];
+  const isScannable =
+    scanEntries(old, from, to, (entry) => removed.push(entry)) &&
+    scanEntries(source, from, to + growth, (entry) => added.push(entry));
+  if (!isScannable) return null;
+
   const changes = new Map<string, string | undefined>();
-  for (const { owner } of gone) {
+  for (const { owner } of removed) {
     if (owner !== null && lookUp(before.values, owner) === SEVERAL) return null;
     if (owner !== null) changes.set(owner, undefined);
   }
+
   const kept = before.kept.flatMap((entry) => {
     if (entry.at < to) return entry.at < from ? entry : [];
-    return { ...entry, at: entry.at + grown, end: entry.end + grown };
+    return { ...entry, at: entry.at + growth, end: entry.end + growth };
   });
+
   const seen = new Set(kept.map(({ value }) => value));
-  for (const entry of come) {
+  for (const entry of added) {
     const { owner, hasWarning, value } = entry;
     if (owner === null || hasWarning || !seen.has(value)) kept.push(entry);
     seen.add(value);
     if (owner === null) continue;
-    const taken = changes.has(owner) ? changes.get(owner) : lookUp(before.values, owner);
-    if (taken !== undefined) return null;
-    changes.set(owner, ownCopy(value));
+    const existingValue = changes.has(owner) ? changes.get(owner) : lookUp(before.values, owner);
+    if (existingValue !== undefined) return null;
+    changes.set(owner, copyString(value));
   }
-  return completed(source, withEntries(before.values, changes), kept);
+
+  return completeBlock(source, withEntries(before.values, changes), kept);
 }
 
-/** Whole entries of the old text, outside of which the two texts are equal. */
-function editedSpan(old: string, text: string, indent: string): readonly [number, number] {
-  const [same, sameEnd] = findCommonEnds(
+/** Returns the range of whole entries in the old text outside of which the two texts are equal. */
+function findEditedSpan(old: string, text: string, indent: string): readonly [number, number] {
+  const [prefixSize, suffixSize] = findCommonEnds(
     old.length,
     text.length,
     (oldAt, newAt, size) => old.slice(oldAt, oldAt + size) === text.slice(newAt, newAt + size),
   );
   const beginsEntry = (at: number): boolean =>
     old.startsWith(indent, at) && /[\w"']/.test(old[at + indent.length] ?? "");
-  // The first character of the key has to be in the equal part: else the line may continue an entry now.
-  let from = Math.max(0, same - indent.length);
+
+  // The first character of the key must be in the common prefix. Otherwise the edit may have made
+  // the line a continuation of the previous entry.
+  let from = Math.max(0, prefixSize - indent.length);
   do from = from < 2 ? 0 : old.lastIndexOf("\n", from - 2) + 1;
   while (from > 0 && !beginsEntry(from));
-  let to = old.length - sameEnd;
+
+  let to = old.length - suffixSize;
   do to = old.indexOf("\n", to) + 1 || old.length;
   while (to < old.length && !beginsEntry(to));
   return [from, to];

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Parses a configuration without most entries of its long `steer` blocks (steer-block.ts), and adds their
- * names to the decoded state.
+ * Parses a configuration that may list a million steered names. Most entries of its long `steer`
+ * blocks are cut out before the YAML parser runs, and are scanned by steer-block.ts. After
+ * decoding, `withCutNames` adds their names back to the state.
  *
  * Invariants
  *   S1  The state is the one that the whole text gives; tests compare the two.
@@ -27,58 +28,69 @@ export interface CutBlock extends SteerBlock {
 }
 
 export interface ParsedConfig extends Parsed {
-  /** Its value has only the entries that these have kept. */
+  /** The blocks that were cut. `value` has only their kept entries. */
   readonly blocks: readonly CutBlock[];
-  /** The rest is so small that reading it is quicker than looking for its edited rows (edit.ts). */
+  /**
+   * Whether more than half of the text was cut. Parsing the rest is then faster than looking for
+   * its edited rows (edit.ts).
+   */
   readonly isMostlyCut?: boolean;
 }
 
-/** Octets of the shortest block that is cut: some two hundred names. */
+/** Blocks of fewer bytes, about two hundred names, are not cut. */
 const BLOCK_SIZE_MIN = 4096;
 
-/** By apex: the last block that was read, as long as its configuration is in use. */
+/** The last scanned block of each zone, by apex, so that an edit can be compared with it. */
 const lastBlocks = new Map<string, WeakRef<SteerBlock>>();
 
 export function parseConfig(file: string, octets: Uint8Array): ParsedConfig {
-  const isSized = octets.length > BLOCK_SIZE_MIN && octets.length <= CONFIG_SIZE_MAX;
-  const plain = isSized ? plainText(octets) : null;
-  const text = plain?.includes(" steer:") ? withNewlines(plain) : null;
-  const whole = (): ParsedConfig => ({ ...parseYaml(file, octets), blocks: [] });
-  if (text === null) return whole();
-  const uncut: Uncut[] = [];
-  const parsed = parseCut(file, text, [...findBlocks(text, uncut)]) ?? whole();
-  return { ...parsed, faults: parsed.faults.map((one) => withCause(one, text, uncut)) };
+  const mayHaveLongBlock = octets.length > BLOCK_SIZE_MIN && octets.length <= CONFIG_SIZE_MAX;
+  const plain = mayHaveLongBlock ? plainText(octets) : null;
+  const text = plain?.includes(" steer:") ? normalizeNewlines(plain) : null;
+  const parseWhole = (): ParsedConfig => ({ ...parseYaml(file, octets), blocks: [] });
+  if (text === null) return parseWhole();
+
+  const uncut: UncutBlock[] = [];
+  const parsed = parseCut(file, text, [...findBlocks(text, uncut)]) ?? parseWhole();
+  return {
+    ...parsed,
+    faults: parsed.faults.map((finding) => explainSizeFault(finding, text, uncut)),
+  };
 }
 
-/** A long block that has to be parsed as it is. */
-interface Uncut {
+/** A long block that could not be scanned, and so goes to the parser whole. */
+interface UncutBlock {
   readonly at: number;
   readonly end: number;
   readonly keys: KeyReader;
 }
 
-/** One mistyped entry among a million makes the text too large for the parser, which cannot name it. */
-function withCause(one: Fault, text: Buffer, uncut: readonly Uncut[]): Fault {
-  const isSize = one.key === "CONFIG_TOO_LARGE" && text.length > PARSED_SIZE_MAX;
-  if (!isSize || uncut.length === 0) return one;
+/**
+ * Adds the cause to a fault about the file's size. One mistyped entry among a million leaves the
+ * block uncut, and so too large for the parser. This points at that entry.
+ */
+function explainSizeFault(finding: Fault, text: Buffer, uncut: readonly UncutBlock[]): Fault {
+  const isSizeFault = finding.key === "CONFIG_TOO_LARGE" && text.length > PARSED_SIZE_MAX;
+  if (!isSizeFault || uncut.length === 0) return finding;
+
   const { at, end, keys } = uncut.reduce((a, b) => (b.end - b.at > a.end - a.at ? b : a));
   const entryAt = at + firstOtherEntry(text.toString("latin1", at, end), keys);
-  const place = { ...one.place, line: 1 + countLines(text, 0, entryAt), column: 1 };
+  const place = { ...finding.place, line: 1 + countLines(text, 0, entryAt), column: 1 };
   const cause =
     "a list of steered names is exempt from this limit only if all its lines are simple, but this line is not a plain ASCII `name: value`, or contains an &";
-  return { ...one, place, detail: `${one.detail}; ${cause}` };
+  return { ...finding, place, detail: `${finding.detail}; ${cause}` };
 }
 
-/** Each line ends with a newline alone. Lines and columns stay as they are. */
-function withNewlines(given: Buffer): Buffer {
-  const text = given.includes("\r")
-    ? Buffer.from(given.toString().replaceAll("\r\n", "\n"))
-    : given;
+/** Makes every line end with LF alone. Line and column numbers do not change. */
+function normalizeNewlines(original: Buffer): Buffer {
+  const text = original.includes("\r")
+    ? Buffer.from(original.toString().replaceAll("\r\n", "\n"))
+    : original;
   return text.at(-1) === NEWLINE ? text : Buffer.concat([text, Buffer.of(NEWLINE)]);
 }
 
-interface Found {
-  /** The key of the zone. */
+interface FoundBlock {
+  /** The zone's key, as it is written in the file. */
   readonly zone: string;
   readonly apex: string;
   /** Offset of the block. */
@@ -91,51 +103,70 @@ const SPACE = 0x20;
 const HASH = 0x23;
 const ZONE_LINE = /^ +(?:([\w./-]+)|"([^"\\]+)"|'([^']+)'):(?: +#.*| *)$/;
 
-function* findBlocks(text: Buffer, uncut: Uncut[]): Generator<Found> {
-  for (const [apex, known] of lastBlocks) if (known.deref() === undefined) lastBlocks.delete(apex);
-  for (let next = text.indexOf(" steer:"); next >= 0; next = text.indexOf(" steer:", next + 1)) {
-    let keyAt = next;
+/**
+ * Finds and scans the long `steer` blocks. Those that cannot be scanned are appended to `uncut`.
+ */
+function* findBlocks(text: Buffer, uncut: UncutBlock[]): Generator<FoundBlock> {
+  for (const [apex, blockRef] of lastBlocks)
+    if (blockRef.deref() === undefined) lastBlocks.delete(apex);
+
+  for (
+    let matchAt = text.indexOf(" steer:");
+    matchAt >= 0;
+    matchAt = text.indexOf(" steer:", matchAt + 1)
+  ) {
+    // The key must be the first word of its line.
+    let keyAt = matchAt;
     while (text[keyAt] === SPACE) keyAt -= 1;
     if (text[keyAt] !== NEWLINE) continue;
     keyAt += 1;
-    const indent = next + 1 - keyAt;
-    const at = text.indexOf(NEWLINE, next) + 1;
-    const end = blockEnd(text, at, indent);
-    if (end - at < BLOCK_SIZE_MIN) continue;
-    if (!/^ steer:(?: +#.*| *)\n$/.test(text.toString("latin1", next, at))) continue;
-    const [, plain, double, single] = ZONE_LINE.exec(lineAbove(text, keyAt, indent)) ?? [];
-    const zone = plain ?? double ?? single;
+
+    const indent = matchAt + 1 - keyAt;
+    const blockAt = text.indexOf(NEWLINE, matchAt) + 1;
+    const end = findBlockEnd(text, blockAt, indent);
+    if (end - blockAt < BLOCK_SIZE_MIN) continue;
+    if (!/^ steer:(?: +#.*| *)\n$/.test(text.toString("latin1", matchAt, blockAt))) continue;
+
+    // The enclosing key must be the name of a zone.
+    const [, plainKey, doubleQuoted, singleQuoted] =
+      ZONE_LINE.exec(findParentLine(text, keyAt, indent)) ?? [];
+    const zone = plainKey ?? doubleQuoted ?? singleQuoted;
     const origin = zone === undefined ? null : nameFromText(zone);
     if (zone === undefined || origin === null) continue;
+
     const apex = nameToText(lowerName(origin));
     const before = lastBlocks.get(apex)?.deref();
     const keys = createKeyReader(origin);
-    const block = readSteerBlock(text.toString("latin1", at, end), keys, before);
-    next = end - 1;
+    const block = readSteerBlock(text.toString("latin1", blockAt, end), keys, before);
+    matchAt = end - 1;
     if (block === null) {
-      uncut.push({ at, end, keys });
+      uncut.push({ at: blockAt, end, keys });
       continue;
     }
+
     lastBlocks.set(apex, new WeakRef(block));
-    yield { zone, apex, at, block };
+    yield { zone, apex, at: blockAt, block };
   }
 }
 
-/** Behind the last line that is indented more than `indent`, or has no content. */
-function blockEnd(text: Buffer, from: number, indent: number): number {
+/**
+ * Returns the offset after the last line that is indented more than `indent`, or has no content.
+ */
+function findBlockEnd(text: Buffer, from: number, indent: number): number {
   const { length } = text;
-  for (let line = from; ; ) {
-    let at = line;
-    while (at < length && text[at] === SPACE) at += 1;
-    if (at - line <= indent && text[at] !== NEWLINE && text[at] !== HASH) return line;
-    while (at < length && text[at] !== NEWLINE) at += 1;
-    if (at === length) return line;
-    line = at + 1;
+  for (let lineStart = from; ; ) {
+    let offset = lineStart;
+    while (offset < length && text[offset] === SPACE) offset += 1;
+    if (offset - lineStart <= indent && text[offset] !== NEWLINE && text[offset] !== HASH)
+      return lineStart;
+    while (offset < length && text[offset] !== NEWLINE) offset += 1;
+    if (offset === length) return lineStart;
+    lineStart = offset + 1;
   }
 }
 
-/** The nearest line with content before `at` that is indented less than `indent`. */
-function lineAbove(text: Buffer, at: number, indent: number): string {
+/** Returns the nearest line with content before `at` that is indented less than `indent`. */
+function findParentLine(text: Buffer, at: number, indent: number): string {
   for (let end = at - 1; end > 0; ) {
     const start = text.lastIndexOf(NEWLINE, end - 1) + 1;
     const line = text.toString("utf8", start, end);
@@ -145,20 +176,26 @@ function lineAbove(text: Buffer, at: number, indent: number): string {
   return "";
 }
 
-/** Null if there is no block, or one only looked like the `steer` of a zone. */
-function parseCut(file: string, text: Buffer, found: readonly Found[]): ParsedConfig | null {
-  if (found.length === 0) return null;
+/**
+ * Parses the text without the entries that are not kept. Returns null if there is no block, or if
+ * one only looked like the `steer` of a zone.
+ */
+function parseCut(file: string, text: Buffer, blocks: readonly FoundBlock[]): ParsedConfig | null {
+  if (blocks.length === 0) return null;
+
   const pieces: Buffer[] = [];
-  /** The lines of the rest before which some are missing. */
+  /** Where lines were cut out of the shortened text. */
   const gaps: Gap[] = [];
+  // The line of each block's `steer` key in the shortened text.
   const keyLines: number[] = [];
   let line = 1;
   const keep = (from: number, to: number): void => {
     pieces.push(text.subarray(from, to));
     for (let at = from; at < to; at += 1) if (text[at] === NEWLINE) line += 1;
   };
+
   let from = 0;
-  for (const { at, block } of found) {
+  for (const { at, block } of blocks) {
     keep(from, at);
     keyLines.push(line - 1);
     from = 0;
@@ -170,76 +207,101 @@ function parseCut(file: string, text: Buffer, found: readonly Found[]): ParsedCo
     from += at;
   }
   keep(from, text.length);
-  const rest = Buffer.concat(pieces);
-  const { openBrackets, ...parsed } = parseYaml(file, rest);
-  const isMeant = ({ zone }: Found, i: number): boolean =>
+
+  const shortened = Buffer.concat(pieces);
+  const { openBrackets, ...parsed } = parseYaml(file, shortened);
+  const isZoneSteerBlock = ({ zone }: FoundBlock, i: number): boolean =>
     parsed.placeOf(["zones", zone, "steer"], "key").line === keyLines[i];
-  if (parsed.value !== null && !found.every(isMeant)) return null;
+  if (parsed.value !== null && !blocks.every(isZoneSteerBlock)) return null;
+
   collectIfLarge(text.length);
-  const move = createMover(gaps);
-  // An open bracket is noticed at the next entry, which is the first one of a gap.
-  const movedFault = (one: Fault): Fault => {
-    const isAtGap = openBrackets?.has(one) === true;
-    const line = isAtGap ? move({ ...one.place, line: one.place.line - 1 }).line + 1 : null;
-    return { ...one, place: line === null ? move(one.place) : { ...one.place, line } };
+  const toOriginalPlace = createPlaceMapper(gaps);
+  // The parser reports an unclosed bracket at the next entry. In the original text, that is the
+  // first entry of a gap.
+  const relocateFault = (finding: Fault): Fault => {
+    const isAtGap = openBrackets?.has(finding) === true;
+    const line = isAtGap
+      ? toOriginalPlace({ ...finding.place, line: finding.place.line - 1 }).line + 1
+      : null;
+    return {
+      ...finding,
+      place: line === null ? toOriginalPlace(finding.place) : { ...finding.place, line },
+    };
   };
+
   return {
     ...parsed,
-    placeOf: withMover(parsed.placeOf, move),
-    faults: parsed.faults.map(movedFault),
-    blocks: found.map(({ apex, block }) => ({ ...block, apex })),
-    isMostlyCut: rest.length < text.length / 2,
+    placeOf: withPlaceMapping(parsed.placeOf, toOriginalPlace),
+    faults: parsed.faults.map(relocateFault),
+    blocks: blocks.map(({ apex, block }) => ({ ...block, apex })),
+    isMostlyCut: shortened.length < text.length / 2,
   };
 }
 
-/** By itself, so that the function does not keep the text of its caller alive. */
-function withMover(placeOf: Parsed["placeOf"], move: (place: Place) => Place): Parsed["placeOf"] {
+/** This is a separate function, so that the closure does not keep the caller's text alive. */
+function withPlaceMapping(
+  placeOf: Parsed["placeOf"],
+  move: (place: Place) => Place,
+): Parsed["placeOf"] {
   return (path, part) => move(placeOf(path, part));
 }
 
+/**
+ * The range `from`..`to` of a block, which was cut out before line `line` of the shortened text.
+ */
 interface Gap {
   readonly line: number;
   readonly block: SteerBlock;
   readonly from: number;
   readonly to: number;
-  /** Counted when they are needed. */
+  /** The number of lines in the range, counted when first needed. */
   lines?: number;
 }
 
-/** From a place in the rest to that in the whole text. */
-function createMover(gaps: readonly Gap[]): (place: Place) => Place {
-  const linesIn = ({ block: { text }, from, to }: Gap): number => {
+/** Returns a function that maps a position in the shortened text to that in the original text. */
+function createPlaceMapper(gaps: readonly Gap[]): (place: Place) => Place {
+  const countGapLines = ({ block: { text }, from, to }: Gap): number => {
     let count = 0;
     for (let at = from; at < to; at = text.indexOf("\n", at) + 1) count += 1;
     return count;
   };
   return (place) => {
     let { line } = place;
-    for (const gap of gaps) if (gap.line <= place.line) line += gap.lines ??= linesIn(gap);
+    for (const gap of gaps) if (gap.line <= place.line) line += gap.lines ??= countGapLines(gap);
     return { ...place, line };
   };
 }
 
-/** `state` was decoded without errors from the value that came with the blocks. */
+/**
+ * Adds the names that were cut out. `state` must have been decoded without errors from the value
+ * that came with `blocks`.
+ */
 export function withCutNames(state: PlainState, blocks: readonly CutBlock[]): PlainState {
   if (blocks.length === 0) return state;
   const put = blocks.map((block) => {
     const zone = zoneAt(state, block.apex)!;
-    return { ...zone, steered: allNames(block, zone.steered) };
+    return { ...zone, steered: expandSteeredNames(block, zone.steered) };
   });
   return changeState(state, { zones: { removed: [], put } });
 }
 
-function allNames({ values, kept }: SteerBlock, decoded: SteeredNames): SteeredNames {
+/**
+ * Gives every owner of the block the steering that was decoded for the kept entry with the same
+ * value.
+ */
+function expandSteeredNames({ values, kept }: SteerBlock, decoded: SteeredNames): SteeredNames {
   const byOwner = Map.groupBy(namesIn(decoded), ({ owner }) => owner);
   const entries = Map.groupBy(kept, ({ owner }) => owner!);
-  const meanings = new Map<string, Steering>([[SEVERAL, []]]);
+
+  const steeringByValue = new Map<string, Steering>([[SEVERAL, []]]);
   for (const [owner, [entry, other]] of entries) {
     if (other !== undefined) continue;
     const rows = byOwner.get(owner)?.map(({ types, policy }) => ({ types, policy }));
-    if (rows !== undefined) meanings.set(entry!.value, rows);
+    if (rows !== undefined) steeringByValue.set(entry!.value, rows);
   }
-  const names = mapValues(values, (value) => meanings.get(value) ?? []);
-  const several = [...byOwner].filter(([owner]) => entries.get(owner)?.length !== 1);
-  return compactNames(withNames(names, several));
+
+  const names = mapValues(values, (value) => steeringByValue.get(value) ?? []);
+  // Owners with several entries keep what was decoded for them.
+  const otherOwners = [...byOwner].filter(([owner]) => entries.get(owner)?.length !== 1);
+  return compactNames(withNames(names, otherOwners));
 }

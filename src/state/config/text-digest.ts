@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Recognises the text of a configuration that was read before. */
+/** The digest by which the text of a configuration is recognised when it is read again. */
 import { hash } from "node:crypto";
 
-/** Equal for equal texts. */
 export function octetsDigest(octets: Uint8Array): string {
   return hash("sha256", octets);
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Brings a YAML text to a new value. Comments, order and style stay wherever the value stays. */
+/**
+ * Edits a YAML text so that it parses to a new value. Comments, order and style are kept wherever
+ * the value is unchanged.
+ */
 import {
   type Document,
   isMap,
@@ -18,16 +21,18 @@ import { parseYaml } from "./yaml.ts";
 
 const STYLE = { lineWidth: 0, aliasDuplicateObjects: false } as const;
 
-/** `before` is the value of `text`. */
+/** Returns `text` with the value `after`. `before` must be its current value. */
 export function editYaml(text: string, before: Written, after: Written): string {
   if (isSame(before, after)) return text;
+
   const document = parseDocument(text, { merge: true });
   if (isMap(document.contents)) {
-    editMap({ document, aliases: aliasesOf(document) }, document.contents, before, after);
+    editMap({ document, aliases: collectAliases(document) }, document.contents, before, after);
     const edited = document.toString(STYLE);
     if (isSame(parseYaml("", Buffer.from(edited)).value, after)) return edited;
   }
-  // A right value matters more than comments.
+
+  // The edit in place has failed. A correct value matters more than comments.
   return stringify(after, STYLE);
 }
 
@@ -36,11 +41,14 @@ const isSame = (a: unknown, b: unknown): boolean =>
 
 interface Editing {
   readonly document: Document;
-  /** By the node of an anchor: functions that put a value in the place of each alias of it. */
+  /**
+   * For each anchored node, one function for each of its aliases, which replaces that alias with a
+   * given node.
+   */
   readonly aliases: Map<Node, ((node: Node) => void)[]>;
 }
 
-function aliasesOf(document: Document): Editing["aliases"] {
+function collectAliases(document: Document): Editing["aliases"] {
   const anchors = new Map<string, Node>();
   const aliases: Editing["aliases"] = new Map();
   visit(document, {
@@ -60,10 +68,13 @@ function aliasesOf(document: Document): Editing["aliases"] {
   return aliases;
 }
 
-/** Before a node changes, its aliases get the value that it has now. */
-function detach({ document, aliases }: Editing, node: Node): void {
-  for (const put of aliases.get(node) ?? []) {
-    put(
+/**
+ * Replaces the aliases of a node with copies of it, so that a change of the node does not affect
+ * them.
+ */
+function expandAliases({ document, aliases }: Editing, node: Node): void {
+  for (const replaceAlias of aliases.get(node) ?? []) {
+    replaceAlias(
       document.createNode(node.toJS(document, { maxAliasCount: -1 }), {
         flow: true,
         aliasDuplicateObjects: false,
@@ -74,40 +85,47 @@ function detach({ document, aliases }: Editing, node: Node): void {
 }
 
 function editMap(editing: Editing, map: YAMLMap, before: Written, after: Written): void {
-  detach(editing, map);
-  // Else all entries of what was `{}` would be on one line.
+  expandAliases(editing, map);
+  // Use block style for a mapping that was `{}`. Otherwise all new entries would be on one line.
   if (map.items.length === 0) map.flow = false;
-  const pairs = new Map(map.items.map((pair) => [keyOf(pair.key), pair]));
+
+  const pairs = new Map(map.items.map((pair) => [keyToText(pair.key), pair]));
   for (const key of new Set([...Object.keys(before), ...Object.keys(after)])) {
-    const [old, next] = [before, after].map((one) =>
-      Object.hasOwn(one, key) ? one[key] : undefined,
+    const [old, next] = [before, after].map((mapping) =>
+      Object.hasOwn(mapping, key) ? mapping[key] : undefined,
     );
     if (isSame(old, next)) continue;
+
     const pair = pairs.get(key);
     const node = pair?.value;
     if (isMap(node) && isMapping(old) && isMapping(next) && canEdit(node, old, next)) {
       editMap(editing, node, old, next);
       continue;
     }
-    if (isNode(node)) visit(node, { Node: (_, inner) => detach(editing, inner) });
-    if (next === undefined) map.items = map.items.filter((one) => one !== pair);
+
+    if (isNode(node)) visit(node, { Node: (_, inner) => expandAliases(editing, inner) });
+    if (next === undefined) map.items = map.items.filter((otherPair) => otherPair !== pair);
     else if (pair === undefined)
       map.items.push(editing.document.createPair(key, next, { aliasDuplicateObjects: false }));
-    else pair.value = replacement(editing.document, node, next);
+    else pair.value = createReplacement(editing.document, node, next);
   }
 }
 
-function keyOf(key: unknown): string {
+function keyToText(key: unknown): string {
   return isScalar(key) ? String(typeof key.value === "symbol" ? "<<" : key.value) : "";
 }
 
-/** A key that comes from a merge cannot be removed. */
+/**
+ * Whether the mapping can be edited in place. With a merge key (`<<`) no key may be removed,
+ * because it may be inherited.
+ */
 function canEdit(map: YAMLMap, before: Written, after: Written): boolean {
-  const hasMerge = map.items.some(({ key }) => keyOf(key) === "<<");
+  const hasMerge = map.items.some(({ key }) => keyToText(key) === "<<");
   return !hasMerge || Object.keys(before).every((key) => Object.hasOwn(after, key));
 }
 
-function replacement(document: Document, old: unknown, value: unknown): Node {
+/** Creates the node for a new value, with the style and the comments of the old node. */
+function createReplacement(document: Document, old: unknown, value: unknown): Node {
   const flow = (isMap(old) || isSeq(old)) && old.flow === true;
   const node = document.createNode(value, { flow, aliasDuplicateObjects: false });
   if (!isNode(old)) return node;

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lists the nodes of a correct YAML text from the events of js-yaml.
+ * The fast YAML parser: lists the nodes of a valid YAML text from the events of js-yaml.
+ * yaml-values.ts converts that list to plain data.
  *
- * The syntax tree of the package `yaml` takes several times as long, and hundreds of megabytes for a large
- * configuration. But it goes on after an error and explains it. So a text with any fault is declined here,
- * and yaml-tree.ts reads it again. So are rarities such as YAML 1.1, and tags other than `!!str`.
+ * The syntax tree of the package `yaml` takes several times as long, and hundreds of megabytes for
+ * a large configuration. But that package continues after an error and explains it. So this file
+ * declines a text with any fault, and yaml-tree.ts parses it again. It also declines rare YAML,
+ * such as version 1.1 and tags other than `!!str`.
  *
  * Invariant
  *   same-as-tree  Values, places and the number of nodes are those that the syntax tree gives. Tests compare
@@ -34,17 +36,20 @@ import {
   type Scalar,
 } from "./yaml-values.ts";
 
-/** Null if the text is declined. */
+/** Parses a text, or returns null if it is declined. */
 export function readEvents(file: string, text: string): Parsed | null {
   const list = listNodes(file, text);
   const parsed = list && convertNodes(list);
   return parsed?.faults.length === 0 && typeof parsed.value === "object" ? parsed : null;
 }
 
-/** A function of its own, so that the events can be collected before the values are built. */
-function listNodes(file: string, written: string): NodeList | null {
+/**
+ * This is a separate function, so that the events can be garbage-collected before the values are
+ * built.
+ */
+function listNodes(file: string, original: string): NodeList | null {
   try {
-    const { text, events } = parseLeniently(written);
+    const { text, events } = parseLeniently(original);
     return new EventReader(file, text, events).readDocument();
   } catch (error) {
     if (error === DECLINED || error instanceof YAMLException) return null;
@@ -52,6 +57,7 @@ function listNodes(file: string, written: string): NodeList | null {
   }
 }
 
+/** Thrown to abandon the text and leave it to yaml-tree.ts. */
 const DECLINED = new Error("left to the syntax tree");
 
 /** The beginning of a line that has only the bracket which closes an outermost `[` or `{`. */
@@ -61,12 +67,12 @@ const BEFORE_LAST_BRACKET = /\n(?= *[\]}](?: +#.*| *)\r?(?:\n|$)(?!\s*[,\]}]))/g
  * People put a closing bracket below its key, as in JSON. `yaml` accepts that, but the standard and js-yaml
  * want it indented. One more space on such a line moves no value, unless the line is part of a `|` or `>`.
  */
-function parseLeniently(written: string): { text: string; events: Event[] } {
+function parseLeniently(original: string): { text: string; events: Event[] } {
   try {
-    return { text: written, events: parseEvents(written, {}) };
+    return { text: original, events: parseEvents(original, {}) };
   } catch (error) {
-    const text = written.replace(BEFORE_LAST_BRACKET, "\n ");
-    if (text.length === written.length) throw error;
+    const text = original.replace(BEFORE_LAST_BRACKET, "\n ");
+    if (text.length === original.length) throw error;
 
     const events = parseEvents(text, {});
     for (const event of events) {
@@ -82,8 +88,11 @@ type NodeEvent = ScalarEvent | SequenceEvent | MappingEvent;
 /** YAML 1.2 §7.4.2 allows 1024 characters up to the colon, and js-yaml does not check that. */
 const KEY_SIZE_MAX = 1000;
 
-/** The libraries differ on directives, on an indented `---`, and on an empty line after an escaped line end. */
-const DISPUTED = /^%(?!YAML 1\.2\r?$)|^[ \t]+---\s|\\\r?\n[ \t]*\r?\n/m;
+/**
+ * The two libraries disagree on directives, on an indented `---`, and on an empty line after an
+ * escaped line end.
+ */
+const DISPUTED_SYNTAX = /^%(?!YAML 1\.2\r?$)|^[ \t]+---\s|\\\r?\n[ \t]*\r?\n/m;
 
 class EventReader {
   readonly #list: NodeList;
@@ -101,7 +110,7 @@ class EventReader {
   readDocument(): NodeList {
     const start = this.#events[this.#next++];
     if (start?.type !== EVENT_ID.DOCUMENT) throw DECLINED;
-    if (DISPUTED.test(this.#text)) throw DECLINED;
+    if (DISPUTED_SYNTAX.test(this.#text)) throw DECLINED;
 
     this.#readNode(null, NOWHERE);
     const isOnlyDocument = this.#next + 1 === this.#events.length;
@@ -109,23 +118,27 @@ class EventReader {
     return this.#list;
   }
 
+  /**
+   * Adds the next node with all its children. `key` and `keyAt` are its key and that key's offset,
+   * if it is in a mapping.
+   */
   #readNode(key: string | null, keyAt: number): void {
     const list = this.#list;
     const event = this.#events[this.#next++]!;
     if (event.type === EVENT_ID.DOCUMENT || event.type === EVENT_ID.POP) throw DECLINED;
     const { anchorStart, anchorEnd } = event;
-    const name = anchorStart === NOWHERE ? null : this.#text.slice(anchorStart, anchorEnd);
-    if (name?.endsWith(":")) throw DECLINED;
+    const anchor = anchorStart === NOWHERE ? null : this.#text.slice(anchorStart, anchorEnd);
+    if (anchor?.endsWith(":")) throw DECLINED;
 
     if (event.type === EVENT_ID.ALIAS) {
-      list.outline.close(list.open(key, keyAt, anchorStart - 1, { kind: "alias", name: name! }));
+      list.outline.close(list.open(key, keyAt, anchorStart - 1, { kind: "alias", name: anchor! }));
       return;
     }
 
     const entry = list.open(key, keyAt, this.#findPlace(event, keyAt), this.#readContent(event));
-    if (name !== null) {
+    if (anchor !== null) {
       if (/[[{]/.test(this.#text.charAt(anchorEnd))) throw DECLINED;
-      list.anchors.set(entry, name);
+      list.anchors.set(entry, anchor);
     }
 
     if (event.type === EVENT_ID.MAPPING) this.#readPairs(event);
@@ -163,7 +176,7 @@ class EventReader {
     if (event.valueEnd - event.valueStart > KEY_SIZE_MAX) throw DECLINED;
     const isPlain = event.style === SCALAR_STYLE.PLAIN;
 
-    // A key without a colon is usually a slip, such as the 11 in `{ latitude: 50,11 }`.
+    // A key without a colon is usually a typo, such as the 11 in `{ latitude: 50,11 }`.
     let colonAt = isPlain ? event.valueEnd : event.valueEnd + 1;
     while (this.#text[colonAt] === " ") colonAt += 1;
     if (this.#text[colonAt] !== ":") throw DECLINED;
@@ -173,20 +186,27 @@ class EventReader {
     return key;
   }
 
-  /** js-yaml lets the next key follow a list on its line, as in `- {}key:`. */
+  /**
+   * Declines a key that does not begin its line. js-yaml lets a key follow a list on the same line,
+   * as in `- {}key:`.
+   */
   #expectLineStart(keyAt: number): void {
     let at = keyAt - 1;
     while (this.#text[at] === " ") at -= 1;
     if (this.#text[at] !== "\n") throw DECLINED;
   }
 
+  /** Consumes the next event if it ends a list or a mapping. */
   #takeEnd(): boolean {
     const isEnd = this.#events[this.#next]!.type === EVENT_ID.POP;
     if (isEnd) this.#next += 1;
     return isEnd;
   }
 
-  /** Where people look for a value: at itself, but at its key if it begins on a later line. */
+  /**
+   * Returns the offset at which findings about a value are reported: its start, or its key if the
+   * value is empty or begins on a later line.
+   */
   #findPlace(event: NodeEvent, keyAt: number): number {
     if (event.type !== EVENT_ID.SCALAR) {
       return event.style === COLLECTION_STYLE.BLOCK && keyAt !== NOWHERE ? keyAt : event.start;
@@ -203,7 +223,10 @@ class EventReader {
     return isQuoted ? valueStart - 1 : this.#findBlockHeader(event);
   }
 
-  /** The `|` or `>`. The libraries disagree on blocks with a stated indent, or with a line of spaces. */
+  /**
+   * Returns the offset of the `|` or `>`. The libraries disagree on blocks with a stated indent, or
+   * with a line of spaces, so those are declined.
+   */
   #findBlockHeader({ valueStart, valueEnd }: ScalarEvent): number {
     const lineAt = this.#text.lastIndexOf("\n", valueStart - 2) + 1;
     const column = this.#text.slice(lineAt, valueStart).search(/[|>][-+]?(?: +#| *\r?\n)/);
@@ -215,7 +238,7 @@ class EventReader {
 
 const isEmpty = ({ valueStart }: ScalarEvent): boolean => valueStart === NOWHERE;
 
-const WORDS = new Map<string, Scalar>([
+const KEYWORDS = new Map<string, Scalar>([
   ...["", "~", "null", "Null", "NULL"].map((text) => [text, null] as const),
   ...["true", "True", "TRUE"].map((text) => [text, true] as const),
   ...["false", "False", "FALSE"].map((text) => [text, false] as const),
@@ -224,10 +247,10 @@ const WORDS = new Map<string, Scalar>([
 const NUMBER = /^(?:[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:[eE][-+]?\d+)?|0o[0-7]+|0x[\da-fA-F]+)$/;
 const INFINITY = /^[-+]?\.(?:inf|Inf|INF)$/;
 
-/** The core schema (YAML 1.2 §10.3.2). */
+/** Converts an unquoted scalar by the core schema (YAML 1.2 §10.3.2). */
 function resolveScalar(text: string): Scalar {
   if (NUMBER.test(text)) return Number(text);
   if (INFINITY.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
-  const word = WORDS.get(text);
+  const word = KEYWORDS.get(text);
   return word === undefined ? text : word;
 }

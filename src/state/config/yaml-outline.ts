@@ -1,28 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The places of the values of a YAML text: converts paths to offsets, and offsets to lines and columns.
+ * Records where each value is in a YAML text, so that a fault can be reported with its place (file,
+ * line and column). It converts paths of keys to offsets, and offsets to places.
  *
  * The place of a fault is that of its value. If the value is empty, or a block that begins on the next line,
  * the parsers give the place of the key, where people look first. Aliases and merge keys are followed to the
  * original text, since that is the line to edit.
  *
- * An outline lives as long as its configuration, so it is a flat list of numbers and no tree of objects.
- * Each value has an entry, in the order of the text. Entry 0 is the whole document.
+ * An outline lives as long as its configuration, so it is a flat array of numbers instead of a tree
+ * of objects. Each value has an entry, in the order of the text. Entry 0 is the whole document.
  */
 import type { Place } from "../../base/common/faults.ts";
 import type { Path, PlaceOf } from "../../steering/resource/place.ts";
 
-/** The key whose mappings are merged into the one around it. */
+/** The key whose mappings are merged into the enclosing mapping. */
 export const MERGE_KEY = "<<";
 
-/** No offset, as js-yaml writes it. */
+/** The offset of something absent, as in js-yaml. */
 export const NOWHERE = -1;
 
-/** The words of an entry: two offsets, the entry after its last descendant, the entry that has its content. */
+/**
+ * The four numbers of an entry: the offsets of its key and its value, the entry after its last
+ * descendant, and the entry that has its content (itself, unless it is an alias).
+ */
 const [KEY_AT, VALUE_AT, END, CONTENT] = [0, 1, 2, 3];
 const ENTRY_WORDS = 4;
 
-/** A collection with so many children keeps its index. */
+/** The index of a collection's children is cached if it has at least this many. */
 const INDEXED_MIN = 16;
 
 export class Outline {
@@ -30,7 +34,7 @@ export class Outline {
 
   readonly #text: string;
   #placeAt: ((offset: number) => Place) | undefined;
-  /** Null for the items of a list. */
+  /** The key of each entry; null for the items of a list. */
   readonly #keys: (string | null)[] = [];
   #words: Int32Array;
   readonly #indexes = new Map<number, ReadonlyMap<string, number>>();
@@ -41,19 +45,19 @@ export class Outline {
     this.#words = new Int32Array(entriesExpected * ENTRY_WORDS);
   }
 
-  /** Adds an entry; those until `close` are within it. */
+  /** Adds an entry. The entries that are added until `close` are its descendants. */
   open(key: string | null, keyAt: number, valueAt: number): number {
     const entry = this.#keys.push(key) - 1;
-    const at = entry * ENTRY_WORDS;
-    if (at === this.#words.length) {
-      const larger = new Int32Array(2 * at);
+    const base = entry * ENTRY_WORDS;
+    if (base === this.#words.length) {
+      const larger = new Int32Array(2 * base);
       larger.set(this.#words);
       this.#words = larger;
     }
 
-    this.#words[at + KEY_AT] = keyAt;
-    this.#words[at + VALUE_AT] = valueAt;
-    this.#words[at + CONTENT] = entry;
+    this.#words[base + KEY_AT] = keyAt;
+    this.#words[base + VALUE_AT] = valueAt;
+    this.#words[base + CONTENT] = entry;
     return entry;
   }
 
@@ -61,7 +65,7 @@ export class Outline {
     this.#words[entry * ENTRY_WORDS + END] = this.#keys.length;
   }
 
-  /** Makes an alias stand for the entry of its anchor. */
+  /** Points an alias at the entry of its anchor. */
   link(alias: number, target: number): void {
     this.#words[alias * ENTRY_WORDS + CONTENT] = target;
   }
@@ -72,7 +76,7 @@ export class Outline {
     return target === alias ? undefined : target;
   }
 
-  /** The entry after this one and all that are within it. */
+  /** Returns the entry that follows this one and all its descendants. */
   skip(entry: number): number {
     return this.#read(entry, END);
   }
@@ -111,7 +115,10 @@ export class Outline {
     return wantsKey && this.readKey(entry) !== null ? this.readKeyAt(entry) : offset;
   }
 
-  /** `seen` keeps a mapping that is merged in a hundred ways from being searched a hundred times. */
+  /**
+   * Finds a child by key or index, also through merge keys. `seen` keeps a mapping that is merged
+   * many times from being searched more than once.
+   */
   #findChild(parent: number, step: string, seen = new Set<number>()): number | undefined {
     const content = this.#read(parent, CONTENT);
     if (seen.has(content)) return undefined;
@@ -130,15 +137,15 @@ export class Outline {
     return undefined;
   }
 
-  /** The answer for an entry without children is arbitrary. */
+  /** The result for an entry without children is arbitrary. */
   #isList(entry: number): boolean {
     return this.#keys[this.#read(entry, CONTENT) + 1] === null;
   }
 
-  /** By key, or by position in a list. */
+  /** Returns the children by key, or by position in a list. */
   #listChildren(parent: number): ReadonlyMap<string, number> {
-    const known = this.#indexes.get(parent);
-    if (known !== undefined) return known;
+    const cached = this.#indexes.get(parent);
+    if (cached !== undefined) return cached;
 
     const children = new Map<string, number>();
     for (let child = parent + 1; child < this.skip(parent); child = this.skip(child)) {
@@ -156,20 +163,23 @@ export class Outline {
 }
 
 /**
- * The place of an offset. Not the library's own counter: that one misses line ends in what it could
- * not understand, which is where places matter.
+ * Returns a function that converts an offset to a line and column. The library's line counter is
+ * not used, because it misses line ends in text that it could not parse, which is where places
+ * matter.
  */
 export function placesIn(file: string, text: string): (offset: number) => Place {
-  const starts = [0];
-  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) starts.push(at + 1);
+  const lineStarts = [0];
+  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1))
+    lineStarts.push(at + 1);
+
   return (offset) => {
     let low = 0;
-    let high = starts.length;
+    let high = lineStarts.length;
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
-      if (starts[middle]! <= offset) low = middle;
+      if (lineStarts[middle]! <= offset) low = middle;
       else high = middle;
     }
-    return { file, line: low + 1, column: offset - starts[low]! + 1 };
+    return { file, line: low + 1, column: offset - lineStarts[low]! + 1 };
   };
 }

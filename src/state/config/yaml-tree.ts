@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lists the nodes of any YAML text from the syntax tree of the package `yaml`, and explains errors of syntax.
+ * The slow YAML parser: lists the nodes of any YAML text from the syntax tree of the package
+ * `yaml`, and explains syntax errors. A "slip" is a common typo that gets a clearer message than
+ * the library's.
  *
  * The tree is slow and large, so it is built only for a text that yaml-events.ts declines.
  */
@@ -46,7 +48,9 @@ export function readTree(file: string, text: string): Parsed {
     return refuseText(file, [fault("CONFIG_TOO_LARGE", { file, line: 0, column: 0 }, detail)]);
   }
 
-  const { faults, openBrackets } = documentFaults(document, text, (at) => list.outline.locate(at));
+  const { faults, openBrackets } = collectSyntaxFaults(document, text, (at) =>
+    list.outline.locate(at),
+  );
   // The text after a syntax error is not read as it was meant, so its faults would mislead.
   if (document.errors.length > 0) return { ...refuseText(file, faults), openBrackets };
   return convertNodes(list, faults);
@@ -61,52 +65,60 @@ export function parseText(text: string): Document.Parsed {
   });
 }
 
-/** Of a line with an error so much is searched for its cause. Characters. */
+/** This many characters of a line with an error are searched for its cause. */
 const LINE_SIZE_MAX = 1000;
 /** The library gives this error the code of any wrong indentation, so only its text identifies it. */
 const OPEN_BRACKET = /must be sufficiently indented and end with/;
 
-/** What the library found. Of its echoes of one slip (every further token is unexpected) the first. */
-function documentFaults(
+/** Converts the library's errors and warnings to faults, without repetitions. */
+function collectSyntaxFaults(
   document: Document.Parsed,
   text: string,
   placeAt: (offset: number) => Place,
 ): { faults: Fault[]; openBrackets: ReadonlySet<Fault> } {
-  const found: Fault[] = [];
+  const faults: Fault[] = [];
   const openBrackets = new Set<Fault>();
-  const slips = new Set<number>();
+  const linesWithSlip = new Set<number>();
   const reported = new Set<string>();
-  let isLost = false;
-  for (const e of [...document.errors, ...document.warnings]) {
-    if (found.length >= FAULTS_MAX) break;
-    // Brackets in brackets end at the same place.
-    const placed = `${e.pos[0]} ${e.message}`;
-    if (reported.has(placed)) continue;
-    reported.add(placed);
-    const isEcho = e.code === "UNEXPECTED_TOKEN" && e.message.includes("in YAML stream");
-    if (isEcho && isLost) continue;
-    isLost ||= isEcho;
-    const line = e.pos[0] - placeAt(e.pos[0]).column + 1;
-    const slip = slips.has(line)
+  let hasStrayToken = false;
+
+  for (const error of [...document.errors, ...document.warnings]) {
+    if (faults.length >= FAULTS_MAX) break;
+
+    // Nested brackets that are not closed give the same error at the same place.
+    const errorId = `${error.pos[0]} ${error.message}`;
+    if (reported.has(errorId)) continue;
+    reported.add(errorId);
+
+    // After one mistake every further token may be unexpected. Only the first is reported.
+    const isStrayToken =
+      error.code === "UNEXPECTED_TOKEN" && error.message.includes("in YAML stream");
+    if (isStrayToken && hasStrayToken) continue;
+    hasStrayToken ||= isStrayToken;
+
+    // A recognised typo replaces the library's messages for its line.
+    const lineStart = error.pos[0] - placeAt(error.pos[0]).column + 1;
+    const slip = linesWithSlip.has(lineStart)
       ? null
-      : slipIn(/^.*/.exec(text.slice(line, line + LINE_SIZE_MAX))![0]);
+      : slipIn(/^.*/.exec(text.slice(lineStart, lineStart + LINE_SIZE_MAX))![0]);
     if (slip !== null) {
-      slips.add(line);
-      found.push(fault("CONFIG_YAML", placeAt(line + slip.at), slip.text));
+      linesWithSlip.add(lineStart);
+      faults.push(fault("CONFIG_YAML", placeAt(lineStart + slip.at), slip.text));
     }
-    if (slips.has(line)) continue;
-    // The library catches some of its own exhaustion of the stack.
-    const isDeep = e.message.includes("call stack");
-    const key = isDeep ? "CONFIG_TOO_LARGE" : "CONFIG_YAML";
-    const isSecond = e.code === "MULTIPLE_DOCS";
-    const words = isSecond
+    if (linesWithSlip.has(lineStart)) continue;
+
+    // The library catches some stack overflows itself, and reports them as errors.
+    const isTooDeep = error.message.includes("call stack");
+    const key = isTooDeep ? "CONFIG_TOO_LARGE" : "CONFIG_YAML";
+    const isSecondDocument = error.code === "MULTIPLE_DOCS";
+    const message = isSecondDocument
       ? "a second document begins here, but a configuration may have only one"
-      : shownMessage(e.message);
-    const finding = fault(key, placeAt(e.pos[0]), isDeep ? "too deeply nested" : words);
-    found.push(finding);
-    if (OPEN_BRACKET.test(e.message)) openBrackets.add(finding);
+      : shownMessage(error.message);
+    const finding = fault(key, placeAt(error.pos[0]), isTooDeep ? "too deeply nested" : message);
+    faults.push(finding);
+    if (OPEN_BRACKET.test(error.message)) openBrackets.add(finding);
   }
-  return { faults: found, openBrackets };
+  return { faults, openBrackets };
 }
 
 function addNode(list: NodeList, node: unknown, key: string | null, keyAt: number): void {
@@ -137,7 +149,7 @@ function readContent(node: unknown): Content {
   return { kind: "badValue", detail: "only text, numbers, true, false and null are allowed" };
 }
 
-/** Stands in the outline for a key that cannot be used, so that no path leads to it. */
+/** Replaces an unusable key in the outline, so that no path leads to it. */
 const NO_KEY = "\0";
 
 function addPairs(list: NodeList, map: YAMLMap): void {
@@ -146,9 +158,9 @@ function addPairs(list: NodeList, map: YAMLMap): void {
 
   for (const [i, pair] of map.items.entries()) {
     if (!isPair(pair)) continue;
-    const key = keyOf(pair);
+    const key = readKeyText(pair);
     const keyAt = startOf(pair.key);
-    const slip = key === null ? null : slipOf(map, i, key);
+    const slip = key === null ? null : findKeySlip(map, i, key);
 
     if (key === null) addFlaw("badKey", keyAt, "a key must be plain text");
     else if (slip !== null) addFlaw("slip", keyAt + slip.at, slip.text);
@@ -156,18 +168,25 @@ function addPairs(list: NodeList, map: YAMLMap): void {
   }
 }
 
-/** A key that only a slip has made one: in quotes it was meant. */
-function slipOf({ items, flow }: YAMLMap, index: number, key: string): Slip | null {
+/**
+ * Returns the typo that has made a key of text that was not meant as one, or null. A quoted key is
+ * always deliberate.
+ */
+function findKeySlip({ items, flow }: YAMLMap, index: number, key: string): Slip | null {
   const pair = items[index]!;
   if (!isScalar(pair.key) || pair.key.type !== "PLAIN") return null;
-  const isAlone = flow === true && pair.value === null;
-  const before = isAlone ? items[index - 1]?.value : null;
-  const text = isScalar(before) ? commaSlip(before.source ?? "", key) : null;
-  return text === null ? keySlip(key, isAlone) : { at: 0, text };
+
+  const hasNoValue = flow === true && pair.value === null;
+  const previousValue = hasNoValue ? items[index - 1]?.value : null;
+  const text = isScalar(previousValue) ? commaSlip(previousValue.source ?? "", key) : null;
+  return text === null ? keySlip(key, hasNoValue) : { at: 0, text };
 }
 
-/** The key's text as written: `0x10` and `1.50` are ids, not numbers. Null if it is no scalar. */
-function keyOf(pair: Pair): string | null {
+/**
+ * Returns the key as it is written: `0x10` and `1.50` are ids, not numbers. Returns null if the key
+ * is not a scalar.
+ */
+function readKeyText(pair: Pair): string | null {
   if (!isScalar(pair.key)) return null;
   const { value, source } = pair.key;
   // With merge keys on, the library makes the key `<<` a symbol.

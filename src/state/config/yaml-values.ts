@@ -6,30 +6,34 @@
  * The libraries' own conversions are not used, because they do not record the places of values, and
  * report duplicate keys and aliases that expand too far without a place, or by throwing.
  *
- * It holds Y2 and Y3 of yaml.ts.
+ * Two invariants of yaml.ts are enforced here: the number of visited nodes is limited (Y2), and
+ * mappings have no prototype (Y3).
  */
 import { type Fault, type FaultKey, fault } from "../../base/common/faults.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import { shownMessage } from "../../steering/resource/secrets.ts";
 import { MERGE_KEY, Outline } from "./yaml-outline.ts";
 
-/** Nodes visited, about ten for an endpoint. */
+/** The most nodes that are visited. An endpoint has about ten. */
 export const NODES_MAX = 1_000_000;
 /** The deepest path of the schema has seven steps. */
 export const DEPTH_MAX = 32;
-/** More faults than these help nobody. */
+/** Further faults are not reported. */
 export const FAULTS_MAX = 1000;
 
 export interface Parsed {
-  /** Null, texts, numbers, booleans, arrays, objects without prototype. Null if there is no text. */
+  /**
+   * Consists of null, strings, numbers, booleans, arrays and objects without prototype. Null if the
+   * text is empty or was rejected.
+   */
   readonly value: unknown;
   readonly placeOf: PlaceOf;
   readonly faults: readonly Fault[];
-  /** Counted for NODES_MAX; not given without a value. */
+  /** The number of nodes, as counted for NODES_MAX. Absent if the text was rejected. */
   readonly nodes?: number;
   /** An alias names an anchor that the text lacks, so the value has null in its place. */
   readonly lacksAnchor?: true;
-  /** Those of `faults` that report a bracket which is not closed. They stand at the next entry. */
+  /** Those of `faults` that report an unclosed bracket. Their place is that of the next entry. */
   readonly openBrackets?: ReadonlySet<Fault>;
 }
 
@@ -40,13 +44,16 @@ export type Content =
   /** "absent" follows a key without a colon. It is null, but does not count as a node. */
   | { readonly kind: "list" | "mapping" | "absent" }
   | { readonly kind: "alias"; readonly name: string }
-  /** A slip is a typing error that has made other keys of the text than were meant. */
+  /** A slip is a typo that has produced keys which the author did not mean. */
   | { readonly kind: "badValue" | "badKey" | "slip"; readonly detail: string };
 
 export const LIST: Content = { kind: "list" };
 export const MAPPING: Content = { kind: "mapping" };
 
-/** What a parser has found, by entry of the outline. Only the outline outlives the conversion. */
+/**
+ * The nodes that a parser has found, indexed by entry of the outline. Only the outline outlives the
+ * conversion.
+ */
 export class NodeList {
   readonly outline: Outline;
   readonly contents: Content[] = [];
@@ -59,14 +66,17 @@ export class NodeList {
     this.outline = new Outline(file, text, nodesExpected);
   }
 
-  /** Adds a node. Those that follow until `outline.close` are within it. */
+  /** Adds a node. The nodes that are added until `outline.close` are its descendants. */
   open(key: string | null, keyAt: number, valueAt: number, content: Content): number {
     this.contents.push(content);
     return this.outline.open(key, keyAt, valueAt);
   }
 }
 
-/** `warnings` are those of the parser. Excess or a slip leaves no value; other faults stand beside one. */
+/**
+ * Converts the nodes to plain data. `warnings` come from the parser. After an exceeded limit or a
+ * slip there is no value; other faults are returned with the value.
+ */
 export function convertNodes(list: NodeList, warnings: readonly Fault[] = []): Parsed {
   const converter = new Converter(list, warnings);
   const value = list.contents.length === 0 ? null : converter.convertNode(0, 0, false);
@@ -77,7 +87,7 @@ export function convertNodes(list: NodeList, warnings: readonly Fault[] = []): P
   return { value, placeOf, faults, nodes, ...(lacksAnchor && { lacksAnchor }) };
 }
 
-/** The result for a text that has no value. */
+/** Returns the result for a rejected text: faults, and no value. */
 export function refuseText(file: string, faults: readonly Fault[]): Parsed {
   return { value: null, placeOf: () => ({ file, line: 0, column: 0 }), faults };
 }
@@ -184,7 +194,7 @@ class Converter {
     return false;
   }
 
-  /** Excess is reported once, since every further node would repeat it. */
+  /** Reports an exceeded limit only once, since every further node would repeat it. */
   #reportExcess(entry: number, depth: number): null {
     if (this.faults.some(isTooLarge)) return null;
 

@@ -5,18 +5,18 @@
  *   text ─► yaml-events.ts ─┬► yaml-values.ts: plain data
  *        └► yaml-tree.ts   ─┴► yaml-outline.ts: places
  *
- * The first parser is quick, but declines a text with any fault. The second one explains the faults.
+ * The first parser is fast, but declines a text with any fault. The second one explains the faults.
  *
  * Invariants
  *   Y1  Nothing is thrown for any input. Every error becomes a fault.
  *   Y2  At most NODES_MAX nodes are visited, aliases counted each time they are followed, so a
  *       "billion laughs" attack costs no more than a large valid file.
  *   Y3  Mappings become objects without prototype: no key of the text is special.
- *   Y4  `placeOf` answers for every path; one that does not exist has the place of its nearest
- *       ancestor.
+ *   Y4  `placeOf` returns a place for every path. A path that does not exist has the place of its
+ *       nearest ancestor.
  *
- * YAML 1.2 core schema: `no` is a text. Merge keys (`<<`) are understood, since operators share
- * settings with them.
+ * Scalars follow the core schema of YAML 1.2, so `no` is a string. Merge keys (`<<`) are supported,
+ * since operators share settings with them.
  */
 
 import { type FaultKey, fault, type Place } from "../../base/common/faults.ts";
@@ -28,49 +28,58 @@ import { readEvents } from "./yaml-events.ts";
 import { readTree } from "./yaml-tree.ts";
 import { DEPTH_MAX, type Parsed, refuseText } from "./yaml-values.ts";
 
-/** Reads one document. Broken syntax or excess leaves no value; other faults stand beside one. */
+/**
+ * Parses one document. After a syntax error or an exceeded limit there is no value; other faults
+ * are returned with the value.
+ */
 export function parseYaml(file: string, octets: Uint8Array): Parsed {
-  const whole: Place = { file, line: 0, column: 0 };
-  const none = (key: FaultKey, detail: string, place = whole): Parsed =>
+  const wholeFile: Place = { file, line: 0, column: 0 };
+  const refuse = (key: FaultKey, detail: string, place = wholeFile): Parsed =>
     refuseText(file, [fault(key, place, detail)]);
+
   if (octets.length > PARSED_SIZE_MAX) {
-    return none(
+    return refuse(
       "CONFIG_TOO_LARGE",
       `the YAML text has ${octets.length} bytes, but the maximum is ${PARSED_SIZE_MAX}`,
     );
   }
+
   const shortage = explainShortage(estimateConfiguration(octets.length));
-  if (shortage !== null) return none("MEMORY_SHORT", shortage);
+  if (shortage !== null) return refuse("MEMORY_SHORT", shortage);
 
   const text = textOf(octets);
   const encoding = encodingOf(octets);
-  const badAt = brokenAt(text, octets, encoding);
-  if (badAt >= 0) {
-    const before = text.slice(0, badAt).split("\n");
+  const invalidAt = findInvalidCharacter(text, octets, encoding);
+  if (invalidAt >= 0) {
+    const before = text.slice(0, invalidAt).split("\n");
     const place = { file, line: before.length, column: before.at(-1)!.length + 1 };
-    return none(
+    return refuse(
       "CONFIG_YAML",
       `the text is not valid ${encoding.slice(0, 6).toUpperCase()}`,
       place,
     );
   }
-  if (bracketDepth(text) > DEPTH_MAX * 8) {
-    return none("CONFIG_TOO_LARGE", `brackets are nested more than ${DEPTH_MAX * 8} levels deep`);
+
+  if (measureBracketDepth(text) > DEPTH_MAX * 8) {
+    return refuse("CONFIG_TOO_LARGE", `brackets are nested more than ${DEPTH_MAX * 8} levels deep`);
   }
 
-  const read = readEvents(file, text);
-  if (read !== null) return read;
+  const parsed = readEvents(file, text);
+  if (parsed !== null) return parsed;
 
   const treeShortage = explainShortage(estimateYamlTree(octets.length));
   if (treeShortage === null) return readTree(file, text);
-  return none(
+  return refuse(
     "MEMORY_SHORT",
     `the text has an error or unusual YAML, and to look at that ${treeShortage}; \`azimuth check\` does it outside the server`,
   );
 }
 
-/** Offset of the first replacement character that the octets did not hold; −1 if there is none. */
-function brokenAt(text: string, octets: Uint8Array, encoding: Encoding): number {
+/**
+ * Returns the offset of the first replacement character if the bytes are not valid in their
+ * encoding, or else −1.
+ */
+function findInvalidCharacter(text: string, octets: Uint8Array, encoding: Encoding): number {
   if (!text.includes("\ufffd")) return -1;
   try {
     new TextDecoder(encoding, { fatal: true }).decode(octets);
@@ -80,8 +89,10 @@ function brokenAt(text: string, octets: Uint8Array, encoding: Encoding): number 
   }
 }
 
-/** Opening brackets less closing ones at most, quotes ignored: a bound for the parser's recursion. */
-function bracketDepth(text: string): number {
+/**
+ * Returns the deepest nesting of `[` and `{`, even within quotes. It bounds the parser's recursion.
+ */
+function measureBracketDepth(text: string): number {
   let depth = 0;
   let deepest = 0;
   for (let i = 0; i < text.length; i += 1) {

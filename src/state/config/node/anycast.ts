@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decodes the section `node.anycast` for `azimuth announce`. */
+/**
+ * Decodes the section `node.anycast`. `azimuth announce` uses it to announce and withdraw this
+ * server's prefixes through a BGP daemon.
+ */
 import { type Fault, fault } from "../../../base/common/faults.ts";
 import {
   contains,
@@ -23,11 +26,13 @@ export interface AnycastConfig {
   readonly api: ListenAddress;
   /** Without it, the daemon takes its own address in the session. */
   readonly nextHopV6?: string | undefined;
-  /** "": the server supplies the name to query. */
+  /** The zone whose SOA is queried to test the server. With "", the server chooses it. */
   readonly ask: string;
   readonly downMs: number;
   readonly upMs: number;
-  /** All of them, this one too, by name; empty if each decides alone. */
+  /**
+   * All sites that announce these prefixes, including this one. Empty if each site decides alone.
+   */
   readonly sites: readonly { readonly name: string; readonly address: ListenAddress }[];
   readonly keepAnnounced: number;
 }
@@ -37,7 +42,7 @@ export interface AnycastPrefix {
   readonly text: string;
 }
 
-/** Null if nothing is announced. */
+/** Returns null if nothing is announced. */
 export function decodeAnycast(
   { anycast }: NodeFields,
   name: string,
@@ -47,39 +52,44 @@ export function decodeAnycast(
   faults: Fault[],
 ): AnycastConfig | null {
   const { through, protocols, command, ask = "", upSecs, downSecs, keepAnnounced } = anycast;
-  const at = (...path: readonly string[]) => placeOf(["node", "anycast", ...path]);
-  const missing = (key: string): void =>
-    void faults.push(fault("CONFIG_KEY_MISSING", at(), `${key} is missing`));
+  const placeAt = (...path: readonly string[]) => placeOf(["node", "anycast", ...path]);
+  const reportMissing = (key: string): void =>
+    void faults.push(fault("CONFIG_KEY_MISSING", placeAt(), `${key} is missing`));
+
   const prefixes = anycast.prefixes
     .map(parsePrefix)
     .filter((prefix): prefix is Prefix => typeof prefix !== "string");
   if (through === undefined) {
-    if (anycast.prefixes.length > 0) missing("through");
+    if (anycast.prefixes.length > 0) reportMissing("through");
     return null;
   }
-  if (prefixes.length === 0) missing("prefixes");
-  if (through === "bird" && protocols.length === 0) missing("protocols");
-  if (through === "command" && command === undefined) missing("command");
+
+  if (prefixes.length === 0) reportMissing("prefixes");
+  if (through === "bird" && protocols.length === 0) reportMissing("protocols");
+  if (through === "command" && command === undefined) reportMissing("command");
+
   for (const prefix of prefixes) {
-    if (listen.some((one) => isWithin(one, prefix))) continue;
+    if (listen.some((address) => isWithin(address, prefix))) continue;
     const detail = `no address of node.listen is in ${printPrefix(prefix)}`;
-    faults.push(fault("CONFIG_REFERENCE", at("prefixes"), detail));
+    faults.push(fault("CONFIG_REFERENCE", placeAt("prefixes"), detail));
   }
+
   const sites = Object.entries(anycast.sites).flatMap(([id, text]) => {
-    const address = addressOf(text);
+    const address = parseFirstAddress(text);
     return address === null ? [] : [{ name: id, address }];
   });
-  if (sites.length > 0) checkSites(sites, name, keepAnnounced, at, faults);
+  if (sites.length > 0) checkSites(sites, name, keepAnnounced, placeAt, faults);
+
   return {
     through,
     protocols,
     ask,
     keepAnnounced,
     sites,
-    prefixes: prefixes.map((one) => ({ family: one.family, text: printPrefix(one) })),
+    prefixes: prefixes.map((prefix) => ({ family: prefix.family, text: printPrefix(prefix) })),
     socket: resolvePath(anycast.socket),
     command: command === undefined ? "" : resolvePath(command),
-    api: addressOf(anycast.api)!,
+    api: parseFirstAddress(anycast.api)!,
     nextHopV6: anycast.nextHopV6,
     downMs: downSecs * 1000,
     upMs: upSecs * 1000,
@@ -90,25 +100,26 @@ function checkSites(
   sites: AnycastConfig["sites"],
   name: string,
   keepAnnounced: number,
-  at: (...path: readonly string[]) => ReturnType<PlaceOf>,
+  placeAt: (...path: readonly string[]) => ReturnType<PlaceOf>,
   faults: Fault[],
 ): void {
-  if (!sites.some((one) => one.name === name)) {
+  if (!sites.some((site) => site.name === name)) {
     const detail = `sites must include this server, ${name} (node.name)`;
-    faults.push(fault("CONFIG_REFERENCE", at("sites"), detail));
+    faults.push(fault("CONFIG_REFERENCE", placeAt("sites"), detail));
   }
+
   if (keepAnnounced < sites.length) return;
   const detail = `keepAnnounced must be less than the number of sites, ${sites.length}, or no site can ever be withdrawn`;
-  faults.push(fault("CONFIG_LIMIT", at("keepAnnounced"), detail));
+  faults.push(fault("CONFIG_LIMIT", placeAt("keepAnnounced"), detail));
 }
 
-/** A wildcard may stand for an address of any network. */
+/** Whether a listen address is in the prefix. A wildcard counts for every prefix of its family. */
 function isWithin({ address, family, every }: ListenAddress, prefix: Prefix): boolean {
   if (family !== prefix.family) return false;
   return every || contains(prefix, parseAddress(address.split("%")[0]!)!.octets);
 }
 
-function addressOf(text: string): ListenAddress | null {
+function parseFirstAddress(text: string): ListenAddress | null {
   const parsed = parseListen(text);
   return typeof parsed === "string" ? null : (parsed[0] ?? null);
 }

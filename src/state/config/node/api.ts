@@ -14,20 +14,26 @@ import type { LoopbackRole, OpenToAll } from "./schema-api.ts";
 export interface ApiAccess {
   /** Absolute paths; null for a self-signed certificate. */
   readonly files: { readonly certificate: string; readonly key: string } | null;
-  /** For the self-signed certificate; not given for none. */
+  /** Further names for the self-signed certificate; absent if there are none. */
   readonly names?: readonly string[];
   /** Absolute path, or "". */
   readonly clientCa: string;
   readonly clients: readonly (Permission & { readonly name: string })[];
   readonly tokens: readonly ApiToken[];
   readonly requestsPerSecond: number;
-  /** Missing in what a version without it has kept: nothing. */
+  /**
+   * What other machines may read without a token. Absent in a copy saved by an earlier release,
+   * which means `nothing`.
+   */
   readonly withoutToken?: OpenToAll;
-  /** Missing likewise: operate. */
+  /**
+   * The role of local requests without a token. Absent in a copy saved by an earlier release, which
+   * means `operate`.
+   */
   readonly loopbackRole?: LoopbackRole;
   /** Scheme, host and port of `publicUrl`; missing or "" for none. */
   readonly publicOrigin?: string;
-  /** Not given: nobody signs in by OpenID Connect. */
+  /** Absent if sign-in by OpenID Connect is off. */
   readonly oidc?: OidcConfig;
 }
 
@@ -48,7 +54,7 @@ export interface OidcConfig {
 
 export interface Permission {
   readonly role: Role;
-  /** Not given: all that the role allows. */
+  /** Restricts the role to some zones, names and types. If absent, the role is not restricted. */
   readonly rights?: Rights | undefined;
 }
 
@@ -60,7 +66,7 @@ export interface ApiToken extends Permission {
   readonly file: string;
 }
 
-/** For a configuration that was kept by a version without this section. */
+/** The defaults for a configuration that was saved by a release without this section. */
 export const NO_ACCESS: ApiAccess = {
   files: null,
   clientCa: "",
@@ -69,71 +75,88 @@ export const NO_ACCESS: ApiAccess = {
   requestsPerSecond: 100,
 };
 
-/** Null if the API is off. `*` is IPv6 and IPv4 by one socket. */
+/**
+ * Parses the address of the API; null if it is off. `*` gives `::`, which serves IPv6 and IPv4 on
+ * one socket.
+ */
 export function decodeApi(text: string): ListenAddress | null {
   if (text === "off") return null;
   const parsed = parseListen(text);
   return typeof parsed === "string" ? null : (parsed.at(-1) ?? null);
 }
 
+/**
+ * Decodes `node.apiAccess`, and reports combinations that give more access than the operator
+ * probably means.
+ */
 export function decodeApiAccess(
   { api, apiAccess: fields }: NodeFields,
   resolvePath: (path: string) => string,
   placeOf: PlaceOf,
   faults: Fault[],
 ): ApiAccess {
-  const at = (...path: readonly string[]) => placeOf(["node", "apiAccess", ...path]);
+  const placeAt = (...path: readonly string[]) => placeOf(["node", "apiAccess", ...path]);
   const { certificate, key, clientCa } = fields;
   const absolute = (path: string | undefined): string =>
     path === undefined ? "" : resolvePath(path);
+
   if ((certificate === undefined) !== (key === undefined)) {
     const missing = key === undefined ? "key" : "certificate";
-    faults.push(fault("CONFIG_KEY_MISSING", at(), `${missing} is missing`));
+    faults.push(fault("CONFIG_KEY_MISSING", placeAt(), `${missing} is missing`));
   }
+
   const names = fields.names.map((name) => asciiHost(name) ?? name);
   if (names.length > 0 && certificate !== undefined) {
     faults.push(
       fault(
         "CONFIG_NO_EFFECT",
-        at("names"),
+        placeAt("names"),
         "`names` has no effect with `certificate`: it applies only to the self-signed certificate",
       ),
     );
   }
+
   const clients = listPermissions(fields.clients);
   if (clients.length > 0 && clientCa === undefined) {
-    faults.push(fault("CONFIG_KEY_MISSING", at("clients"), "clientCa is missing"));
+    faults.push(fault("CONFIG_KEY_MISSING", placeAt("clients"), "clientCa is missing"));
   }
+
   const tokens = Object.entries(fields.tokens).map(([id, { sha256, file, ...row }]): ApiToken => {
     if (sha256 === undefined && file === undefined) {
-      faults.push(fault("CONFIG_KEY_MISSING", at("tokens", id), "sha256 or file is missing"));
+      faults.push(fault("CONFIG_KEY_MISSING", placeAt("tokens", id), "sha256 or file is missing"));
     } else if (sha256 !== undefined && file !== undefined) {
       const detail = "give either sha256 or file, not both";
-      faults.push(fault("CONFIG_KEYS_EXCLUSIVE", at("tokens", id, "file"), detail));
+      faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeAt("tokens", id, "file"), detail));
     }
     return { id, ...row, sha256: sha256?.toLowerCase() ?? "", file: absolute(file) };
   });
+
   const listen = decodeApi(api);
+  const isOpenToLocalRequests =
+    listen !== null && isLoopback(listen) && fields.loopbackRole === "operate";
   const holders = [
-    ...tokens.map((one) => ({ ...one, path: ["tokens", one.id] })),
-    ...clients.map((one) => ({ ...one, path: ["clients", one.name] })),
+    ...tokens.map((token) => ({ ...token, path: ["tokens", token.id] })),
+    ...clients.map((client) => ({ ...client, path: ["clients", client.name] })),
   ];
-  const limited = holders.find(({ rights }) => rights !== undefined);
-  if (listen !== null && isLoopback(listen) && fields.loopbackRole === "operate" && limited) {
-    const detail = `the rights of ${limited.path[1]} can be bypassed, because local requests without a token may change everything: set loopbackRole to none or read`;
-    faults.push(fault("CONFIG_API_RIGHTS_OPEN", at(...limited.path), detail));
+  const restricted = holders.find(({ rights }) => rights !== undefined);
+  if (isOpenToLocalRequests && restricted) {
+    const detail = `the rights of ${restricted.path[1]} can be bypassed, because local requests without a token may change everything: set loopbackRole to none or read`;
+    faults.push(fault("CONFIG_API_RIGHTS_OPEN", placeAt(...restricted.path), detail));
   }
+
   const reader = holders.find(({ role, rights }) => role === "read" && rights === undefined);
   if (listen !== null && reader !== undefined && !hasReporter({ tokens, clients })) {
     const detail = `${reader.path[1]} has only the role read, but may report latencies, which change where clients are sent. To prevent that, add a token with the role report`;
-    faults.push(fault("CONFIG_API_READ_REPORTS", at(...reader.path), detail));
+    faults.push(fault("CONFIG_API_READ_REPORTS", placeAt(...reader.path), detail));
   }
-  const oidc = decodeOidc(fields, absolute, at, faults);
-  if (oidc !== null && listen !== null && isLoopback(listen) && fields.loopbackRole === "operate") {
+
+  const oidc = decodeOidc(fields, absolute, placeAt, faults);
+  if (oidc !== null && isOpenToLocalRequests) {
     const detail =
       "with oidc, set loopbackRole to none or read; otherwise local requests can make changes without signing in";
-    faults.push(fault("CONFIG_KEYS_EXCLUSIVE", at("oidc"), detail));
+    faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeAt("oidc"), detail));
   }
+
   return {
     files:
       certificate === undefined || key === undefined
@@ -154,27 +177,30 @@ export function decodeApiAccess(
 function decodeOidc(
   { oidc, publicUrl }: NodeFields["apiAccess"],
   absolute: (path: string | undefined) => string,
-  at: (...path: readonly string[]) => ReturnType<PlaceOf>,
+  placeAt: (...path: readonly string[]) => ReturnType<PlaceOf>,
   faults: Fault[],
 ): OidcConfig | null {
   if (oidc === undefined) return null;
   if (publicUrl === undefined) {
     const detail =
       "publicUrl is missing: oidc needs it as the address to which browsers return after sign-in";
-    faults.push(fault("CONFIG_KEY_MISSING", at("oidc"), detail));
+    faults.push(fault("CONFIG_KEY_MISSING", placeAt("oidc"), detail));
     return null;
   }
 
-  const [issuer, home] = [new URL(oidc.issuer), new URL(publicUrl)];
+  const [issuer, consoleUrl] = [new URL(oidc.issuer), new URL(publicUrl)];
   const needsTls = "sign-in needs https://, except on loopback";
-  if (!isConfidential(home)) faults.push(fault("CONFIG_VALUE", at("publicUrl"), needsTls));
-  if (!isConfidential(issuer)) faults.push(fault("CONFIG_VALUE", at("oidc", "issuer"), needsTls));
-  // Given the address of the document itself, the library would not compare the issuer.
+  if (!isConfidential(consoleUrl))
+    faults.push(fault("CONFIG_VALUE", placeAt("publicUrl"), needsTls));
+  if (!isConfidential(issuer))
+    faults.push(fault("CONFIG_VALUE", placeAt("oidc", "issuer"), needsTls));
+  // If it were given the URL of the discovery document, the OIDC library would not verify the
+  // issuer.
   if (issuer.href.includes("/.well-known/")) {
     faults.push(
       fault(
         "CONFIG_VALUE",
-        at("oidc", "issuer"),
+        placeAt("oidc", "issuer"),
         "write the issuer without /.well-known/ and the path after it",
       ),
     );
@@ -185,16 +211,16 @@ function decodeOidc(
     secretFile: absolute(oidc.secretFile),
     ca: absolute(oidc.ca),
     groups: listPermissions(oidc.groups),
-    consoleUrl: home.origin + home.pathname.replace(/\/?$/, "/"),
+    consoleUrl: consoleUrl.origin + consoleUrl.pathname.replace(/\/?$/, "/"),
   };
 }
 
-/** Whether no network sees what is sent there. */
+/** Whether requests to the URL are safe from eavesdropping: it uses HTTPS or loopback. */
 function isConfidential({ protocol, hostname }: URL): boolean {
   return protocol === "https:" || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
 }
 
-/** A role alone is the short form. */
+/** Turns a mapping of names to permissions into a list. A bare role is short for `{ role }`. */
 function listPermissions(rows: Readonly<Record<string, Role | Permission>>) {
   return Object.entries(rows).map(([name, row]): Permission & { readonly name: string } => {
     return typeof row === "string" ? { name, role: row } : { name, ...row };

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decodes the section `node.cluster` for the cluster thread. */
+/**
+ * Decodes the section `node.cluster` for the cluster thread. A server either votes in a Raft
+ * cluster (`servers`), shares its configuration through etcd (`etcd`), or only copies from a
+ * cluster (`follow`, see follow.ts).
+ */
 
 import { type Fault, fault, type Place } from "../../../base/common/faults.ts";
 import type { PlaceOf } from "../../../steering/resource/place.ts";
@@ -17,36 +21,45 @@ import { decodeFollow, type FollowCluster, ownAddressText, refuseTwice } from ".
 /** Plain data: passes between threads. */
 export type ClusterConfig = RaftCluster | EtcdCluster | FollowCluster;
 
-/** Servers that agree among themselves. */
+/** Servers that agree among themselves by Raft. */
 export interface RaftCluster {
   readonly listen: ListenAddress;
-  /** All of them, this one too, by name. */
+  /** All servers, including this one. */
   readonly servers: readonly NamedAddress[];
   /** Absolute paths. */
   readonly files: { readonly certificate: string; readonly key: string; readonly ca: string };
   readonly profile: NodeFields["cluster"]["profile"];
   readonly verdicts: NodeFields["cluster"]["verdicts"];
-  /** Location paths; not given: all regions. */
+  /**
+   * The regions, as location paths, for which this server's probe results count. All regions if
+   * absent.
+   */
   readonly speaksFor?: readonly string[];
   readonly rollout: RolloutPlan;
 }
 
-/** Servers that agree by way of an etcd. */
+/** Servers that agree through etcd. */
 export interface EtcdCluster {
   readonly etcd: EtcdConfig;
-  /** Where others may follow this server; null: nowhere. Missing in what a version without it has kept. */
+  /**
+   * Where followers may connect to this server. Null if they cannot, and absent in a copy saved by
+   * an earlier release.
+   */
   readonly publish?: Pick<RaftCluster, "listen" | "files"> | null;
   readonly verdicts: NodeFields["cluster"]["verdicts"];
-  /** Location paths; not given: all regions. */
+  /**
+   * The regions, as location paths, for which this server's probe results count. All regions if
+   * absent.
+   */
   readonly speaksFor?: readonly string[];
   readonly rollout: RolloutPlan;
 }
 
 export interface EtcdConfig {
   readonly endpoints: readonly string[];
-  /** Without a slash at its end. */
+  /** The prefix of all keys, without a final slash. */
   readonly prefix: string;
-  /** Absolute paths, and the user; "" for none. */
+  /** This field and the following ones are "" if not set. Paths are absolute. */
   readonly ca: string;
   readonly certificate: string;
   readonly key: string;
@@ -54,7 +67,7 @@ export interface EtcdConfig {
   readonly passwordFile: string;
 }
 
-/** Where the others reach a voter, by its own file. */
+/** Returns the address that a voter has for itself in `node.cluster.servers`. */
 export function findOwnAddress({
   name,
   cluster,
@@ -66,7 +79,7 @@ export function findOwnAddress({
   return servers.find((server) => server.name === name)?.address;
 }
 
-/** Null without a cluster. */
+/** Returns null without a cluster. */
 export function decodeCluster(
   { cluster }: NodeFields,
   name: string,
@@ -76,119 +89,142 @@ export function decodeCluster(
 ): ClusterConfig | null {
   const { certificate, key, ca, profile, verdicts, speaksFor } = cluster;
   const vote = { verdicts, ...(speaksFor && { speaksFor }) };
-  const rollout = planOf(cluster.rollout);
-  const at = (...path: readonly string[]) => placeOf(["node", "cluster", ...path]);
+  const rollout = decodeRolloutPlan(cluster.rollout);
+  const placeAt = (...path: readonly string[]) => placeOf(["node", "cluster", ...path]);
+  const absolute = (path: string | undefined): string =>
+    path === undefined ? "" : resolvePath(path);
+
   if (speaksFor !== undefined && verdicts === "own") {
     const detail =
       "`speaksFor` cannot be combined with `verdicts: own`, because each server then uses only its own probe results";
-    faults.push(fault("CONFIG_KEYS_EXCLUSIVE", at("speaksFor"), detail));
+    faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeAt("speaksFor"), detail));
   }
-  const path = (one: string | undefined): string => (one === undefined ? "" : resolvePath(one));
+
   if (Object.keys(cluster.follow).length > 0)
-    return decodeFollow({ cluster }, name, path, at, faults);
+    return decodeFollow({ cluster }, name, absolute, placeAt, faults);
   if (Object.keys(cluster.relays).length > 0) {
     const detail =
       "`relays` needs `follow`: list the servers of the cluster there, so that relayed data can be verified";
-    faults.push(fault("CONFIG_VALUE", at("relays"), detail));
+    faults.push(fault("CONFIG_VALUE", placeAt("relays"), detail));
   }
+
   const servers = Object.entries(cluster.servers).flatMap(([id, text]) => {
     const address = peerAddress(text) ?? lastAddress(text);
     return address === null ? [] : [{ name: id, address }];
   });
+
   const { endpoints, prefix: _, ...credentials } = cluster.etcd;
   if (endpoints.length === 0 && Object.keys(credentials).length > 0) {
-    faults.push(fault("CONFIG_KEY_MISSING", at("etcd"), "endpoints is missing"));
+    faults.push(fault("CONFIG_KEY_MISSING", placeAt("etcd"), "endpoints is missing"));
   }
   if (endpoints.length > 0) {
     if (servers.length > 0) {
       faults.push(
-        fault("CONFIG_VALUE", at("servers"), "give either `etcd` or `servers`, not both"),
+        fault("CONFIG_VALUE", placeAt("servers"), "give either `etcd` or `servers`, not both"),
       );
     }
-    const publish = decodePublish({ cluster }, path, at, faults);
-    return { etcd: decodeEtcd(cluster.etcd, path, at, faults), publish, ...vote, rollout };
+    const publish = decodePublish({ cluster }, absolute, placeAt, faults);
+    return { etcd: decodeEtcd(cluster.etcd, absolute, placeAt, faults), publish, ...vote, rollout };
   }
+
   if (servers.length === 0) {
-    const isMeant = [certificate, key, ca, cluster.listen, speaksFor].some(
-      (one) => one !== undefined,
+    const hasClusterOptions = [certificate, key, ca, cluster.listen, speaksFor].some(
+      (option) => option !== undefined,
     );
-    if (isMeant) faults.push(fault("CONFIG_KEY_MISSING", at(), "servers is missing"));
+    if (hasClusterOptions)
+      faults.push(fault("CONFIG_KEY_MISSING", placeAt(), "servers is missing"));
     return null;
   }
+
   const missing = Object.entries({ certificate, key, ca }).find(([, path]) => path === undefined);
   if (missing !== undefined)
-    faults.push(fault("CONFIG_KEY_MISSING", at(), `${missing[0]} is missing`));
-  const own = servers.find((one) => one.name === name);
-  if (own === undefined) {
+    faults.push(fault("CONFIG_KEY_MISSING", placeAt(), `${missing[0]} is missing`));
+
+  const thisServer = servers.find((server) => server.name === name);
+  if (thisServer === undefined) {
     const detail = `servers must include this server, ${name} (node.name)`;
-    faults.push(fault("CONFIG_REFERENCE", at("servers"), detail));
+    faults.push(fault("CONFIG_REFERENCE", placeAt("servers"), detail));
     return null;
   }
-  // A host name may resolve only once this server runs, and to another address after each start.
+
+  // With a host name the server listens on all addresses: the name may resolve only once the server
+  // runs, and to another address after each start.
   const listen =
-    lastAddress(cluster.listen ?? cluster.servers[name]!) ?? lastAddress(`*:${own.address.port}`)!;
+    lastAddress(cluster.listen ?? cluster.servers[name]!) ??
+    lastAddress(`*:${thisServer.address.port}`)!;
+
   for (const { name: id, address } of servers) {
     if (id !== name && isSamePlace(listen, address)) {
-      faults.push(fault("CONFIG_REFERENCE", at("servers", id), ownAddressText(id, address)));
-    } else refuseTwice(servers, id, at("servers", id), faults);
+      faults.push(fault("CONFIG_REFERENCE", placeAt("servers", id), ownAddressText(id, address)));
+    } else refuseTwice(servers, id, placeAt("servers", id), faults);
+
     if (peerAddress(cluster.servers[id]!) !== null) continue;
     const detail = `${id} needs an address and a port that the others can reach`;
-    faults.push(fault("CONFIG_LISTEN", at("servers", id), detail));
+    faults.push(fault("CONFIG_LISTEN", placeAt("servers", id), detail));
   }
+
   return {
     listen,
     servers,
-    files: { certificate: path(certificate), key: path(key), ca: path(ca) },
+    files: { certificate: absolute(certificate), key: absolute(key), ca: absolute(ca) },
     profile,
     ...vote,
     rollout,
   };
 }
 
-function planOf({ stages, stageSecs, ...limits }: NodeFields["cluster"]["rollout"]): RolloutPlan {
+function decodeRolloutPlan({
+  stages,
+  stageSecs,
+  ...limits
+}: NodeFields["cluster"]["rollout"]): RolloutPlan {
   return { stages, stageMs: stageSecs * 1000, limits };
 }
 
-/** Where others may follow a server that agrees by way of an etcd. */
+/** Decodes the listener for followers of a server that uses etcd. Returns null without `listen`. */
 function decodePublish(
   { cluster }: Pick<NodeFields, "cluster">,
-  path: (one: string | undefined) => string,
-  at: (...path: readonly string[]) => Place,
+  absolute: (path: string | undefined) => string,
+  placeAt: (...path: readonly string[]) => Place,
   faults: Fault[],
 ): EtcdCluster["publish"] {
   const listen = lastAddress(cluster.listen ?? "");
   const { certificate, key, ca } = cluster;
-  const files = { certificate: path(certificate), key: path(key), ca: path(ca) };
-  const lacking = Object.entries(files).find(([, file]) => file === "");
+  const files = { certificate: absolute(certificate), key: absolute(key), ca: absolute(ca) };
+  const missing = Object.entries(files).find(([, file]) => file === "");
   if (listen === null) return null;
-  if (lacking !== undefined)
-    faults.push(fault("CONFIG_KEY_MISSING", at(), `${lacking[0]} is missing`));
+
+  if (missing !== undefined)
+    faults.push(fault("CONFIG_KEY_MISSING", placeAt(), `${missing[0]} is missing`));
   return { listen, files };
 }
 
 function decodeEtcd(
   fields: NodeFields["cluster"]["etcd"],
-  path: (one: string | undefined) => string,
-  at: (...path: readonly string[]) => Place,
+  absolute: (path: string | undefined) => string,
+  placeAt: (...path: readonly string[]) => Place,
   faults: Fault[],
 ): EtcdConfig {
   const { endpoints, prefix, user = "", ca, certificate, key, passwordFile } = fields;
+
+  // Each of these options needs the other one of its pair.
   const pairs = [
     ["certificate", certificate, "key", key],
     ["user", user || undefined, "passwordFile", passwordFile],
   ] as const;
-  for (const [one, first, other, second] of pairs) {
+  for (const [firstName, first, secondName, second] of pairs) {
     if ((first === undefined) === (second === undefined)) continue;
-    const missing = first === undefined ? one : other;
-    faults.push(fault("CONFIG_KEY_MISSING", at("etcd"), `${missing} is missing`));
+    const missing = first === undefined ? firstName : secondName;
+    faults.push(fault("CONFIG_KEY_MISSING", placeAt("etcd"), `${missing} is missing`));
   }
+
   return {
     endpoints: endpoints.map((url) => new URL(url).origin),
     prefix: prefix.replace(/\/+$/, ""),
-    ca: path(ca),
-    certificate: path(certificate),
-    key: path(key),
+    ca: absolute(ca),
+    certificate: absolute(certificate),
+    key: absolute(key),
     user,
-    passwordFile: path(passwordFile),
+    passwordFile: absolute(passwordFile),
   };
 }

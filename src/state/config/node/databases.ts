@@ -10,7 +10,10 @@ export interface DatabaseConfig {
   readonly id: string;
   /** Absolute path. */
   readonly file: string;
-  /** May have `{secret}` in it, as `checksumUrl`; "" for a database that is only put. */
+  /**
+   * May contain `{secret}`, as may `checksumUrl`. It is "" for a database that is only uploaded
+   * with `azimuth database put`.
+   */
   readonly url: string;
   /** "" for none. */
   readonly checksumUrl: string;
@@ -20,13 +23,13 @@ export interface DatabaseConfig {
   readonly secretFile: string;
   readonly ca: string;
   readonly everyMs: number;
-  /** The largest part of the clients of a name that a new version may move, 0..1. */
+  /** The largest share of a name's clients that a new version may move to other endpoints, 0..1. */
   readonly movedMax: number;
   /** New versions are condensed into the built-in database. */
   readonly isBuiltin?: true;
 }
 
-/** In the state folder. */
+/** The file of the updated built-in database, in the state folder. */
 export const BUILTIN_NAME = "builtin.mmdb";
 const BUILTIN_URL = "https://download.db-ip.com/free/dbip-city-lite-{month}.mmdb.gz";
 const HOUR_MS = 3_600_000;
@@ -38,7 +41,8 @@ export function decodeDatabases(
   faults: Fault[],
 ): readonly DatabaseConfig[] {
   const absolute = (path = ""): string => (path === "" ? "" : resolvePath(path));
-  const taken = new Map<string, string>();
+  const idByFile = new Map<string, string>();
+
   return Object.entries(databases).map(([id, row]) => {
     const place = (key: string) => placeOf(["node", "databases", id, key]);
     const isBuiltin = id === "builtin" && row.file === undefined;
@@ -46,14 +50,16 @@ export function decodeDatabases(
       const detail = `node.databases.${id}.file is missing`;
       faults.push(fault("CONFIG_KEY_MISSING", placeOf(["node", "databases", id], "key"), detail));
     }
+
     const file = isBuiltin ? join(absolute(state), BUILTIN_NAME) : absolute(row.file);
-    const other = taken.get(file);
-    if (other !== undefined) {
+    const otherId = idByFile.get(file);
+    if (otherId !== undefined) {
       faults.push(
-        fault("CONFIG_VALUE", place("file"), `the database ${other} already uses this file`),
+        fault("CONFIG_VALUE", place("file"), `the database ${otherId} already uses this file`),
       );
     }
-    taken.set(file, id);
+    idByFile.set(file, id);
+
     const {
       url = isBuiltin ? BUILTIN_URL : "",
       checksumUrl = "",
@@ -65,6 +71,7 @@ export function decodeDatabases(
       const detail = "secretFile is missing: it is needed with user, or with {secret} in a URL";
       faults.push(fault("CONFIG_KEY_MISSING", placeOf(["node", "databases", id]), detail));
     }
+
     return {
       id,
       file,

@@ -15,9 +15,9 @@ import type { NodeFields } from "../schema.ts";
 export interface FollowCluster {
   /** Servers of the cluster by name: their signed messages are accepted through any relay. */
   readonly follow: readonly NamedAddress[];
-  /** Servers that pass it on, and are asked first. */
+  /** Followers that relay the cluster's data. They are tried first. */
   readonly relays: readonly NamedAddress[];
-  /** Where this server passes it on; null: it does not. */
+  /** Where this server relays the data to other followers; null if it is not a relay. */
   readonly listen: ListenAddress | null;
   /** Absolute paths. */
   readonly files: { readonly certificate: string; readonly key: string; readonly ca: string };
@@ -27,34 +27,39 @@ export interface FollowCluster {
 export function decodeFollow(
   { cluster }: Pick<NodeFields, "cluster">,
   name: string,
-  path: (one: string | undefined) => string,
-  at: (...path: readonly string[]) => Place,
+  absolute: (path: string | undefined) => string,
+  placeAt: (...path: readonly string[]) => Place,
   faults: Fault[],
 ): FollowCluster {
   const { certificate, key, ca, verdicts, speaksFor } = cluster;
   const listen = lastAddress(cluster.listen ?? "");
+
   const missing = Object.entries({ certificate, key, ca }).find(([, file]) => file === undefined);
   if (missing !== undefined)
-    faults.push(fault("CONFIG_KEY_MISSING", at(), `${missing[0]} is missing`));
-  const others = Object.keys(cluster.servers).length + cluster.etcd.endpoints.length;
-  if (others > 0) {
+    faults.push(fault("CONFIG_KEY_MISSING", placeAt(), `${missing[0]} is missing`));
+
+  const memberCount = Object.keys(cluster.servers).length + cluster.etcd.endpoints.length;
+  if (memberCount > 0) {
     const detail =
       "a server that follows a cluster is not a member of one: remove `servers` and `etcd`";
-    faults.push(fault("CONFIG_VALUE", at("follow"), detail));
+    faults.push(fault("CONFIG_VALUE", placeAt("follow"), detail));
   }
-  // With `verdicts: own` it is an error already.
+
+  // With `verdicts: own`, `decodeCluster` has already reported an error.
   if (speaksFor !== undefined && verdicts !== "own") {
     const detail =
       "`speaksFor` has no effect with `follow`, because a follower has no vote on health";
-    faults.push(fault("CONFIG_NO_EFFECT", at("speaksFor"), detail));
+    faults.push(fault("CONFIG_NO_EFFECT", placeAt("speaksFor"), detail));
   }
-  const decode = (section: "follow" | "relays"): readonly NamedAddress[] => {
+
+  const decodeServers = (section: "follow" | "relays"): readonly NamedAddress[] => {
     const servers = Object.entries(cluster[section]).flatMap(([id, text]) => {
       const address = peerAddress(text);
       const refuse = (key: "CONFIG_LISTEN" | "CONFIG_REFERENCE", detail: string) => {
-        faults.push(fault(key, at(section, id), detail));
+        faults.push(fault(key, placeAt(section, id), detail));
         return [];
       };
+
       if (id === name) return refuse("CONFIG_REFERENCE", `${id} is this server (node.name)`);
       if (address === null) {
         return refuse("CONFIG_LISTEN", `${id} needs an address and a port to connect to`);
@@ -64,30 +69,37 @@ export function decodeFollow(
       }
       return [{ name: id, address }];
     });
-    for (const { name: id } of servers) refuseTwice(servers, id, at(section, id), faults);
+
+    for (const { name: id } of servers) refuseTwice(servers, id, placeAt(section, id), faults);
     return servers;
   };
+
   return {
-    follow: decode("follow"),
-    relays: decode("relays"),
+    follow: decodeServers("follow"),
+    relays: decodeServers("relays"),
     listen,
-    files: { certificate: path(certificate), key: path(key), ca: path(ca) },
+    files: { certificate: absolute(certificate), key: absolute(key), ca: absolute(ca) },
     verdicts,
   };
 }
 
-/** The address of the server `id` belongs to one before it: its certificate would never be the right one. */
+/**
+ * Reports a fault if the server `id` has the address of one listed before it. The certificate at
+ * that address could never match both names.
+ */
 export function refuseTwice(
   servers: readonly NamedAddress[],
   id: string,
   place: Place,
   faults: Fault[],
 ): void {
-  const text = (one: NamedAddress | undefined) => one && listenText(one.address);
-  const own = text(servers.find((one) => one.name === id));
-  const first = servers.find((one) => text(one) === own);
+  const addressOf = (server: NamedAddress | undefined) => server && listenText(server.address);
+  const address = addressOf(servers.find((server) => server.name === id));
+  const first = servers.find((server) => addressOf(server) === address);
   if (first === undefined || first.name === id) return;
-  faults.push(fault("CONFIG_REFERENCE", place, `${id} has the address of ${first.name}, ${own}`));
+  faults.push(
+    fault("CONFIG_REFERENCE", place, `${id} has the address of ${first.name}, ${address}`),
+  );
 }
 
 export function ownAddressText(id: string, address: PeerAddress): string {

@@ -16,7 +16,7 @@ import { rightsField } from "../../../steering/resource/schema/schema-rights.ts"
 import { roles } from "../../documents/roles.ts";
 import { oidcFields } from "./schema-oidc.ts";
 
-/** Each includes those before it. */
+/** What may be read without a token. Each level includes those before it. */
 const openToAll = ["nothing", "health", "metrics"] as const;
 export type OpenToAll = (typeof openToAll)[number];
 

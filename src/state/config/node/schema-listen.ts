@@ -4,14 +4,14 @@ import * as z from "zod";
 import { push } from "../../../steering/resource/fields.ts";
 import { parseDnsListen, parseListen, peerAddress } from "../listen.ts";
 
-/** Where this server listens: `*` stands for all addresses, and port 0 for any free port. */
+/** An address on which this server listens. `*` means all addresses, and port 0 any free port. */
 export const listenField = (doc: string, usualPort?: string) =>
   addressField(doc, false, (text) => parseListen(text, usualPort));
 
 /** An entry of `node.listen`. */
 export const dnsListenField = (doc: string) => addressField(doc, false, parseDnsListen);
 
-/** Where another program listens, so that `*` and port 0 make no sense. */
+/** The address of another program. `*` and port 0 are rejected. */
 export const reachableField = (doc: string) => addressField(doc, true, parseListen);
 
 /** Another server of a cluster, which may have a host name. Its decoder refuses `*` and port 0. */
@@ -22,6 +22,7 @@ export const peerField = (doc: string) =>
       const { value } = context;
       const listen = parseListen(value, "5301");
       if (typeof listen !== "string" || peerAddress(value) !== null) return;
+
       const lacksPort = peerAddress(`${value}:5301`) !== null && !value.includes(":");
       push(
         context,
@@ -31,13 +32,13 @@ export const peerField = (doc: string) =>
     })
     .meta({ description: doc, "x-type": "host:port" });
 
-function addressField(doc: string, isReached: boolean, parse: typeof parseDnsListen) {
+function addressField(doc: string, mustBeReachable: boolean, parse: typeof parseDnsListen) {
   return z
     .string()
     .check((context) => {
       const listen = parse(context.value);
       if (typeof listen === "string") push(context, "CONFIG_LISTEN", listen);
-      else if (isReached && (listen[0]?.every || listen[0]?.port === 0)) {
+      else if (mustBeReachable && (listen[0]?.every || listen[0]?.port === 0)) {
         push(context, "CONFIG_LISTEN", "not an address and port that can be reached");
       }
     })

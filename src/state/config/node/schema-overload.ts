@@ -5,7 +5,10 @@ import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import { parseNetwork } from "../../../steering/geo/prefix.ts";
 import { flag, integer, networkField, push } from "../../../steering/resource/fields.ts";
 
-/** Each /24 or /48 of a configured network is an entry of the filter; these have 256. */
+/**
+ * The shortest allowed prefix, by family. Each /24 or /48 of a network takes one entry of the
+ * filter, so these take 256.
+ */
 const BITS_MIN = { 4: 16, 6: 40 } as const;
 
 const regularField = networkField.check((context) => {

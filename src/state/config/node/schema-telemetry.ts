@@ -18,7 +18,10 @@ const webhookKinds = [
   "source",
 ] as const;
 
-/** An address of the web, without a password in it: the configuration is read by many. */
+/**
+ * An HTTP or HTTPS URL. It must not contain a password, because many people can read the
+ * configuration.
+ */
 export const urlField = (doc: string) =>
   z
     .string()

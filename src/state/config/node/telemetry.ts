@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decodes the options for data that the server sends to monitoring systems by itself. */
+/**
+ * Decodes the options for webhooks, dnstap and OpenTelemetry (OTLP), through which the server
+ * pushes data to monitoring systems.
+ */
 import { type Fault, fault } from "../../../base/common/faults.ts";
 import type { PlaceOf } from "../../../steering/resource/place.ts";
 import { parseListen } from "../listen.ts";
@@ -21,7 +24,7 @@ export interface DnstapConfig {
   readonly path: string;
   readonly host: string;
   readonly port: number;
-  /** One request in so many. */
+  /** One in this many requests is sent. */
   readonly every: number;
 }
 
@@ -37,10 +40,13 @@ export function decodeDnstap(
     const detail = "give either socket or address, not both";
     faults.push(fault("CONFIG_KEYS_EXCLUSIVE", placeOf(["node", "dnstap"]), detail));
   }
+
   if (socket !== undefined) return { path: resolvePath(socket), host: "", port: 0, every };
   const parsed = address === undefined ? "" : parseListen(address);
-  const [to] = typeof parsed === "string" ? [] : parsed;
-  return to === undefined ? null : { path: "", host: to.address, port: to.port, every };
+  const [receiver] = typeof parsed === "string" ? [] : parsed;
+  return receiver === undefined
+    ? null
+    : { path: "", host: receiver.address, port: receiver.port, every };
 }
 
 export interface OtlpConfig {
@@ -48,7 +54,7 @@ export interface OtlpConfig {
   /** Absolute path, or "". */
   readonly tokenFile: string;
   readonly intervalMs: number;
-  /** One query in so many; 0 for none. */
+  /** One in this many queries becomes a span; 0 for none. */
   readonly every: number;
 }
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Section `node` as it is written, whatever errors the file has. Commands and starts need it to find the
- * state folder, which has the last good configuration.
+ * Reads the raw options of section `node`, even from a configuration file with errors. Commands and
+ * a starting server need them to find the state folder, which has the last good configuration.
  *
- * The parser reads it, so JSON, flow style and anchors mean what they mean to the loader. Only in a text
- * with a syntax error is the section searched for, and what is found is given to the parser too.
+ * The whole file is parsed first, so JSON, flow style and anchors mean the same as in the loader.
+ * After a syntax error, the section is cut out of the text and parsed alone. If that fails too,
+ * each option is parsed alone.
  */
 import { dirname, resolve } from "node:path";
 import { type Document, isMap, isNode, isSeq } from "yaml";
@@ -23,11 +24,14 @@ export interface WrittenNode {
   readonly options: Options;
   /** False if some options may be missing. */
   readonly isWhole: boolean;
-  /** Of the whole file. A file with a syntax error has no lines and columns. */
+  /**
+   * Finds positions in the whole file. It returns no lines and columns for a file with a syntax
+   * error.
+   */
   readonly placeOf: PlaceOf;
 }
 
-/** The state folder that a configuration names; null if the file cannot be read. */
+/** Returns the state folder that a configuration names, or null if the file cannot be read. */
 export function stateFolderOf(file: string): string | null {
   try {
     return resolve(dirname(file), stateOption(file, readConfig(file)));
@@ -37,26 +41,31 @@ export function stateFolderOf(file: string): string | null {
   }
 }
 
+/** Returns `node.state` as it is written, or its default. */
 export function stateOption(file: string, octets: Uint8Array): string {
-  const state = meant(writtenNode(file, octets).options, "state", nodeFields.shape);
+  const state = getAllowingTypo(writtenNode(file, octets).options, "state", nodeFields.shape);
   return typeof state === "string" ? state : STATE_DEFAULT;
 }
 
 export function writtenNode(file: string, octets: Uint8Array): WrittenNode {
   const { value, placeOf } = parseConfig(file, octets);
-  const whole = mappingOf(value);
-  if (whole !== null) {
-    const options = mappingOf(meant(whole, "node", fileFields.shape)) ?? {};
-    return { options, isWhole: "node" in whole, placeOf };
+  const root = asMapping(value);
+  if (root !== null) {
+    const options = asMapping(getAllowingTypo(root, "node", fileFields.shape)) ?? {};
+    return { options, isWhole: "node" in root, placeOf };
   }
+
+  // The file has a syntax error. Try the section alone.
   const text = textOf(octets);
   const section = /^node:\s*\{/m.test(text)
-    ? searchSection(text)
-    : nodeSection(text) || searchSection(text);
-  const node = mappingOf(soundMapping(file, section)?.["node"]);
+    ? searchNodeSection(text)
+    : nodeSection(text) || searchNodeSection(text);
+  const node = asMapping(parseMapping(file, section)?.["node"]);
   if (node !== null) return { options: node, isWhole: true, placeOf };
-  const parts = partsOf(section).map((part) => soundMapping(file, part));
-  const state = recoveredState(text) ?? recoveredState(section);
+
+  // The error is in the section itself. Keep the options that can be parsed alone.
+  const parts = splitIntoOptions(section).map((part) => parseMapping(file, part));
+  const state = recoverStateOption(text) ?? recoverStateOption(section);
   return {
     options: Object.assign(state === null ? {} : { state }, ...parts),
     isWhole: false,
@@ -64,42 +73,57 @@ export function writtenNode(file: string, octets: Uint8Array): WrittenNode {
   };
 }
 
-/** The value of `key`, or of the unknown key for which the loader would suggest it. */
-function meant(mapping: Options, key: string, fields: object): unknown {
+/**
+ * Returns the value of `key`. If it is absent, returns that of a misspelt key for which the loader
+ * would suggest `key`.
+ */
+function getAllowingTypo(mapping: Options, key: string, fields: object): unknown {
   const known = Object.keys(fields);
-  const written = Object.keys(mapping).find((one) => suggest(one, known) === key);
-  return mapping[key in mapping ? key : (written ?? key)];
+  const misspelt = Object.keys(mapping).find((candidate) => suggest(candidate, known) === key);
+  return mapping[key in mapping ? key : (misspelt ?? key)];
 }
 
-/** Null also for an alias whose anchor is outside the text. */
-function soundMapping(file: string, text: string): Options | null {
+/**
+ * Parses a text as a mapping. Returns null after an error, or if an alias has its anchor outside
+ * the text.
+ */
+function parseMapping(file: string, text: string): Options | null {
   const { value, lacksAnchor } = parseConfig(file, new TextEncoder().encode(text));
-  return lacksAnchor ? null : mappingOf(value);
+  return lacksAnchor ? null : asMapping(value);
 }
 
-/** The section where its key does not begin a line or is quoted, as in JSON; "" if there is none. */
-function searchSection(text: string): string {
+/**
+ * Cuts out section `node` where its key is quoted or does not begin a line, as in JSON. Returns ""
+ * if there is none.
+ */
+function searchNodeSection(text: string): string {
   const key = /(?:^|[\s{,])(["']?)node\1\s*:/.exec(text);
   if (key === null) return "";
+
   const rest = text.slice(key.index + key[0].length);
   if (rest.trimStart().startsWith("{")) {
-    // As the first item of a list it ends at its own brace. Before a colon it is read as a key.
-    const list = recover(`[${rest}`)?.contents;
+    // Parsed as the first item of a list, the mapping ends at its own closing brace. If a colon
+    // follows, the parser takes it for a key.
+    const list = parseDespiteErrors(`[${rest}`)?.contents;
     const item = isSeq(list) ? list.items[0] : undefined;
-    const key = isMap(item) ? item.items[0]?.key : undefined;
-    const end = (isMap(key) ? key : item)?.range?.[1];
+    const firstKey = isMap(item) ? item.items[0]?.key : undefined;
+    const end = (isMap(firstKey) ? firstKey : item)?.range?.[1];
     return `{ node: ${`[${rest}`.slice(1, end)} }`;
   }
+
   const indent = / *$/.exec(text.slice(Math.max(0, key.index - 64), key.index + 1))![0];
   return nodeSection(`node:${rest.replaceAll(`\n${indent}`, "\n")}`);
 }
 
-/** The library goes on after a syntax error, and its tree has all that the error did not touch. */
-function recoveredState(text: string): string | null {
-  const document = recover(text);
+/**
+ * Returns `node.state` from a text with a syntax error. The `yaml` library continues after an
+ * error, and its tree has everything that the error did not affect.
+ */
+function recoverStateOption(text: string): string | null {
+  const document = parseDespiteErrors(text);
   const node = document?.get("node", true);
   try {
-    const state = isNode(node) ? mappingOf(node.toJS(document!))?.["state"] : null;
+    const state = isNode(node) ? asMapping(node.toJS(document!))?.["state"] : null;
     return typeof state === "string" ? state : null;
   } catch {
     // An alias has no anchor, or expands too far.
@@ -107,21 +131,25 @@ function recoveredState(text: string): string | null {
   }
 }
 
-function recover(text: string): Document.Parsed | null {
+function parseDespiteErrors(text: string): Document.Parsed | null {
   try {
     return parseText(text.slice(0, PARSED_SIZE_MAX));
   } catch {
-    // Nested so deeply that the stack is exhausted.
+    // The text is nested so deeply that the stack is exhausted.
     return null;
   }
 }
 
-/** The options of a block mapping as texts of their own, so that an error spoils one alone. */
-function partsOf(section: string): readonly string[] {
+/**
+ * Splits a block mapping into one text for each option, so that an error spoils only that option.
+ */
+function splitIntoOptions(section: string): readonly string[] {
   if (!section.startsWith("node:")) return [];
+
   const lines = section.split("\n").slice(1);
-  const first = lines.find((line) => /^[ \t]+[^\s#]/.test(line)) ?? "";
-  const indent = /^[ \t]*/.exec(first)![0];
+  const firstOption = lines.find((line) => /^[ \t]+[^\s#]/.test(line)) ?? "";
+  const indent = /^[ \t]*/.exec(firstOption)![0];
+
   const parts: string[] = [];
   for (const line of lines) {
     const isKey = line.startsWith(indent) && /^[^\s#-]/.test(line.slice(indent.length));
@@ -131,7 +159,7 @@ function partsOf(section: string): readonly string[] {
   return parts;
 }
 
-function mappingOf(value: unknown): Options | null {
+function asMapping(value: unknown): Options | null {
   return typeof value === "object" && value !== null && !Array.isArray(value)
     ? (value as Options)
     : null;
