@@ -6,7 +6,10 @@
 
 export const CHALLENGE_LABEL = /^_acme-challenge\./i;
 
-/** From the name of a certificate, or of the record itself. That of a wildcard is below the asterisk. */
+/**
+ * Returns the owner of the challenge record, given the name in a certificate or that owner itself.
+ * For a wildcard, the `*` label is dropped.
+ */
 export function challengeName(name: string): string {
   const bare = name.replace(/^\*\./, "");
   return CHALLENGE_LABEL.test(bare) ? bare : `_acme-challenge.${bare}`;

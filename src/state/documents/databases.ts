@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Documents on geographic databases, and on what a change moves: the command line makes and prints them,
- * and the server sends them.
+ * Types of the API's documents about geographic databases, and of what-if reports, which show the
+ * clients that a change would move to other POPs. The server sends them, and the command line
+ * prints them or makes them itself. The messages by which servers copy a database are at the end.
  */
 import type * as z from "zod";
 import type { Plain } from "../../base/common/plain.ts";
@@ -12,13 +13,16 @@ export interface WhatIfMove {
   readonly to: string;
 }
 
-/** What changes for names that have the same policies. Parts are of all clients, 0..1. */
+/**
+ * The effect on a group of names that have the same policies. Shares are fractions of all clients,
+ * 0..1.
+ */
 export interface WhatIfCase {
   readonly names: readonly string[];
   /** Before and after. */
   readonly policies: readonly [string, string];
   readonly moved: number;
-  /** Mean length of the client subnet for which an answer holds, before and after. */
+  /** The mean scope prefix length of answers, before and after. */
   readonly scopeBits: readonly [number, number];
   readonly pops: readonly {
     readonly pop: string;
@@ -34,47 +38,47 @@ export interface WhatIfCase {
   })[];
   readonly moreMoves: number;
   /**
-   * POPs of resolvers without client subnet that ask this server, before and after; null where their own
-   * address decides. Not given if that does not change.
+   * The POP for resolvers that send no client subnet and query this server, before and after. It is
+   * null where their own address decides. Absent if it does not change.
    */
   readonly site?: readonly [string | null, string | null];
   readonly roundTrips?: RoundTrips;
 }
 
-/** Means of measured networks, before and after. */
+/** Mean round-trip times of the measured networks, before and after. */
 export interface RoundTrips {
   readonly networks: number;
-  /** Those left out, because they get a POP that they have not measured. */
+  /** Networks that are left out, because they get a POP that they have not measured. */
   readonly unmeasured: number;
   readonly ms: readonly [number, number];
-  /** More than to the best POP. */
+  /** The extra time compared with the best POP. */
   readonly lostMs: readonly [number, number];
 }
 
 export interface WhatIfReport {
   readonly clients: "networks" | "list";
-  /** Lines of the list without an address. */
+  /** The number of lines in the list of clients that have no address. */
   readonly skippedLines: number;
-  /** Names that are steered in one of the two only. */
+  /** Names that are steered only before the change (`gone`), or only after it (`added`). */
   readonly gone: readonly string[];
   readonly added: readonly string[];
   readonly cases: readonly WhatIfCase[];
-  /** What is not known here. */
+  /** What the report could not take into account. */
   readonly warnings?: readonly string[];
 }
 
-/** A geographic database that is kept fresh. Times are in ISO 8601. */
+/** The status of a geographic database that the server updates. Times are in ISO 8601. */
 export type DatabaseStatus = Plain<z.infer<typeof schemas.databaseShape>>;
 
-/** What came of a new version; `new` is one that a dry run would have put in use. */
+/** The result of an update. `new` means that a dry run would have put the version in use. */
 export interface DatabaseOutcome {
   readonly result: "updated" | "new" | "current" | "refused" | "failed" | "restored";
   readonly detail: string;
-  /** What it moves; null if nothing was compared. */
+  /** The clients that it moves; null if nothing was compared. */
   readonly report: WhatIfReport | null;
 }
 
-/** What a server is to do with a database. */
+/** A request to update a database, or to roll it back. */
 export interface DatabaseRequest {
   readonly id: string;
   readonly action: "update" | "rollback";
@@ -82,32 +86,35 @@ export interface DatabaseRequest {
   readonly dryRun: boolean;
 }
 
-/** A new version that somebody sends to the server. */
+/** A new version that is uploaded to the server. */
 export interface DatabaseOffer extends Omit<DatabaseRequest, "action"> {
   readonly content: AsyncIterable<Uint8Array>;
   /** SHA-256 that it must have, in hexadecimal. */
   readonly sha256: string;
 }
 
-/** `unknown`: there is no such database. `busy`: the server works on another version. */
+/** `unknown`: there is no such database. `busy`: the server is working on another version. */
 export type DatabaseReply = DatabaseOutcome | { readonly result: "unknown" | "busy" };
 
-/** An outcome as the API sends it. Parts are of all clients, 0..1. */
+/** An outcome as the API sends it. Shares are fractions of all clients, 0..1. */
 export type DatabaseChange = Plain<z.infer<typeof schemas.databaseChangeShape>>;
 
-/** Of the rows in the store that name the versions of a cluster. */
+/** The scope of the store's rows that name the database versions of a cluster. */
 export const DATABASE_SCOPE = "databases";
-/** The subject of the line between the control thread, which has the files, and the cluster thread. */
+/**
+ * The name of the channel for databases between the control thread, which has the files, and the
+ * cluster thread.
+ */
 export const DATABASE_LINE = "databases";
 
-/** Asks another server for a piece of a database. */
+/** A request to another server for a piece of a database. */
 export interface DatabaseQuestion {
   readonly kind: "database";
   /** SHA-256 of the file, in hexadecimal. */
   readonly digest: string;
-  /** Octets that have come before. */
+  /** The offset of the piece: the number of bytes that have been received. */
   readonly at: number;
-  /** The server is not to ask others. */
+  /** The receiver must not pass the request on to other servers. */
   readonly isLast?: true;
 }
 

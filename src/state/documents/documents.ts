@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The documents that the control plane shows: what the API sends as JSON and the command line prints.
+ * The types of the JSON documents that the API sends and the command line prints, and of some
+ * requests.
  *
  * They are in this folder, below both, because the server writes them and the command line reads
  * them in another process, and neither may import the other. They are plain data of strings,
@@ -27,14 +28,16 @@ export const SOCKET_HEADER = "azimuth-socket";
 /** Header of a request: the person who runs the command, percent-encoded. */
 export const USER_HEADER = "azimuth-user";
 
-/** An answer to "are you well": `reasons` is empty exactly if ok. */
+/** The result of a health check. `reasons` is empty if and only if it is ok. */
 export type Condition = Plain<z.infer<typeof schemas.conditionShape>>;
 
-/** An upgrade: one program hands over to the next without a pause. */
+/**
+ * The status of an upgrade, in which the running program hands over to a new one without a pause.
+ */
 export type UpgradeStatus = Plain<z.infer<typeof schemas.upgradeShape>>;
 export type UpgradeDifference = Plain<z.infer<typeof schemas.upgradeDifferenceShape>>;
 
-/** What is to take over. */
+/** Names the program that is to take over. */
 export interface UpgradeRequest {
   /** Absolute path of its script; null for the one that this process was started with. */
   readonly program: string | null;
@@ -49,15 +52,15 @@ export const UPGRADE_WAIT_SECS = 60;
 
 export const noUpgrade: UpgradeStatus = { state: "none", id: "", from: "", to: "", reason: "" };
 
-/** What came of a reload. */
+/** The result of a reload. */
 export interface ReloadResult extends Condition {
   /** The configuration is in force, even if `reasons` names some of its zones. */
   readonly inForce?: boolean;
-  /** The wait has ended before the reload. */
+  /** The caller's wait ended before the reload was complete. */
   readonly isPending?: true;
 }
 
-/** What an operator may ask of one zone. */
+/** The actions that an operator can request for one zone. */
 export const zoneActions = ["reload", "refresh", "retransfer", "notify", "flush"] as const;
 export type ZoneAction = (typeof zoneActions)[number];
 
@@ -70,30 +73,30 @@ export type ThreadStatus = Plain<z.infer<typeof schemas.threadShape>>;
 /** One forced state; it overrides the probes. */
 export type ForcedStatus = Plain<z.infer<typeof schemas.forcedShape>>;
 
-/** What came of an order to force something, or would come of it. */
+/** The result of a request to force a state, or of its dry run. */
 export type ForcedResult = Plain<z.infer<typeof schemas.forcedResultShape>>;
 
 /** What a drain or a change of steering would do to the present traffic. */
 export type Impact = Plain<z.infer<typeof impactShape>>;
 
-/** What came of it, or why nothing was done. `unknown`: nothing has the name. */
+/** The result, or the reason for a refusal. `unknown` is true if nothing has the requested name. */
 export type ForcedReply =
   | { readonly result: ForcedResult }
   | { readonly refusal: string; readonly reasons: readonly string[]; readonly unknown: boolean };
 
-/** By which certificate the API is known. */
+/** The certificate that the API presents. */
 export type ApiCertificate = NonNullable<Status["api"]>["certificate"];
 
 /** The report of `azimuth announce` to the server. */
 export interface AnycastReport {
   readonly announced: boolean;
-  /** Why, if that is not plain; "" if it is. */
+  /** The reason for the state; "" if it needs none. */
   readonly reason: string;
   /** Why the BGP daemon does not follow its orders; "" if it does. */
   readonly trouble: string;
 }
 
-/** What the server answers to that. */
+/** The server's reply to an `AnycastReport`. */
 export type AnycastOrder = Plain<z.infer<typeof schemas.anycastOrderShape>>;
 
 /** Whether the anycast prefixes of the server are announced. */
@@ -103,13 +106,13 @@ export type AnycastStatus = NonNullable<Status["anycast"]>;
 export interface Status extends Omit<Plain<z.infer<typeof schemas.statusShape>>, "live" | "ready"> {
   /** Zones of which an older version is served, because the present one was refused. */
   readonly staleZones?: readonly string[];
-  /** Answers inside the system's kernel; null if none are wanted, or nothing is known yet. */
+  /** The state of answering in the Linux kernel (XDP); null if it is off, or not yet known. */
   readonly xdp?: XdpDocument | null;
 }
 
 export type OverloadStatus = NonNullable<Status["overload"]>;
 
-/** Parts of 1. */
+/** Its shares are fractions, 0..1. */
 export type ShareDifference = NonNullable<Status["shares"]>[number];
 
 export interface XdpInterfaceDocument {
@@ -121,24 +124,27 @@ export interface XdpInterfaceDocument {
 
 export interface XdpDocument {
   readonly mode: "native" | "generic";
-  /** Why nothing is answered there; null if something is. */
+  /** Why XDP answers no queries; null if it does. */
   readonly refusal: string | null;
   readonly interfaces: readonly XdpInterfaceDocument[];
-  /** Part of 1 of all UDP queries of the last one to two minutes; null without any. */
+  /**
+   * The fraction of all UDP queries of the last one to two minutes that XDP answered; null if there
+   * were none.
+   */
   readonly recentPart?: number | null;
-  /** Of all interfaces. */
+  /** The total of all interfaces. */
   readonly answers: number;
   /** Queries that were left to the sockets, by reason. */
   readonly passed: Readonly<Record<string, number>>;
 }
 
-/** What `/api/v1/status` sends: the state, and how well it is. */
+/** The reply of `/api/v1/status`: the status, with liveness and readiness. */
 export interface StatusDocument extends Status {
   readonly live: Condition;
   readonly ready: Condition;
 }
 
-/** One change of state, as the ring of transitions keeps it. */
+/** One change of state, from the ring buffer of recent transitions. */
 export type TransitionDocument = Plain<z.infer<typeof schemas.transitionShape>>;
 
 /** A POP with its place, health and traffic. */
@@ -146,11 +152,11 @@ export type PopStatus = Plain<z.infer<typeof schemas.popShape>>;
 
 export type PolicyStatus = Plain<z.infer<typeof schemas.policyShape>>;
 
-/** How long a history reaches back. */
+/** The periods that a history can cover. */
 export const historySpans = ["hour", "day", "week"] as const;
 export type HistorySpan = (typeof historySpans)[number];
 
-/** All that is kept. */
+/** The stored history for each period. */
 export type HistoryPoints = Readonly<Record<HistorySpan, readonly HistoryPoint[]>>;
 
 export type HistoryPoint = Plain<z.infer<typeof schemas.historyShape>>;
@@ -162,35 +168,47 @@ export type BusiestDocument = Plain<z.infer<typeof busiestShape>>;
 /** The caller of a request, and its role. */
 export type CallerDocument = Plain<z.infer<typeof schemas.callerShape>>;
 
-/** What came of a change of records. */
+/** The result of a change of records. */
 export interface ChangeResult {
-  /** conflict: the zone has another serial. unavailable: it may be tried again later. */
+  /**
+   * conflict: the zone has another serial than expected. unavailable: the change may be retried
+   * later.
+   */
   readonly outcome: "done" | "conflict" | "refused" | "unavailable";
   /** Why it was not done; "" if it was. */
   readonly reason: string;
-  /** What `reason` is about, if that is a part of a set. Without `set` it is not known of which one. */
+  /**
+   * The field of an RRset that `reason` is about, if any. `set` is absent if the RRset is not
+   * known.
+   */
   readonly about?: {
     readonly field: "name" | "type" | "data" | "ifTag";
     readonly set?: Pick<RRset, "owner" | "type">;
   };
-  /** Of the version that has the change; 0 if it was not done. */
+  /** The serial of the version that has the change; 0 if it was not done. */
   readonly serial: number;
   /** What it has changed, or would in a dry run; the SOA only if more than its serial differs. */
   readonly diff?: ZoneDiff;
-  /** It is probably a mistake. With "refused": the harms that need force. */
+  /**
+   * Signs that the change is a mistake. With "refused": the harmful effects for which it must be
+   * forced.
+   */
   readonly warnings?: readonly string[];
-  /** Given if names end that an ALIAS in any zone may point at. */
+  /** Present if the change removes names that an ALIAS in any zone may point at. */
   readonly aliases?: AliasEffects;
-  /** Names that now lead to or away from a policy. The control thread judges them. */
+  /** Names that begin or cease to lead to a policy. The control thread checks them. */
   readonly repointed?: readonly Repointed[];
-  /** Servers and followers that do not serve it. If it was done, all of them are absent. */
+  /**
+   * Servers and followers that do not serve the change. If the outcome is "done", all of them have
+   * `isAbsent`.
+   */
   readonly unserved?: readonly {
     readonly name: string;
     readonly reason: string;
     readonly isAbsent: boolean;
     readonly isLate?: true;
   }[];
-  /** With "unavailable": it is in the store, and will be served. */
+  /** With "unavailable": the change is in the store, and will be served. */
   readonly isSaved?: true;
   /** With "conflict": other rows that it depends on have changed, so it has to be prepared again. */
   readonly isOutdated?: true;
@@ -200,25 +218,29 @@ export interface ChangeResult {
 export type RecordSet = Plain<z.infer<typeof schemas.recordSetShape>>;
 
 export interface RecordsQuery {
-  /** Null for all. */
+  /** The owner name; null for all names. */
   readonly name: string | null;
-  /** Not given: all. */
+  /** If absent, all types. */
   readonly type?: string | undefined;
-  /** `next` of the part before; "" for the first one. */
+  /** `next` of the previous page; "" for the first page. */
   readonly cursor: string;
   readonly limit: number;
 }
 
+/** One page of a zone's records. */
 export interface RecordPart {
   readonly serial: number;
   readonly sets: readonly RecordSet[];
-  /** Null for the last part. */
+  /** The cursor for the next page; null on the last page. */
   readonly next: string | null;
 }
 
 export type ZoneVersion = Plain<z.infer<typeof schemas.zoneVersionShape>>;
 
-/** A TXT record by which a certificate authority sees who controls a name (RFC 8555 §8.4). */
+/**
+ * The status of an ACME challenge: a TXT record that proves control of a name to a certificate
+ * authority (RFC 8555 §8.4).
+ */
 export type ChallengeStatus = Plain<z.infer<typeof schemas.challengeShape>>;
 
 export interface ChallengeRequest {
@@ -228,13 +250,16 @@ export interface ChallengeRequest {
   readonly forMs: number;
   /** The caller, for the log. */
   readonly by: string;
-  /** Why the caller may not write the record where CNAMEs have led; null if it may. */
+  /**
+   * Checks the record's final name, after CNAMEs were followed. Returns why the caller may not
+   * write it, or null if it may.
+   */
   readonly guard?: (record: Pick<ChallengeStatus, "zone" | "name">) => string | null;
-  /** Whether the caller may know of this zone; not given: of all. */
+  /** Whether the caller may see this zone. If absent, it may see all zones. */
   readonly mayRead?: (zone: string) => boolean;
 }
 
-/** `unknown`: no zone of this server has the name. `denied`: by `guard`. */
+/** `unknown`: no zone of this server has the name. `denied`: `guard` has refused it. */
 export type ChallengeReply =
   | { readonly challenge: ChallengeStatus }
   | {
@@ -263,13 +288,13 @@ export interface ExplainRefusal {
   readonly field?: keyof ExplainQuery;
 }
 
-/** What the kernel did, and what the control plane thought before. */
+/** Explains a steered answer: the kernel's choice, and the control plane's plan behind it. */
 export type SteeringExplanation = Plain<z.infer<typeof schemas.steeringShape>>;
 
 /** A steered name that a search has found. */
 export type FoundName = Plain<z.infer<typeof schemas.steeredNameShape>>;
 
-/** Where a client goes now. */
+/** The destination that a client currently gets. */
 export type SelectDocument = Plain<z.infer<typeof schemas.selectShape>>;
 
 /** The explanation of one answer, for people and programs. */

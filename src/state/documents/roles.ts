@@ -7,15 +7,18 @@
  */
 
 /**
- * verdicts: send verdicts, and nothing else. read: see everything. report: send what browsers have measured. operate: drains, forced states,
- * zones, reload. admin: stop the server.
+ * - verdicts: may send probe verdicts, and nothing else.
+ * - read: may see everything.
+ * - report: may send the measurements of browsers.
+ * - operate: may drain, force states, change zones and reload.
+ * - admin: may stop the server.
  */
 export const roles = ["verdicts", "read", "report", "operate", "admin"] as const;
 export type Role = (typeof roles)[number];
 
-/** Whether `role` is enough where `needed` is asked for. */
+/** Whether `role` has the permissions of `needed`. */
 export function includesRole(role: Role, needed: Role): boolean {
-  // Verdicts move clients, so reading does not include them.
+  // The exception to the order: verdicts move clients, so `read` and `report` do not include them.
   if (needed === "verdicts") return role === needed || includesRole(role, "operate");
   return roles.indexOf(role) >= roles.indexOf(needed);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The ALIAS records in the status of a zone. */
+/** The schema of the ALIAS records in the API's status of a zone. */
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The schemas of geographic databases. */
+/**
+ * The schemas of the API's documents about geographic databases: their status, and the result of an
+ * update.
+ */
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 

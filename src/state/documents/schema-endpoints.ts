@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What an endpoint answers with, and its past, in the documents of the API. */
+/**
+ * Fields of the API's endpoint document: the data that the endpoint puts in answers, and the
+ * history of its health.
+ */
 import * as z from "zod";
 
 const text = z.string();

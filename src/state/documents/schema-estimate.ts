@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Loads and the estimate of demand in the documents of the API. */
+/** The schemas of reported loads, and of the estimate of demand, in the API's documents. */
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import { doubtCauses } from "../../steering/rules/demand.ts";

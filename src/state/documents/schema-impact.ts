@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a drain or a change of steering would do to the present traffic, in the documents of the API. */
+/**
+ * The schema of the API's impact document, which predicts what a drain or a change of steering
+ * would do to the present traffic.
+ */
 
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";

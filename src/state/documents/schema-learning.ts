@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The document of what a policy has learned from measured latencies. learning.ts makes it. */
+/**
+ * The schemas of the API's documents about what a policy has learned from measured latencies, and
+ * of the request to forget it. learning.ts makes the documents.
+ */
 import * as z from "zod";
 import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
 import { SLOW_MS } from "../../base/common/learning-text.ts";

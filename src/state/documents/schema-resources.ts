@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The documents of the API about steering resources. */
+/**
+ * The schemas of the API's documents about steering resources, such as pools and policies, and
+ * about the result of changing them.
+ */
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import type { Plain } from "../../base/common/plain.ts";
@@ -9,7 +12,10 @@ import { impactShape } from "./schema-impact.ts";
 
 const text = z.string();
 
-/** Its schema is that of azimuth.yaml. Over gRPC it is JSON text (src/app/api/grpc/proto.ts). */
+/**
+ * A field that holds a resource as azimuth.yaml writes it. Over gRPC it is JSON text
+ * (src/app/api/grpc/proto.ts).
+ */
 export const writtenField = (doc: string) =>
   z.unknown().meta({ description: `${doc} Over gRPC: JSON text.`, "x-json": true });
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The request that steers a name in one step, and its reply. */
+/**
+ * The schemas of the API request that steers a name in one step, given its addresses or a pool, and
+ * of its reply.
+ */
 import * as z from "zod";
 import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
 import type { Plain } from "../../base/common/plain.ts";
@@ -8,7 +11,10 @@ import { type ResultDocument, resultShape } from "./schema-resources.ts";
 
 export const NAMES_PATH = "/api/v1/steered-names";
 
-/** Each may become a POP, and all are looked up in one turn of the control thread. */
+/**
+ * Each address may become a POP, and all are located in one turn of the control thread's event
+ * loop.
+ */
 export const ADDRESSES_MAX = 64;
 
 export const addressesField = z

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The status of a zone. */
+/** The schema of the API's document with the status of a zone. */
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import { aliasShape } from "./schema-aliases.ts";
@@ -11,11 +11,17 @@ const texts = z.array(text);
 
 export const zoneShape = deferLooseObject(() => ({
   zone: text,
-  /** Of the version that serves; 0 if none does. A newer one may be compiled and wait. */
+  /**
+   * The serial of the version that is served; 0 if none is. A newer version may be compiled and
+   * waiting.
+   */
   serial: count,
   owners: count,
   file: text,
-  /** file: an operator's. secondary: received. dynamic: open to UPDATE, or made by API. */
+  /**
+   * file: from an operator's file. secondary: received by zone transfer. dynamic: open to UPDATE,
+   * or made by API.
+   */
   source: z.enum(["file", "secondary", "dynamic", "forward"]),
   origin: z.enum(["file", "api", "catalog"]).optional().describe("Where its settings come from."),
   /** The state of a secondary; null for other zones. */
@@ -43,7 +49,10 @@ export const zoneShape = deferLooseObject(() => ({
     .nullable()
     .describe("Status of a catalog zone; null for other zones."),
   aliases: z.array(aliasShape).optional().describe("The targets of its ALIAS records, by family."),
-  /** loaded: as in the file. stale: the file is faulty, an older version is served. failed: none is. */
+  /**
+   * loaded: served as in the file. stale: the file has errors, and an older version is served.
+   * failed: no version is served.
+   */
   state: z.enum(["loaded", "stale", "failed", "loading", "expired"]),
   faults: texts.describe("Faults of the last load: `file:line:column severity CODE detail`."),
   loadedAt: time.nullable(),

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The schemas of the documents that the API sends. Their types (documents.ts), OpenAPI, gRPC and the
- * readers of the command line are derived from them. Only the API imports this file when it runs.
+ * The zod schemas of the documents that the API sends. Their types (documents.ts), OpenAPI, gRPC
+ * and the readers of the command line are derived from them. At run time, only the API imports this
+ * file.
  *
  * The schemas are loose: a reader keeps unknown keys, since a newer server may send more. Within
  * `/api/v1` no key is removed or changes its meaning.
@@ -38,7 +39,7 @@ export const forcedShape = deferLooseObject(() => ({
     "The person or program that forced the state; empty if it comes from the configuration or an agent.",
   ),
   reason: text,
-  /** Null in the configuration. */
+  /** Null if the state comes from the configuration. */
   since: time.nullable(),
   until: time.nullable().describe("Null if the state has no end."),
   emptyAt: time
@@ -67,7 +68,7 @@ export const forcedResultShape = deferLooseObject(() => ({
     .boolean()
     .optional()
     .describe("Whether all servers of the cluster have it; not given without a cluster."),
-  /** What else the operator should know. */
+  /** Side effects that the operator should know about. */
   warnings: texts,
   moves: z
     .array(
@@ -186,7 +187,7 @@ export const policyShape = deferLooseObject(() => ({
 }));
 
 export const historyShape = deferLooseObject(() => ({
-  /** Its end. */
+  /** The end of the interval. */
   at: time,
   queriesPerSecond: z.number(),
   p50Micros: z
@@ -219,7 +220,10 @@ export const threadShape = deferLooseObject(() => ({
   name: text,
   state: text,
   restarts: count,
-  /** The last epoch that it is known to have read; null if it has read none yet. */
+  /**
+   * The last epoch of the table that the thread is known to have read; null if it has read none
+   * yet.
+   */
   observedEpoch: count.nullable(),
   queries: count,
   dropped: count.optional().describe("Queries that had waited too long to be answered."),
@@ -227,7 +231,7 @@ export const threadShape = deferLooseObject(() => ({
 
 export const anycastOrderShape = deferLooseObject(() => ({
   ready: conditionShape,
-  /** What an operator wants of this server; null if nothing is forced. */
+  /** The state that an operator has forced on this server; null if there is none. */
   forced: z.enum(["draining", "down", "up"]).nullable(),
   ask: text.nullable().describe("A zone that the server answers for; null if there is none yet."),
   mayRefuse: z.boolean().optional().describe("That zone is private, so REFUSED is a right answer."),
@@ -240,7 +244,7 @@ export const upstreamShape = deferLooseObject(() => ({
     .describe(
       "closed: the resolver is in use. open: it has failed and is skipped. half-open: it is being retried.",
     ),
-  /** Queries since the transfer thread began. */
+  /** Queries since the transfer thread started. */
   answered: count,
   failed: count,
   error: text.nullable().describe("Reason of the last failure."),
@@ -352,12 +356,12 @@ export const auditShape = deferLooseObject(() => ({
 }));
 
 export const transitionShape = deferLooseObject(() => ({
-  /** Place in the history of this server, from 1. */
+  /** The position in the history of this server, from 1. */
   sequence: count,
   at: time,
   /** UNIX time in milliseconds: the same moment as `at`. */
   atMs: z.number(),
-  /** What turned: endpoint, pop, zone, worker … */
+  /** The kind of thing that changed: endpoint, pop, zone, worker … */
   kind: text,
   subject: text,
   from: text,
@@ -437,7 +441,7 @@ export const steeringShape = deferLooseObject(() => ({
     )
     .default([])
     .describe("POPs of the policy's pools in the order in which they are tried."),
-  /** Endpoints that are no candidates, the first hundred, and why. */
+  /** The first hundred endpoints that are not candidates, with the reasons. */
   dropped: z.array(
     z.looseObject({
       endpoint: text,
@@ -493,7 +497,10 @@ export const explainShape = deferLooseObject(() => ({
     .optional()
     .describe("The zone is private, and `allowQuery` refuses the client."),
   steering: steeringShape.nullable(),
-  /** Of an answer with hints that are filled in: the explanation of each pick, by ipv4hint and ipv6hint. */
+  /**
+   * For an answer whose address hints are filled in by steering: the explanation of each choice,
+   * for ipv4hint and ipv6hint.
+   */
   hints: z.array(z.looseObject({ key: text, steering: steeringShape })),
   /** dig-like text of the reply. */
   replyText: text,
@@ -550,7 +557,7 @@ export const challengeShape = deferLooseObject(() => ({
   name: text.describe("Name of the record. If a CNAME leads elsewhere, the name at its end."),
   zone: text,
   value: text,
-  /** When it is removed, unless somebody does so before. */
+  /** When the record is removed automatically. */
   until: time,
   missing: z.boolean().optional().describe("There was no such record to remove."),
   absent: texts

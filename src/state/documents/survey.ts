@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A survey asks all servers and followers of a cluster one question, and adds up their answers
- * (src/cluster/survey). Answers are sums and notes, so a relay can merge those of a topic
- * that it does not know.
+ * The types of surveys. In a survey, one server asks all servers and followers of a cluster a
+ * question, and adds up their answers (src/cluster/survey). Every answer consists of sums (numbers
+ * that are added) and notes (texts), so a relay can merge the answers for a topic that it does not
+ * know.
  */
 import * as z from "zod";
 import type { Plain } from "../../base/common/plain.ts";
@@ -18,7 +19,7 @@ export type SurveyQuestion =
 /** Compares the serials of secondary zones (src/features/zones/serial-comparison.ts). */
 export interface SerialsQuestion {
   readonly topic: "serials";
-  /** The buckets whose serials are wanted. Not given: the digests of all buckets. */
+  /** The buckets whose serials are wanted. If absent, the digests of all buckets are wanted. */
   readonly buckets?: readonly number[];
 }
 
@@ -26,14 +27,17 @@ export interface SerialsQuestion {
 export interface NotifiedQuestion {
   readonly topic: "notified";
   readonly from: string;
-  /** Makes each question a new one, since equal questions share a survey. */
+  /** Makes each question unique, because equal questions would share one survey. */
   readonly round: number;
   readonly zones?: readonly (readonly [apex: string, serial: number | null])[];
-  /** In the place of many `zones`: a bit for the hash of each apex, in Base64. */
+  /** Replaces `zones` if there are many: a bit for the hash of each apex, in Base64. */
   readonly bitmap?: string;
 }
 
-/** Steps of the span's length from `fromMs` to `toMs`, in UNIX time. The last may be shorter. */
+/**
+ * Asks for the traffic history from `fromMs` to `toMs`, in UNIX time. `span` decides the length of
+ * a step. The last step may be shorter.
+ */
 export interface HistoryQuestion {
   readonly topic: "history";
   readonly span: "hour" | "day" | "week";
@@ -43,7 +47,10 @@ export interface HistoryQuestion {
   readonly pop: string;
 }
 
-/** Lists of positive numbers by key. Each list has only the places that are not 0. */
+/**
+ * A sparse list of positive numbers for each key. The inner map goes from an index to its number,
+ * and omits zeros.
+ */
 export type Sums = Map<string, Map<number, number>>;
 
 /** Of notes with the same key, that with the highest rank is kept. */
@@ -52,8 +59,12 @@ export interface Note {
   readonly rank: number;
 }
 
+/** A note after the answers have been merged. */
 export interface SharedNote extends Note {
-  /** The first few by name that have a note with this key, and the number of all. */
+  /**
+   * The names of the first few servers that have a note with this key. `count` is the number of all
+   * of them.
+   */
   readonly servers: readonly string[];
   readonly count: number;
 }
@@ -64,24 +75,31 @@ export interface SurveyPart {
   readonly notes?: ReadonlyMap<string, Note>;
 }
 
+/** The merged answers of all servers. */
 export interface Survey {
   readonly sums: Sums;
   readonly notes: ReadonlyMap<string, SharedNote>;
   readonly counted: ReadonlySet<string>;
   readonly coverage: Coverage;
-  /** For so long the question should not be asked again. It grows with the cost. Milliseconds. */
+  /**
+   * How long the result should be reused before the question is asked again. It grows with the cost
+   * of the survey.
+   */
   readonly freshMs: number;
 }
 
-export function addSum(sums: Sums, key: string, amount: number, place = 0): void {
+export function addSum(sums: Sums, key: string, amount: number, index = 0): void {
   if (!(amount > 0 && Number.isFinite(amount))) return;
   const list = sums.get(key) ?? new Map<number, number>();
-  sums.set(key, list.set(place, (list.get(place) ?? 0) + amount));
+  sums.set(key, list.set(index, (list.get(index) ?? 0) + amount));
 }
 
-export const sumOf = (sums: Sums, key: string, place = 0): number => sums.get(key)?.get(place) ?? 0;
+export const sumOf = (sums: Sums, key: string, index = 0): number => sums.get(key)?.get(index) ?? 0;
 
-/** The first numbers of the lists whose keys begin with `prefix`, by the rest of the key. Largest first. */
+/**
+ * Returns the sums at index 0 of all keys that begin with `prefix`, largest first. The prefix is
+ * removed from the keys.
+ */
 export function rankedSums(sums: Sums, prefix: string): (readonly [string, number])[] {
   const keys = [...sums.keys()].filter((key) => key.startsWith(prefix));
   const rows = keys.map((key) => [key.slice(prefix.length), sumOf(sums, key)] as const);

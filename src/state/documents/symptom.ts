@@ -1,28 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a service reports as wrong. src/features/troubles notes since when, and makes troubles of it. */
+/**
+ * A symptom is a problem that a service of the server currently reports. src/features/troubles
+ * collects the symptoms, records when each began, and turns them into the troubles that operators
+ * see.
+ */
 import type { TroubleKind } from "./trouble-kinds.ts";
 
-/** At most one for each kind and subject. */
+/** There is at most one symptom for each kind and subject. */
 export interface Symptom {
   readonly kind: TroubleKind;
-  /** Id of the POP, zone or whatever its kind is about; "" for this server. */
+  /** The id of the affected POP, zone or other object; "" for this server. */
   readonly subject: string;
-  /** The causes. Tokens of the role `read` see them. */
+  /** The causes. Any token with the role `read` can see them. */
   readonly details: readonly string[];
   /** UNIX time in milliseconds, if the service knows when it began. */
   readonly sinceMs?: number | undefined;
-  /** For the title: `count` of the subject's `total` things are affected, and the server has `all`. */
+  /**
+   * Numbers for the title: `count` of the subject's `total` items, such as endpoints, are affected,
+   * and the server has `all` of them.
+   */
   readonly figures?: { readonly count: number; readonly total?: number; readonly all?: number };
-  /** What clients get, if the usual effect of its kind is not true now. */
+  /** Replaces the usual `effect` of the kind, if that does not apply. */
   readonly effect?: string | undefined;
-  /** It is worse than is usual for its kind. */
+  /** Raises the severity above that of the kind. */
   readonly isCritical?: boolean;
 }
 
-/** A long search gives null now and then, so that other work can go on. */
+/** A slow search for symptoms yields null from time to time, so that other work can run. */
 export type Symptoms = Iterable<Symptom | null>;
 
-/** The warnings of a service as one symptom of this server; none without warnings. */
+/**
+ * Turns the warnings of a service into one symptom of this server, or into none if there are no
+ * warnings.
+ */
 export function warned(kind: TroubleKind, details: readonly string[]): readonly Symptom[] {
   return details.length === 0 ? [] : [{ kind, subject: "", details }];
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The kinds of troubles with their words. Of equal severity, an earlier kind is listed first.
+ * The catalog of troubles, the problems that `azimuth troubles` and the console show. Each kind has
+ * a severity, a title, its effect and advice. Among troubles of equal severity, an earlier kind is
+ * listed first.
  *
  * In titles `{id}` is the subject, `{n}` the number of subjects, and `{count}`, `{total}` and `{all}` are
  * the figures of the symptoms. Text between backticks is a command or a key.
@@ -25,15 +27,18 @@ export const subjectKinds = [
 
 export interface KindRow {
   readonly severity: Severity;
-  /** Not given: `server`. */
+  /** What the subject is; `server` if absent. */
   readonly of?: (typeof subjectKinds)[number];
   readonly title: string;
-  /** The title for several subjects together. Not given: it has one subject. */
+  /** The title for several subjects together. Absent if the kind has only one subject. */
   readonly many?: string;
-  /** Whom it affects. */
+  /** The effect on clients. */
   readonly effect: string;
   readonly advice: string;
-  /** It is no trouble before it has lasted so long. After a start it may take a minute to show again. */
+  /**
+   * The symptom counts as a trouble only after it has lasted this long. After a start it may take a
+   * minute to show again.
+   */
   readonly afterSecs?: number;
 }
 
@@ -650,11 +655,11 @@ const notice = {
 
 export type TroubleKind = keyof typeof critical | keyof typeof warning | keyof typeof notice;
 
-const rowsOf = (severity: Severity, rows: Rows) =>
+const withSeverity = (severity: Severity, rows: Rows) =>
   Object.entries(rows).map(([kind, row]) => [kind as TroubleKind, { ...row, severity }] as const);
 
 export const troubleKinds: ReadonlyMap<TroubleKind, KindRow> = new Map([
-  ...rowsOf("critical", critical),
-  ...rowsOf("warning", warning),
-  ...rowsOf("notice", notice),
+  ...withSeverity("critical", critical),
+  ...withSeverity("warning", warning),
+  ...withSeverity("notice", notice),
 ]);

@@ -8,19 +8,22 @@ import type * as schemas from "./schemas.ts";
 
 export type UpstreamStatus = Plain<z.infer<typeof schemas.upstreamShape>>;
 
-/** All that zones name, each once. Of those that were not asked yet nothing is reported. */
+/**
+ * Lists the status of each resolver that a zone forwards to, once. A resolver that has not been
+ * queried yet has no report, and is shown as idle.
+ */
 export function upstreamStatuses(
   zones: Iterable<{ readonly zone: Pick<Zone, "forward"> }>,
   reported: readonly UpstreamStatus[],
 ): readonly UpstreamStatus[] {
-  const known = new Map(reported.map((one) => [one.upstream, one]));
-  const all = new Map<string, UpstreamStatus>();
+  const reportByUpstream = new Map(reported.map((status) => [status.upstream, status]));
+  const statuses = new Map<string, UpstreamStatus>();
   for (const { zone } of zones) {
     for (const server of zone.forward?.upstreams ?? []) {
       const upstream = printServer(server);
       const idle = { upstream, state: "closed", answered: 0, failed: 0, error: null } as const;
-      all.set(upstream, known.get(upstream) ?? idle);
+      statuses.set(upstream, reportByUpstream.get(upstream) ?? idle);
     }
   }
-  return [...all.values()];
+  return [...statuses.values()];
 }
