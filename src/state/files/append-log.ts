@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A file that grows at its end, and is rewritten now and then to make it smaller. The journals for
- * IXFR and for updates and the Raft log are such files. Each has its own format with checksums, and
- * finds out itself how much of a file is valid.
+ * An append-only file, which is rewritten from time to time to make it smaller. The journals for
+ * IXFR and for updates, and the Raft log, are such files. Each has its own format with checksums,
+ * and determines itself how much of a file is valid.
  *
  * Invariants
- *   A1  A record is written directly after the last complete one. So the rest of a failed write
- *       never stands between two records.
+ *   A1  A record is written directly after the last complete one. So the remains of a failed write
+ *       are never between two records.
  *   A2  `size` changes only when a write has succeeded, so a failed write can be repeated.
  *   A3  A rewrite is atomic (write-file.ts).
  */
@@ -17,7 +17,7 @@ import { beginFile, syncFolder } from "./write-file.ts";
 
 /** All methods block the thread, and throw errors of the file system. */
 export interface AppendLog {
-  /** Octets of complete records. */
+  /** The bytes of all complete records. */
   readonly size: number;
   /** The file must exist: `rewrite` creates it. */
   append(record: Uint8Array): void;
@@ -26,16 +26,20 @@ export interface AppendLog {
 }
 
 export interface AppendLogOptions {
-  /** Octets at the start of the file that are valid; 0 if there is no file. */
+  /** The number of valid bytes at the start of the file; 0 if there is no file. */
   readonly size: number;
   /** Every change is forced to disk before it returns. */
   readonly isDurable: boolean;
 }
 
-/** Holds no descriptor between writes, because a server may have a log for each of many zones. */
+/**
+ * Creates a log that holds no descriptor between writes, because a server may have a log for each
+ * of many zones.
+ */
 export function appendLog(path: string, options: AppendLogOptions): AppendLog {
   const { isDurable } = options;
   let { size } = options;
+
   return {
     get size() {
       return size;
@@ -44,8 +48,8 @@ export function appendLog(path: string, options: AppendLogOptions): AppendLog {
       const fd = openSync(path, "r+");
       try {
         ftruncateSync(fd, size);
-        for (let at = 0; at < record.length; ) {
-          at += writeSync(fd, record, at, record.length - at, size + at);
+        for (let written = 0; written < record.length; ) {
+          written += writeSync(fd, record, written, record.length - written, size + written);
         }
         if (isDurable) fsyncSync(fd);
       } finally {
@@ -95,13 +99,15 @@ export async function openAsyncAppendLog(
       return size;
     },
     async append(record) {
-      for (let at = 0; at < record.length; ) {
-        at += (await handle.write(record, at, record.length - at, size + at)).bytesWritten;
+      for (let written = 0; written < record.length; ) {
+        written += (await handle.write(record, written, record.length - written, size + written))
+          .bytesWritten;
       }
-      const since = performance.now();
+
+      const syncStartMs = performance.now();
       await handle.datasync();
       size += record.length;
-      return performance.now() - since;
+      return performance.now() - syncStartMs;
     },
     close: () => handle.close(),
   };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps forced states over a restart: `forced.json` in the state folder.
+ * Saves forced states, such as an operator's drains, across restarts: `forced.json` in the state
+ * folder.
  *
  * The file is read row by row, whatever its version, and unknown keys are ignored. Later releases
  * may add keys, but never change the meaning of one.
@@ -22,19 +23,19 @@ const SIZE_MAX = 16 * 1024 * 1024;
 
 const file = stateFile(FORCED_FILE_NAME, { sizeMax: SIZE_MAX, indent: 2, parse: parseForced });
 
-/** Throws errors of the file system. */
+/** Replaces the file with these states. Throws errors of the file system. */
 export function writeForced(stateFolder: string, states: readonly ForcedState[]): void {
-  const rows = states.map((one) => ({
-    subject: subjectText(one),
-    state: one.state,
-    author: one.author,
-    reason: one.reason,
-    since: timeText(one.since),
-    until: timeText(one.until),
-    ...(one.leaving === undefined
+  const rows = states.map((forced) => ({
+    subject: subjectText(forced),
+    state: forced.state,
+    author: forced.author,
+    reason: forced.reason,
+    since: timeText(forced.since),
+    until: timeText(forced.until),
+    ...(forced.leaving === undefined
       ? {}
-      : { leavingSince: timeText(one.leaving.from), leavingSecs: one.leaving.ms / 1000 }),
-    ...(one.shared === true ? { shared: true } : {}),
+      : { leavingSince: timeText(forced.leaving.from), leavingSecs: forced.leaving.ms / 1000 }),
+    ...(forced.shared === true ? { shared: true } : {}),
   }));
   file.write(stateFolder, { version: VERSION, forced: rows });
 }
@@ -46,7 +47,10 @@ export function readForced(
   return { states: value ?? [], ...status };
 }
 
-/** For threads that do not own the file. */
+/**
+ * Reads the states without logging damage or setting the file aside, for threads that do not own
+ * it.
+ */
 export function peekForced(stateFolder: string): readonly ForcedState[] {
   return file.peek(stateFolder) ?? [];
 }
@@ -55,7 +59,8 @@ function parseForced(document: unknown): Parsed<readonly ForcedState[]> {
   if (!Number.isInteger((document as { version?: unknown } | null)?.version)) {
     return { value: null, problem: "the file has no version" };
   }
-  // Of several rows with one subject the last one counts.
+
+  // If several rows have the same subject, the last one wins.
   const states = new Map<string, ForcedState>();
   const addRow = (row: unknown): ForcedState | null => {
     const state = states.size === FORCED_MAX ? null : readRow(row);
@@ -65,17 +70,19 @@ function parseForced(document: unknown): Parsed<readonly ForcedState[]> {
   return { ...parseRows(document, "forced", addRow, "states"), value: [...states.values()] };
 }
 
-/** A row as any version may have written it: only subject and state are needed. */
+/** Parses a row of any release, or returns null. Only `subject` and `state` are required. */
 function readRow(row: unknown): ForcedState | null {
   const { subject, state, author, reason, since, until } = (row ?? {}) as Record<string, unknown>;
-  const found = subject === SERVER.id ? SERVER : parseSubject(String(subject ?? ""));
-  if (found === null || found.scope === null) return null;
+  const target = subject === SERVER.id ? SERVER : parseSubject(String(subject ?? ""));
+  if (target === null || target.scope === null) return null;
   if (state !== "draining" && state !== "down" && state !== "up") return null;
+
   const times = [since ?? null, until ?? null].map(readTime);
   if (times.includes(Number.NaN)) return null;
+
   return {
-    scope: found.scope,
-    id: found.id,
+    scope: target.scope,
+    id: target.id,
     state,
     source: "verb",
     author: readText(author),
@@ -87,7 +94,10 @@ function readRow(row: unknown): ForcedState | null {
   };
 }
 
-/** A file without it, or with nonsense, has a drain that is over. */
+/**
+ * Reads the progress of a gradual drain. If that is absent or invalid, the drain counts as
+ * complete.
+ */
 function readLeaving({ leavingSince, leavingSecs }: Record<string, unknown>) {
   const from = readTime(leavingSince ?? null);
   if (from === null || Number.isNaN(from) || typeof leavingSecs !== "number") return {};
@@ -102,7 +112,7 @@ function readText(text: unknown): string {
   return typeof text === "string" ? text.slice(0, REASON_MAX) : "";
 }
 
-/** UNIX time in milliseconds; NaN if it is no time. */
+/** Returns UNIX time in milliseconds, or NaN for an invalid time. */
 function readTime(time: unknown): number | null {
   if (time === null) return null;
   return typeof time === "string" && /^\d{4}-/.test(time) ? Date.parse(time) : Number.NaN;

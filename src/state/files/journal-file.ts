@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The journal of a zone on disk (format: src/serving/transfer/journal.ts).
+ * Stores the journal of a zone on disk: the differences between its recent versions, from which
+ * IXFR is served. src/serving/transfer/journal.ts has the format.
  *
  * Writes are not forced to disk. After a power failure the last entries may be missing. The journal
  * then does not lead to the current zone, and begins anew, which costs the secondaries one full
@@ -39,9 +40,9 @@ import type { TransferStep } from "../../serving/transfer/receive.ts";
 import { type AppendLog, appendLog } from "./append-log.ts";
 
 export interface JournalBounds {
-  /** Octets of one journal. */
+  /** The most bytes of one journal. */
   readonly octetsMax: number;
-  /** Versions that one journal reaches back. */
+  /** The most versions that one journal keeps. */
   readonly versionsMax: number;
 }
 
@@ -51,13 +52,16 @@ export interface ZoneJournal {
   append(step: TransferStep, mark: Uint8Array): void;
   /** The steps of some entries; null if they cannot be read. */
   read(entries: readonly JournalEntry[]): TransferStep[] | null;
-  /** Begins anew, with nothing. */
+  /** Empties the journal. */
   restart(): void;
 }
 
 const checksum: Checksum = sha256;
 
-/** The file of a zone's journal in `folder`; the longest names would be no file names. */
+/**
+ * Returns the file of a zone's journal in `folder`. A name that is too long for a file is replaced
+ * by its hash.
+ */
 export function journalPath(folder: string, apex: string): string {
   const plain = `${encodeURIComponent(apex)}jnl`;
   if (plain.length <= 200) return join(folder, plain);
@@ -84,41 +88,45 @@ export function openJournal(
   onDamage: (reason: string) => void,
 ): ZoneJournal {
   let entries: JournalEntry[] = [];
-  const logOf = (size: number): AppendLog => appendLog(path, { size, isDurable: false });
-  let file = logOf(0);
-  const forget = (): void => {
+  const createLog = (size: number): AppendLog => appendLog(path, { size, isDurable: false });
+  let file = createLog(0);
+
+  const discardJournal = (): void => {
     entries = [];
-    file = logOf(0);
+    file = createLog(0);
     try {
       file.remove();
     } catch {
       // The next entry replaces the file.
     }
   };
-  /** F2: carries out a change of the file, or gives the journal up. */
-  const attempt = (change: () => void): void => {
+
+  /** Runs a change of the file. If it fails, the journal is discarded (F2). */
+  const tryOrDiscard = (change: () => void): void => {
     try {
       change();
     } catch (error) {
       onDamage(reasonOf(error));
-      forget();
+      discardJournal();
     }
   };
-  attempt(() => {
+
+  // Load the existing entries, and cut off a damaged end (F1).
+  tryOrDiscard(() => {
     if (!existsSync(path)) return;
     const index = readJournal(readFileSync(path), checksum);
     entries = [...index.entries];
-    file = logOf(index.size);
+    file = createLog(index.size);
     if (!index.damaged) return;
     onDamage("the end of the journal was damaged and has been removed");
     truncateSync(path, index.size);
   });
 
-  const append = (step: TransferStep, mark: Uint8Array): void => {
+  const appendEntry = (step: TransferStep, mark: Uint8Array): void => {
     const octets = encodeEntry(step, mark, checksum);
     if (file.size === 0) file.rewrite(Buffer.concat([JOURNAL_HEAD, octets]));
     else file.append(octets);
-    entries.push(entryOf(step, file.size - octets.length, octets.length, mark));
+    entries.push(createEntry(step, file.size - octets.length, octets.length, mark));
   };
 
   const dropOldest = (count: number): void => {
@@ -134,23 +142,23 @@ export function openJournal(
       return entries;
     },
     append(step, mark) {
-      attempt(() => {
-        append(step, mark);
+      tryOrDiscard(() => {
+        appendEntry(step, mark);
         const count = surplus(entries, bounds.octetsMax, bounds.versionsMax);
         if (count > 0) dropOldest(count);
       });
     },
     read: (wanted) => readSteps(path, wanted),
-    restart: forget,
+    restart: discardJournal,
   };
 }
 
-function entryOf(step: TransferStep, at: number, size: number, mark: Uint8Array): JournalEntry {
+function createEntry(step: TransferStep, at: number, size: number, mark: Uint8Array): JournalEntry {
   const [from, to] = [soaSerial(step.from.rdata), soaSerial(step.to.rdata)];
   return { from, to, at, size, mark: new Uint8Array(mark.subarray(0, MARK_SIZE)) };
 }
 
-/** Null if one of them cannot be read. */
+/** Returns null if any of the entries cannot be read. */
 function readSteps(path: string, entries: readonly JournalEntry[]): TransferStep[] | null {
   try {
     const fd = openSync(path, "r");

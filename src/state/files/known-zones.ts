@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Remembers from which files the zones of the saved table were compiled. So a start compiles only
- * zones that have changed since then.
+ * Records from which files each zone of the saved table was compiled, so that a start compiles only
+ * the zones that have changed since. The file `zones.known` has a header line, and then one row of
+ * JSON for each zone.
  *
  * Invariants
  *   K1  A row is valid if the table has the zone's digest, its files have the recorded stamps, and
@@ -19,16 +20,16 @@ import { replaceFile } from "./write-file.ts";
 
 export const KNOWN_ZONES_NAME = "zones.known";
 
-/** Form of the file. */
+/** The version of the file format. */
 const FORMAT = 2;
-/** Octets that are read at once: some thousand rows. */
+/** The bytes that are read at once: a few thousand rows. */
 const READ_SIZE = 256 * 1024;
-/** Of one row: a zone may have 4,096 files, and a thousand warnings. */
+/** A row can be large: a zone may have 4,096 files, and a thousand warnings. */
 const ROW_SIZE_MAX = 64 * 1024 * 1024;
-/** Rows that are written at once: some milliseconds of the thread. */
+/** The rows that are written at once. They take the thread a few milliseconds. */
 const SLICE_ROWS = 2000;
 
-/** A file as it was when it was read. */
+/** Identifies the version of a file that was read. */
 interface Stamp {
   readonly file: string;
   readonly stamp: string;
@@ -37,7 +38,9 @@ interface Stamp {
 
 export interface KnownZone {
   readonly apex: string;
-  /** 53 bits of that of its header in the table, and so of all that is below it. */
+  /**
+   * 53 bits of the digest of the zone's header in the table, which covers all of the zone's data.
+   */
   readonly digest: number;
   /** The other inputs of its compilation: its options, and how it is steered. */
   readonly settings: string;
@@ -53,11 +56,12 @@ export async function writeKnownZones(
   program: string,
   zones: Iterable<KnownZone>,
 ): Promise<void> {
-  // Not forced to the disk: what a power cut leaves of it is no row (K2).
+  // The file is only a cache, so it is not synced. Whatever a power failure damages is ignored when
+  // it is read (K2).
   await replaceFile(join(stateFolder, KNOWN_ZONES_NAME), 0o600, async (handle) => {
     let lines = [JSON.stringify({ format: FORMAT, program })];
     for (const zone of zones) {
-      lines.push(lineOf(zone));
+      lines.push(formatRow(zone));
       if (lines.length < SLICE_ROWS) continue;
       await handle.appendFile(`${lines.join("\n")}\n`);
       lines = [];
@@ -71,7 +75,7 @@ export async function appendKnownZones(
   stateFolder: string,
   zones: readonly KnownZone[],
 ): Promise<boolean> {
-  const text = zones.map((zone) => `${lineOf(zone)}\n`).join("");
+  const text = zones.map((zone) => `${formatRow(zone)}\n`).join("");
   const flag = constants.O_WRONLY | constants.O_APPEND;
   return appendFile(join(stateFolder, KNOWN_ZONES_NAME), text, { flag }).then(
     () => true,
@@ -79,7 +83,7 @@ export async function appendKnownZones(
   );
 }
 
-/** Lists and not objects: the names of the fields would double the file. */
+/** Rows are arrays, because the field names of objects would double the size of the file. */
 type Row = [
   apex: string,
   digest: number,
@@ -89,26 +93,30 @@ type Row = [
   ...files: [file: string, stamp: string, endsLine: boolean | null][],
 ];
 
-function lineOf({ apex, digest, settings, owners, faults, files }: KnownZone): string {
+function formatRow({ apex, digest, settings, owners, faults, files }: KnownZone): string {
   const row: Row = [apex, digest, settings, owners, faults];
   for (const { file, stamp, endsLine = null } of files) row.push([file, stamp, endsLine]);
   return JSON.stringify(row);
 }
 
-/** Throws if the line is no row. */
-function zoneOf(line: string): KnownZone {
+/** Throws if the line is not a valid row. */
+function parseRow(line: string): KnownZone {
   const [apex, digest, settings, owners, faults, ...stamps]: Row = JSON.parse(line);
   const files = stamps.map(([file, stamp, ends]) => ({ file, stamp, endsLine: ends ?? undefined }));
-  const isSound =
+
+  const isValid =
     typeof apex === "string" &&
     Number.isSafeInteger(owners) &&
     Array.isArray(faults) &&
     files.every(({ file }) => typeof file === "string");
-  if (!isSound) throw new Error("the file has a damaged row");
+  if (!isValid) throw new Error("the file has a damaged row");
   return { apex, digest, settings, owners, faults, files };
 }
 
-/** The rows that `program` has written, in portions of some milliseconds of work. */
+/**
+ * Yields the rows in batches that take a few milliseconds each. Yields nothing if the file was
+ * written by another `program`.
+ */
 export function* readKnownZones(
   stateFolder: string,
   program: string,
@@ -118,28 +126,28 @@ export function* readKnownZones(
     for (const lines of readLines(join(stateFolder, KNOWN_ZONES_NAME))) {
       if (isFirst && lines.shift() !== JSON.stringify({ format: FORMAT, program })) return;
       isFirst = false;
-      yield lines.map(zoneOf);
+      yield lines.map(parseRow);
     }
   } catch {
-    // K2
+    // The file is only a cache, so reading ends at the first damage (K2).
   }
 }
 
-/** Only complete lines. */
+/** Yields the complete lines of a file, in batches. */
 function* readLines(file: string): Generator<string[]> {
   const fd = openRegular(file);
   try {
     const decoder = new TextDecoder();
     const octets = new Uint8Array(READ_SIZE);
-    let rest = "";
+    let partialLine = "";
     for (
       let size = readSync(fd, octets);
-      size > 0 && rest.length < ROW_SIZE_MAX;
+      size > 0 && partialLine.length < ROW_SIZE_MAX;
       size = readSync(fd, octets)
     ) {
       const lines = decoder.decode(octets.subarray(0, size), { stream: true }).split("\n");
-      lines[0] = rest + lines[0];
-      rest = lines.pop()!;
+      lines[0] = partialLine + lines[0];
+      partialLine = lines.pop()!;
       if (lines.length > 0) yield lines;
     }
   } finally {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Data of the program as JSON, without the losses of `JSON.stringify`: `undefined`, infinite numbers, octets, maps and
- * sets come back as they were. An object that 100,000 zones share is written once, and is one object again.
+ * Encodes the program's data as JSON without the losses of `JSON.stringify`: `undefined`, infinite
+ * numbers, byte arrays, maps and sets come back as they were. An object that 100,000 zones share is
+ * written once, and is decoded as one object.
  *
  * MessagePack would need the same layer for shared objects, and its library is slower than the JSON of the runtime.
  *
@@ -15,7 +16,7 @@
 
 type Node = null | boolean | number | string | readonly [number | string, ...Node[]];
 
-/** Throws on what is not data, such as an instance of a class. */
+/** Throws on anything but plain data, such as an instance of a class. */
 export function encodePortable(value: unknown): string {
   const encoder = new Encoder();
   const node = encoder.encode(value);
@@ -95,16 +96,16 @@ class Decoder {
       case "same":
         return this.#objects[first as number];
       case "buffer":
-        return this.#begin(Buffer.from(first as string, "base64"));
+        return this.#register(Buffer.from(first as string, "base64"));
       case "octets":
-        return this.#begin(new Uint8Array(Buffer.from(first as string, "base64")));
+        return this.#register(new Uint8Array(Buffer.from(first as string, "base64")));
       default:
         return this.#decodeCollection(head, node.slice(1));
     }
   }
 
   #decodeRecord(keys: readonly string[], node: readonly Node[]): object {
-    const record = this.#begin<Record<string, unknown>>({});
+    const record = this.#register<Record<string, unknown>>({});
     for (const [i, key] of keys.entries()) {
       const value = this.decode(node[i + 1]!);
       // An assignment to this key would change the prototype.
@@ -116,25 +117,28 @@ class Decoder {
 
   #decodeCollection(tag: string, items: Node[]): object {
     if (tag === "list") {
-      const list = this.#begin<unknown[]>(items);
+      const list = this.#register<unknown[]>(items);
       for (const [i, item] of items.entries()) list[i] = this.decode(item);
       return list;
     }
     if (tag === "set") {
-      const set = this.#begin(new Set());
+      const set = this.#register(new Set());
       for (const item of items) set.add(this.decode(item));
       return set;
     }
     if (tag !== "map") throw new Error(`the tag ${tag} is unknown`);
 
-    const map = this.#begin(new Map());
+    const map = this.#register(new Map());
     for (let i = 0; i < items.length; i += 2)
       map.set(this.decode(items[i]!), this.decode(items[i + 1]!));
     return map;
   }
 
-  /** An object gets its number before its contents do, as in the encoder. */
-  #begin<T extends object>(object: T): T {
+  /**
+   * Numbers an object, so that a `same` node can refer to it. An object gets its number before its
+   * contents do, as in the encoder.
+   */
+  #register<T extends object>(object: T): T {
     this.#objects.push(object);
     return object;
   }

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A JSON file of the state folder. All of them are read and written here, so that damage and errors
- * are handled alike (docs/reference/operation-state.md).
+ * Reads and writes the JSON files of the state folder. All of them go through this file, so that
+ * damage and errors are handled alike (docs/reference/operation-state.md).
  *
  * A schema is a function and not a zod type, so that a reader need not import zod.
  *
  * Invariants
  *   S1  No file prevents a start: reading never throws.
  *   S2  A damaged file is renamed to `<name>.damaged`. If only some rows are invalid, the others
- *       count, and a file with them takes its place.
- *   S3  An error of the system, such as EMFILE, is no damage, and the file stays. If it must be
- *       written before it could be read, the old version is renamed to `<name>.unread`.
+ *       are used, and a file with those replaces it.
+ *   S3  A system error, such as EMFILE, is not damage, and the file stays. If it must be written
+ *       before it could be read, the old version is renamed to `<name>.unread`.
  */
 import { closeSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { stat, writeFile } from "node:fs/promises";
@@ -20,13 +20,16 @@ import { openRegular } from "../../base/system/file.ts";
 import { beginFile, replaceFile, writePieces, writeRevocably } from "./write-file.ts";
 
 export interface StateSchema<T> {
-  /** Octets. A larger file is damaged. */
+  /** In bytes. A larger file counts as damaged. */
   readonly sizeMax: number;
   /** Spaces for each level, in a file that operators may read. */
   readonly indent?: number;
   /** A background write adds spaces, as room to grow: on a full disk it overwrites the file in place. */
   readonly isPadded?: boolean;
-  /** The version before is never wrong, so `write` need not keep a power failure from bringing it back. */
+  /**
+   * Set if an older version of the file is harmless. `write` then does not wait until the rename is
+   * on disk.
+   */
   readonly mayLag?: boolean;
   /** Gets any JSON value, and may throw. It ignores unknown keys, which a later release may add. */
   readonly parse: (document: unknown) => Parsed<T>;
@@ -43,7 +46,7 @@ export interface Parsed<T> {
 
 export interface ReadStatus {
   readonly problem: string | null;
-  /** False if there is no problem, or an error of the system (S3). */
+  /** False if there is no problem, or if the problem is a system error (S3). */
   readonly isDamaged: boolean;
 }
 
@@ -53,9 +56,9 @@ export interface StateRead<T> extends ReadStatus {
 }
 
 export interface StateFile<T> {
-  /** For the thread that owns the file. */
+  /** Reads the file, and sets it aside if it is damaged. Only for the thread that owns the file. */
   read(folder: string): StateRead<T>;
-  /** For other threads: a damaged file is left to its owner. */
+  /** Reads the file from another thread. A damaged file is left to its owner. */
   peek(folder: string): T | null;
   /** Returns when the file is on disk. Throws errors of the file system. */
   write(folder: string, document: object): void;
@@ -68,22 +71,28 @@ export interface StateFile<T> {
   remove(folder: string): void;
 }
 
-/** Room to grow is at least a block of most file systems, and a quarter of the content. Octets. */
-const ROOM_MIN = 4096;
+/**
+ * Padding is a quarter of the content, but at least this many bytes: one block of most file
+ * systems.
+ */
+const PADDING_SIZE_MIN = 4096;
 
-/** Paths whose last read met an error of the system (S3). */
-const unread = new Set<string>();
+/** Paths whose last read failed with a system error (S3). */
+const unreadPaths = new Set<string>();
 
+/** Declares a state file. Its methods take the folder as an argument. */
 export function stateFile<T>(name: string, schema: StateSchema<T>): StateFile<T> {
   const encode = (document: object): Buffer =>
     Buffer.from(`${JSON.stringify(document, null, schema.indent)}\n`);
+
   return {
     read(folder) {
       const path = join(folder, name);
-      const { value, problem, isDamaged, repaired } = load(path, schema);
-      if (problem !== null && !isDamaged) unread.add(path);
-      else unread.delete(path);
+      const { value, problem, isDamaged, repaired } = loadAndParse(path, schema);
+      if (problem !== null && !isDamaged) unreadPaths.add(path);
+      else unreadPaths.delete(path);
       if (!isDamaged) return { value, problem, isDamaged };
+
       let outcome = `the file was renamed to ${name}.damaged`;
       try {
         setAside(path, repaired && encode(repaired));
@@ -92,7 +101,7 @@ export function stateFile<T>(name: string, schema: StateSchema<T>): StateFile<T>
       }
       return { value, problem: `${problem}; ${outcome}`, isDamaged };
     },
-    peek: (folder) => load(join(folder, name), schema).value,
+    peek: (folder) => loadAndParse(join(folder, name), schema).value,
     write(folder, document) {
       const path = join(folder, name);
       preserveUnread(path);
@@ -102,6 +111,7 @@ export function stateFile<T>(name: string, schema: StateSchema<T>): StateFile<T>
     async writeInBackground(folder, document) {
       const path = join(folder, name);
       preserveUnread(path);
+
       const content = encode(document);
       if (schema.isPadded) return await writePadded(path, content);
       await replaceFile(path, 0o600, (handle) => handle.writeFile(content));
@@ -115,25 +125,30 @@ export function stateFile<T>(name: string, schema: StateSchema<T>): StateFile<T>
   };
 }
 
-/** Parses a document whose key `list` has rows. `parseRow` returns null for an invalid one. */
+/**
+ * Parses the array under the key `listKey` of a document, and keeps the valid rows. `parseRow`
+ * returns null for an invalid one. `noun` names the rows in the message.
+ */
 export function parseRows<Row>(
   document: unknown,
-  list: string,
+  listKey: string,
   parseRow: (row: Readonly<Record<string, unknown>>) => Row | null,
   noun = "rows",
 ): Parsed<readonly Row[]> {
-  const rows = (document as Record<string, unknown> | null)?.[list];
-  if (!Array.isArray(rows)) return { value: null, problem: `the file has no list of ${list}` };
+  const rows = (document as Record<string, unknown> | null)?.[listKey];
+  if (!Array.isArray(rows)) return { value: null, problem: `the file has no list of ${listKey}` };
+
   const parsed = rows.map((row) => parseRow(row ?? {}));
   const value = parsed.filter((row) => row !== null);
   if (value.length === rows.length) return { value, problem: null };
+
   const problem = `${rows.length - value.length} of ${rows.length} ${noun} are not valid`;
   if (value.length === 0) return { value, problem };
   const valid = rows.filter((_, i) => parsed[i] !== null);
-  return { value, problem, repaired: { ...(document as object), [list]: valid } };
+  return { value, problem, repaired: { ...(document as object), [listKey]: valid } };
 }
 
-/** The part of a log that this folder needs. */
+/** The part of a logger that this folder needs. */
 export interface StateLog {
   error(details: { readonly reason: string }, message: string): void;
 }
@@ -145,15 +160,17 @@ export function logProblem(log: StateLog, name: string, { problem, isDamaged }: 
   log.error({ reason: problem }, `${name} of the state folder ${state}`);
 }
 
-function load<T>(path: string, { sizeMax, parse }: StateSchema<T>): Parsed<T> & ReadStatus {
+function loadAndParse<T>(path: string, { sizeMax, parse }: StateSchema<T>): Parsed<T> & ReadStatus {
   if (!existsSync(path)) return { value: null, problem: null, isDamaged: false };
+
   let octets: Uint8Array;
   try {
     octets = readUpTo(path, sizeMax);
   } catch (error) {
-    const isOfSystem = (error as NodeJS.ErrnoException).code !== undefined;
-    return { value: null, problem: reasonOf(error), isDamaged: !isOfSystem };
+    const isSystemError = (error as NodeJS.ErrnoException).code !== undefined;
+    return { value: null, problem: reasonOf(error), isDamaged: !isSystemError };
   }
+
   let problem = "the file is not complete JSON";
   try {
     const document: unknown = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(octets));
@@ -177,7 +194,10 @@ function readUpTo(path: string, sizeMax: number): Uint8Array {
   }
 }
 
-/** S2. The valid rows are on disk before the file is renamed, so a full disk does not cost them. */
+/**
+ * Renames a damaged file, and replaces it with its valid rows, if any (S2). Those are on disk
+ * before the rename, so a full disk cannot lose them.
+ */
 function setAside(path: string, repaired: Uint8Array | undefined): void {
   const writer = repaired && beginFile(path);
   try {
@@ -190,17 +210,21 @@ function setAside(path: string, repaired: Uint8Array | undefined): void {
   }
 }
 
-/** S3. */
+/** Keeps a file that could not be read from being overwritten (S3). */
 function preserveUnread(path: string): void {
-  if (!unread.has(path)) return;
+  if (!unreadPaths.has(path)) return;
   if (existsSync(path)) renameSync(path, `${path}.unread`);
-  unread.delete(path);
+  unreadPaths.delete(path);
 }
 
+/**
+ * Replaces the file with padded content. If that fails, as on a full disk, it overwrites the old
+ * file in place, provided that the content fits.
+ */
 async function writePadded(path: string, content: Buffer): Promise<number> {
   const padded = (size: number): Buffer => Buffer.alloc(size, " ").fill(content, 0, content.length);
   try {
-    const size = content.length + Math.max(ROOM_MIN, content.length >> 2);
+    const size = content.length + Math.max(PADDING_SIZE_MIN, content.length >> 2);
     await replaceFile(path, 0o600, (handle) => handle.writeFile(padded(size)));
     return size;
   } catch (error) {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the journals of updates that releases 0.1.0 and 0.2.0 have left (format: src/serving/transfer/updates.ts). */
+/**
+ * Finds the journals of dynamic updates that releases 0.1.0 and 0.2.0 have left in the state
+ * folder. src/serving/transfer/updates.ts has their format.
+ */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { isTransientCode } from "../../base/common/reason.ts";
@@ -14,33 +17,38 @@ export function updatesPath(stateFolder: string, apex: string): string {
   return journalPath(join(stateFolder, UPDATES_FOLDER), apex);
 }
 
-/** The journals that there are, as paths: also of zones that may be updated no more. */
-function updatesFound(stateFolder: string): ReadonlySet<string> | "unknown" {
+/**
+ * Lists the paths of all journals, even those of zones that no longer allow updates. Returns
+ * "unknown" after a temporary error.
+ */
+function listJournalPaths(stateFolder: string): ReadonlySet<string> | "unknown" {
   const folder = join(stateFolder, UPDATES_FOLDER);
-  // Asked for each compilation, and most servers never had one: an exception would cost much more.
+  // This runs for each compilation, and most servers have no such folder. An exception would cost
+  // much more than this test.
   if (!existsSync(folder)) return new Set();
   try {
     return new Set(readdirSync(folder).map((name) => join(folder, name)));
   } catch (error) {
-    // Without a free descriptor a zone must not lose its updates.
+    // A temporary error, such as a lack of descriptors, must not make a zone lose its updates.
     return isTransientCode((error as NodeJS.ErrnoException).code) ? "unknown" : new Set();
   }
 }
 
-/** The journal that applies to a zone; null if there is none. */
+/** Returns the path of the journal that applies to a zone, or null. */
 export type UpdatesFinder = (zone: Pick<Zone, "apex" | "transfer" | "forward">) => string | null;
 
 /**
- * Of the journals that are in `stateFolder` now. A journal belongs to the operator's file: it rests
- * while the zone is a secondary or forwarded.
+ * Creates a finder for the journals that are currently in `stateFolder`. A journal belongs to the
+ * operator's zone file, so it is ignored while the zone is a secondary or forwarded.
  */
 export function updatesFinder(stateFolder: string | undefined): UpdatesFinder {
   if (stateFolder === undefined) return () => null;
-  const found = updatesFound(stateFolder);
-  if (found !== "unknown" && found.size === 0) return () => null;
+  const journals = listJournalPaths(stateFolder);
+  if (journals !== "unknown" && journals.size === 0) return () => null;
+
   return (zone) => {
     const path = updatesPath(stateFolder, zone.apex);
-    return hasOwnFile(zone) && (found === "unknown" || found.has(path)) ? path : null;
+    return hasOwnFile(zone) && (journals === "unknown" || journals.has(path)) ? path : null;
   };
 }
 
@@ -54,14 +62,19 @@ export function readUpdatesFile(path: string): Uint8Array | null {
   }
 }
 
-/** The apexes of the journals by their paths; null for a name that was too long for its file. */
+/**
+ * Maps the path of each journal to its zone's apex, or to null if the file is named by a hash
+ * because the apex was too long.
+ */
 export function findJournals(stateFolder: string): Map<string, string | null> {
-  const found = updatesFound(stateFolder);
-  const paths = found === "unknown" ? [] : [...found].filter((path) => path.endsWith(".jnl"));
-  return new Map(paths.map((path) => [path, apexOf(basename(path).slice(0, -".jnl".length))]));
+  const journals = listJournalPaths(stateFolder);
+  const paths = journals === "unknown" ? [] : [...journals].filter((path) => path.endsWith(".jnl"));
+  return new Map(
+    paths.map((path) => [path, apexFromFileName(basename(path).slice(0, -".jnl".length))]),
+  );
 }
 
-function apexOf(name: string): string | null {
+function apexFromFileName(name: string): string | null {
   try {
     return /^[0-9a-f]{64}$/.test(name) ? null : `${decodeURIComponent(name)}.`;
   } catch {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A file with one large value of the program, such as a decoded configuration.
+ * Encodes and decodes a file that holds one large value of the program, such as a decoded
+ * configuration. It has the value twice:
  *
  *   the value in V8's format | the value as portable-value.ts writes it | newline, its size, MARK
  *
@@ -20,14 +21,14 @@ const MARK = " octets of portable value\n";
 const SIZE_WIDTH = 12;
 const FOOTER_SIZE = 1 + SIZE_WIDTH + MARK.length;
 
-/** The pieces of the file. `serialized` is from `v8.serialize` of this process. */
+/** Returns the pieces of the file. `serialized` must come from `v8.serialize` in this process. */
 export function encodeValueFile(serialized: Uint8Array): Uint8Array[] {
   const portable = Buffer.from(encodePortable(deserialize(serialized)));
   const footer = `\n${String(portable.length).padStart(SIZE_WIDTH)}${MARK}`;
   return [serialized, portable, Buffer.from(footer)];
 }
 
-/** Throws with a reason for people. */
+/** Throws an error whose message can be shown to the operator. */
 export function decodeValueFile(octets: Buffer): unknown {
   const end = octets.length - FOOTER_SIZE;
   const footer = octets.toString("latin1", Math.max(0, end));
@@ -50,5 +51,5 @@ export function decodeValueFile(octets: Buffer): unknown {
   }
 }
 
-/** Gets one sentence about a file that exists and cannot be used. */
+/** A callback that gets one sentence about a file that exists but cannot be used. */
 export type ReportUnreadable = (problem: string) => void;

@@ -32,7 +32,7 @@ export interface FileWriter {
   flush(): string;
   /** For a caller that forces it to disk in the background, and calls nothing else meanwhile. */
   readonly descriptor: number;
-  /** Gives it this mode, and this owner and group as far as the process may. */
+  /** Sets the mode of the file, and its owner and group as far as the process is allowed to. */
   takeRights(of: Pick<Stats, "mode" | "uid" | "gid">): void;
   /** Forces it to disk, and replaces the old version. */
   commit(): void;
@@ -45,34 +45,40 @@ export interface FileWriter {
   discard(): void;
 }
 
-/** Octets that are gathered before they are written. */
+/** Text is buffered up to this many bytes before it is written. */
 const BUFFER_SIZE = 256 * 1024;
 
-/** Begins a new version of `file`, aside. Throws errors of the file system. */
-export function beginFile(file: string, mode = 0o600, aside = `${file}.new`): FileWriter {
+/** Begins a new version of `file` under a temporary name. Throws errors of the file system. */
+export function beginFile(file: string, mode = 0o600, temporaryName = `${file}.new`): FileWriter {
   makeFolder(dirname(file), 0o700);
-  const temporary = freeName(aside);
+  const temporary = findFreeName(temporaryName);
   const fd = openSync(temporary, "w", mode);
   inUse.add(temporary);
-  // Octets and not a text that grows: to flatten one takes longer than to write it.
-  let waiting = Buffer.alloc(0);
-  let size = 0;
+
+  // A buffer is used because flattening a growing string takes longer than writing it.
+  let buffer = Buffer.alloc(0);
+  let bufferedSize = 0;
   let isOpen = true;
+
   const flush = (): void => {
-    for (let from = 0; from < size; ) from += writeSync(fd, waiting, from, size - from);
-    size = 0;
+    for (let from = 0; from < bufferedSize; )
+      from += writeSync(fd, buffer, from, bufferedSize - from);
+    bufferedSize = 0;
   };
+
   const close = (): void => {
     if (!isOpen) return;
     isOpen = false;
     inUse.delete(temporary);
     closeSync(fd);
   };
+
   const finish = (): string => {
     flush();
     fsyncSync(fd);
     return temporary;
   };
+
   return {
     write(piece) {
       if (typeof piece !== "string") {
@@ -80,12 +86,13 @@ export function beginFile(file: string, mode = 0o600, aside = `${file}.new`): Fi
         for (let from = 0; from < piece.length; ) from += writeSync(fd, piece, from);
         return;
       }
-      if (waiting.length === 0) waiting = Buffer.allocUnsafe(BUFFER_SIZE);
+
+      if (buffer.length === 0) buffer = Buffer.allocUnsafe(BUFFER_SIZE);
       for (let from = 0; from < piece.length; ) {
-        if (size === BUFFER_SIZE) flush();
+        if (bufferedSize === BUFFER_SIZE) flush();
         const part = from === 0 ? piece : piece.slice(from);
-        const written = waiting.write(part, size, BUFFER_SIZE - size, "latin1");
-        size += written;
+        const written = buffer.write(part, bufferedSize, BUFFER_SIZE - bufferedSize, "latin1");
+        bufferedSize += written;
         from += written;
       }
     },
@@ -95,7 +102,7 @@ export function beginFile(file: string, mode = 0o600, aside = `${file}.new`): Fi
       return temporary;
     },
     descriptor: fd,
-    takeRights: (of) => setRights(fd, of),
+    takeRights: (rights) => setRights(fd, rights),
     commit() {
       finish();
       renameSync(temporary, file);
@@ -108,10 +115,10 @@ export function beginFile(file: string, mode = 0o600, aside = `${file}.new`): Fi
       close();
     },
     discard() {
-      const isOurs = isOpen;
+      const isUncommitted = isOpen;
       try {
         close();
-        if (isOurs) rmSync(temporary, { force: true });
+        if (isUncommitted) rmSync(temporary, { force: true });
       } catch {
         // The next version overwrites what is left.
       }
@@ -130,18 +137,21 @@ function setRights(fd: number, { mode, uid, gid }: Pick<Stats, "mode" | "uid" | 
   }
 }
 
-/** Files that are being written by this thread. */
+/** The temporary files that this thread is writing. */
 const inUse = new Set<string>();
 
-/** A cancelled transfer may still write when the next one begins. */
-function freeName(name: string): string {
+/**
+ * Returns `name`, with a number appended if it is in use. A cancelled transfer may still be writing
+ * when the next one begins.
+ */
+function findFreeName(name: string): string {
   for (let i = 1; ; i += 1) {
-    const one = i === 1 ? name : `${name}${i}`;
-    if (!inUse.has(one)) return one;
+    const candidate = i === 1 ? name : `${name}${i}`;
+    if (!inUse.has(candidate)) return candidate;
   }
 }
 
-/** Puts a file of these pieces in the place of the old one. Throws errors of the file system. */
+/** Replaces a file with these pieces. Throws errors of the file system. */
 export function writePieces(
   file: string,
   pieces: Iterable<string | Uint8Array>,
@@ -157,8 +167,9 @@ export function writePieces(
 }
 
 /**
- * As `writePieces`, but a power failure may bring the old file back. That saves half of the waiting. The
- * first version has nothing to destroy and does not wait at all, so a power failure may leave it empty.
+ * Like `writePieces`, but without syncing the folder, so a power failure may bring the old file
+ * back. That saves half of the waiting. A new file replaces nothing and is not synced at all, so a
+ * power failure may leave it empty.
  */
 export function writeRevocably(file: string, content: Uint8Array): void {
   const writer = beginFile(file);
@@ -197,13 +208,15 @@ export async function replaceFile<T>(
     await rename(temporary, file);
     return result;
   } catch (error) {
-    // On a full disk the half that was written would keep it full.
+    // On a full disk, the partial file would keep the disk full.
     await rm(temporary, { force: true });
     throw error;
   }
 }
 
-/** `replaceFile` for a file of the owner alone, whose content is forced to disk. */
+/**
+ * Like `replaceFile`, for a file that only its owner may read, and whose content is forced to disk.
+ */
 export function writeSynced(file: string, content: string | Uint8Array): Promise<void> {
   return replaceFile(file, 0o600, async (handle) => {
     await handle.writeFile(content);

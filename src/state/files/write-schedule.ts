@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when a state file is written that changes often.
+ * Limits how often a frequently changing state file is written, and retries failed writes.
  *
  * Invariants
  *   W1  Between two writes there is at least the interval, and they never overlap. Only `hurry` and
@@ -12,12 +12,12 @@ import { reasonOf } from "../../base/common/reason.ts";
 import type { StateLog } from "./state-file.ts";
 
 export interface WriteScheduleOptions {
-  /** Of the file, for the log. */
+  /** The name of the file, for the log. */
   readonly name: string;
   readonly log: StateLog;
   /** Milliseconds of a monotonic clock. */
   readonly now: () => number;
-  /** Asked after each write. */
+  /** The interval until the next write. It is called after each write. */
   readonly intervalMs: () => number;
   /** The first write also waits for the interval. */
   readonly delaysFirst?: boolean;
@@ -31,7 +31,10 @@ export interface WriteSchedule {
   tick(): void;
   /** Writes without waiting for the interval, unless the last write has failed. */
   hurry(): void;
-  /** Writes if that is needed: the server stops. A blocking write is done on return. Never rejects. */
+  /**
+   * Does a last write, if needed, when the server stops. A blocking write is complete when this
+   * returns. Never rejects.
+   */
   close(): Promise<void>;
 }
 
@@ -39,15 +42,18 @@ export function scheduleWrites(options: WriteScheduleOptions): WriteSchedule {
   const { name, log, now, intervalMs, isNeeded = () => true } = options;
   let dueAt = options.delaysFirst ? now() + intervalMs() : Number.NEGATIVE_INFINITY;
   let running: Promise<void> | null = null;
-  let failure = "";
+  let lastFailure = "";
+
   const finish = (reason: string): void => {
-    if (reason !== "" && reason !== failure) log.error({ reason }, `${name} could not be saved`);
-    failure = reason;
+    if (reason !== "" && reason !== lastFailure)
+      log.error({ reason }, `${name} could not be saved`);
+    lastFailure = reason;
     running = null;
     dueAt = now() + intervalMs();
   };
   const succeed = (): void => finish("");
   const fail = (error: unknown): void => finish(reasonOf(error));
+
   const write = (): void => {
     try {
       const result = options.write();
@@ -57,12 +63,13 @@ export function scheduleWrites(options: WriteScheduleOptions): WriteSchedule {
       fail(error);
     }
   };
+
   return {
     tick() {
       if (running === null && now() >= dueAt && isNeeded()) write();
     },
     hurry() {
-      if (running === null && failure === "" && isNeeded()) write();
+      if (running === null && lastFailure === "" && isNeeded()) write();
     },
     async close() {
       while (running !== null) await running;
