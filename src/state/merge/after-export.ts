@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds what has happened between the writing of an export of azimuth.yaml and its coming into force.
+ * Finds the changes by API that were made after `azimuth export` wrote azimuth.yaml, but before
+ * that export came into force. Without this step, the merge would take the older values in the
+ * export for edits that conflict with them.
  *
- * Example: the export has an endpoint with `.2`. Then the API sets `.3`, and the row says "from `.1` to `.3`". The
- * export would look like a conflicting edit to `.2`. But the history of `azimuth undo` shows that `.3` has replaced
- * `.2`. So the row is read as if the export had been in force and was rolled back, and the usual merge keeps `.3`.
+ * Example: the export has an endpoint with the address `.2`. Then the API sets `.3`, and the row in
+ * the store records "from `.1` to `.3`". The export would look like a conflicting edit to `.2`. But
+ * the history of `azimuth undo` shows that `.3` has replaced `.2`. So the row is read as if the
+ * export had been in force and was rolled back, and the usual merge keeps `.3`.
  *
- * The export was written with all earlier changes, except those that it names as suspended. Where it differs from one of
- * them, somebody has edited it, which is no conflict either.
+ * The export was written with all earlier changes, except those that it lists as suspended. Where
+ * it differs from one of them, somebody has edited it, which is not a conflict either.
  *
  * This file reads the history, and steering/after-export.ts and settings/exported-zones.ts adjust the rows.
  */
@@ -39,9 +42,15 @@ import { staleExportText } from "./records/export-line.ts";
 import { isSame } from "./steering/three-way.ts";
 
 interface LaterChanges {
-  /** Made after the export was written, beside files with a lower number. The oldest comes first. */
+  /**
+   * The changes that were made after the export was written, while files with a lower export number
+   * were in force. Oldest first.
+   */
   readonly changes: readonly PastChange[];
-  /** False once the row has been written beside the export. */
+  /**
+   * Whether the row still belongs to the earlier files. False once it has been written with the
+   * export in force.
+   */
   isUnsettled(row: Key): boolean;
 }
 
@@ -49,40 +58,54 @@ export function readLaterChanges(
   reader: StoreReader,
   { exportNumber = 0, exportPoint }: ExportMark,
 ): LaterChanges {
-  const all =
+  const history =
     exportPoint === undefined ? [] : [...readHistory(reader, versionAt(exportPoint))].reverse();
-  const numbered = all.filter((change) => change.exportNumber !== undefined);
-  const firstBesideExport = numbered.findIndex((change) => change.exportNumber! >= exportNumber);
-  const changes = firstBesideExport < 0 ? numbered : numbered.slice(0, firstBesideExport);
+  const numbered = history.filter((change) => change.exportNumber !== undefined);
+  const firstWithExportInForce = numbered.findIndex(
+    (change) => change.exportNumber! >= exportNumber,
+  );
+  const changes = firstWithExportInForce < 0 ? numbered : numbered.slice(0, firstWithExportInForce);
 
   const lastVersion = Number.parseInt(changes.at(-1)?.id ?? "0", 10);
   return { changes, isUnsettled: (row) => (reader.get(row)?.version ?? 0) <= lastVersion };
 }
 
-/** Whether the export was made from this store, so that its version means something here. */
+/**
+ * Whether the export was made from this store, so that the store version in its mark is valid here.
+ */
 export const isOwnExport = (reader: StoreReader, { exportPoint }: ExportMark): boolean =>
   exportPoint !== undefined && isOwnPoint(reader, exportPoint);
 
-/** A harm if `next` is a new export, and the history does not show everything that was changed after it. */
+/**
+ * Returns a warning if `next` is a new export that cannot be merged exactly, because the history
+ * does not show everything that was changed after it.
+ */
 export function staleExport(reader: StoreReader, inForce: ExportMark, next: ExportMark): string[] {
   const { exportNumber = 0, exportPoint } = next;
   const numberInForce = inForce.exportNumber ?? 0;
   if (exportPoint === undefined || isRollback(next)) return [];
   if (exportNumber < numberInForce || isSameExport(inForce, next)) return [];
 
-  // If changes were made beside this export, it has been in force, and the rows know it.
+  // If changes were made while this export was in force, the rows already account for it.
   const version = versionAt(exportPoint);
   const history = readHistory(reader, version);
   const isHigher = exportNumber > numberInForce;
   if (isHigher && history.some((change) => change.exportPoint === exportPoint)) return [];
 
   const isOvertaken = history.some((change) => (change.exportNumber ?? -1) >= exportNumber);
-  const isStale = !isHigher || isOvertaken || hasGapAfter(reader, version) || hasTwin(reader, next);
+  const isStale =
+    !isHigher ||
+    isOvertaken ||
+    hasGapAfter(reader, version) ||
+    hasLaterExportWithSameNumber(reader, next);
   return isStale && reader.head().version > version ? [staleExportText("this export")] : [];
 }
 
-/** Whether a later export with the same number has been in force. Changes that only that one has would look removed. */
-function hasTwin(reader: StoreReader, mark: ExportMark): boolean {
+/**
+ * Whether a later export with the same number has been in force. Changes that only that one has
+ * would look as if they had been removed.
+ */
+function hasLaterExportWithSameNumber(reader: StoreReader, mark: ExportMark): boolean {
   const later = { ...readLaterChanges(reader, mark), isUnsettled: () => true };
   return [...findExportedChanges(reader, later, mark)].some(([key, { exportNumber, value }]) => {
     const row = reader.get({ scope: STEERING_SCOPE, key });
@@ -92,7 +115,10 @@ function hasTwin(reader: StoreReader, mark: ExportMark): boolean {
   });
 }
 
-/** The keys of the rows that have not been written since the export. None for an export of another store. */
+/**
+ * Lists the keys of the rows that have not been written since the export. Returns none for an
+ * export of another store.
+ */
 export function keysInExport(
   reader: StoreReader,
   mark: ExportMark,
@@ -103,9 +129,12 @@ export function keysInExport(
   return reader.keysBetween(scope, prefix, 0, versionAt(mark.exportPoint!));
 }
 
-/** A zone of the API that was changed after an export was written, by the API or by an editor of the export. */
+/**
+ * A zone that was created by API, and was changed after an export was written: by the API, or by an
+ * editor of the export.
+ */
 export interface LaterZone {
-  /** As the export has seen them. */
+  /** The settings at the time of the export. */
   readonly settings: ZoneSettings;
   /** The API has deleted the zone. */
   readonly wasDeleted: boolean;
@@ -116,8 +145,8 @@ export interface LaterZone {
 }
 
 /**
- * By apex: the zones that the API has changed after the export. `scope`: that of their rows. `isOlder`: whether a row
- * knows only earlier exports.
+ * Finds the zones that the API has changed after the export, by apex. `scope` is that of their
+ * rows. `isOlder` tests whether the row of a zone refers only to earlier exports.
  */
 export function zonesAfterExport(
   reader: StoreReader,
@@ -129,20 +158,23 @@ export function zonesAfterExport(
   const isOwn = changes.length > 0 && isOwnExport(reader, files);
 
   const zones = new Map<string, LaterZone>();
-  for (const [apex, ofZone] of Map.groupBy(changes, ({ zone, apex }) => zone && apex)) {
+  for (const [apex, zoneChanges] of Map.groupBy(changes, ({ zone, apex }) => zone && apex)) {
     // The oldest change has replaced the settings that the export has. There are none if it has created the zone.
-    const settings = ofZone[0]!.zone?.properties?.settings;
+    const settings = zoneChanges[0]!.zone?.properties?.settings;
     if (apex === undefined || settings === undefined) continue;
     if (!isUnsettled({ scope, key: apex }) && !isOlder(apex)) continue;
     // An export of another store may never have had the zone.
     if (!isOwn && zoneAt(files, apex) === undefined) continue;
 
-    zones.set(apex, { settings, wasDeleted: ofZone.some(({ zone }) => zone!.tag === null) });
+    zones.set(apex, { settings, wasDeleted: zoneChanges.some(({ zone }) => zone!.tag === null) });
   }
   return zones;
 }
 
-/** By apex, for each zone that the API has changed since an export: its settings before the first of these changes. */
+/**
+ * For each zone that the API has changed since an export, returns its settings before the first of
+ * these changes, by apex.
+ */
 export function readSettingsAtExport(
   reader: StoreReader,
   mark: ExportMark,
@@ -150,32 +182,35 @@ export function readSettingsAtExport(
   const later = isOwnExport(reader, mark) ? readHistory(reader, versionAt(mark.exportPoint!)) : [];
   const byApex = Map.groupBy(later, ({ zone, apex }) => zone && apex);
 
-  const found = new Map<string, ZoneSettings>();
+  const settingsByApex = new Map<string, ZoneSettings>();
   for (const [apex, newestFirst] of byApex) {
     const settings = newestFirst.at(-1)!.zone?.properties?.settings;
-    if (apex !== undefined && settings !== undefined) found.set(apex, settings);
+    if (apex !== undefined && settings !== undefined) settingsByApex.set(apex, settings);
   }
-  return found;
+  return settingsByApex;
 }
 
-/** By the key of its row, for each steering resource that was changed later: the change that the export has. */
+/**
+ * For each steering resource that was changed after the export, returns the change that the export
+ * contains, by the key of its row.
+ */
 export function findExportedChanges(
   reader: StoreReader,
   { changes, isUnsettled }: LaterChanges,
   { exportNumber = 0 }: ExportMark,
 ): Map<string, TakenChange> {
   // Only the oldest change of a resource has replaced the value of the export.
-  const done = new Set<string>();
+  const handledKeys = new Set<string>();
   const exported = new Map<string, TakenChange>();
   for (const former of changes.flatMap(({ resources = [] }) => resources)) {
-    // A change of a pool has given the former values of all its endpoints.
+    // A change of a whole pool has already supplied the former values of all its endpoints.
     const pool = keyText({ kind: "pools", parent: "", id: former.parent });
-    if (former.kind === "endpoints" && done.has(pool)) continue;
-    if (done.has(keyText(former))) continue;
+    if (former.kind === "endpoints" && handledKeys.has(pool)) continue;
+    if (handledKeys.has(keyText(former))) continue;
 
     for (const [key, value, inFiles] of listFormerRows(reader, former)) {
-      if (done.has(key)) continue;
-      done.add(key);
+      if (handledKeys.has(key)) continue;
+      handledKeys.add(key);
       if (isUnsettled({ scope: STEERING_SCOPE, key }))
         exported.set(key, { exportNumber, base: canonicalText(inFiles), value, isAhead: true });
     }
@@ -190,13 +225,16 @@ function listFormerRows(reader: StoreReader, former: FormerResource): FormerRow[
   const { value, inFiles = value } = former;
   if (former.kind !== "pools") return [[keyText(former), value, inFiles]];
 
-  // The export has also seen that the pool lacked the endpoints that it has got since.
-  const ours = endpointsOf(value);
-  const theirs = endpointsOf(inFiles);
+  // Endpoints that were added later get a row too, with null: the export has seen the pool without
+  // them.
+  const apiEndpoints = endpointsOf(value);
+  const fileEndpoints = endpointsOf(inFiles);
   const prefix = keyText({ kind: "endpoints", parent: former.id, id: "" });
   const storedIds = reader.keysBetween(STEERING_SCOPE, prefix, 0).map((key) => keyOf(key).id);
-  const endpoints = [...new Set([...ours.keys(), ...theirs.keys(), ...storedIds])].map(
-    (id): FormerRow => [prefix + id, ours.get(id) ?? null, theirs.get(id) ?? null],
+  const endpoints = [
+    ...new Set([...apiEndpoints.keys(), ...fileEndpoints.keys(), ...storedIds]),
+  ].map(
+    (id): FormerRow => [prefix + id, apiEndpoints.get(id) ?? null, fileEndpoints.get(id) ?? null],
   );
   return [[keyText(former), settingsOf(value), settingsOf(inFiles)], ...endpoints];
 }

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Files can take up a change by API without a new export number: by hand, or as an export of version 0.3.0. In a
- * cluster the revisions then show which files have seen it.
+ * Decides by a cluster's revisions whether configuration files have seen a change by API. The
+ * "uptake" of a change is the first revision that contains it. Export numbers cannot decide this if
+ * the change got into the files by hand, or by an export of version 0.3.0. A "crossing" is a
+ * revision that rolls back past the uptake, or forward again.
  *
- * Example: revision 5 takes a change up. Revision 6 is a rollback to 4, revision 7 an edit, and revision 8 a rollback
- * to 5. The crossings are [6, 8]. Revision 7 is later than 5, but lies between them, so it has not seen the change.
+ * Example: revision 5 takes a change up. Revision 6 is a rollback to 4, revision 7 an edit, and
+ * revision 8 a rollback to 5. The crossings are [6, 8]. Revision 7 is later than 5, but is between
+ * the crossings, so it has not seen the change.
  */
 import type { Uptake } from "../../steering/resource/overlay/keys.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
@@ -15,7 +18,10 @@ type Files = Pick<DesiredState, "revision" | "restores">;
 export const predatesUptake = ({ revision = 0 }: Uptake, { restores = revision }: Files): boolean =>
   restores < revision;
 
-/** Whether the uptake was rolled back when the restored files were made. For any other files, or none: whether it is now. */
+/**
+ * Whether the uptake was rolled back at the time of the revision that these files restore. For
+ * other files, or none, whether it is currently rolled back.
+ */
 export function isRolledBack(
   { crossings = [] }: Uptake,
   { restores = Number.POSITIVE_INFINITY }: Files = {},
@@ -23,7 +29,10 @@ export function isRolledBack(
   return crossings.filter((crossing) => crossing <= restores).length % 2 === 1;
 }
 
-/** Notes that these files go back past the uptake, or forward again. Files that are only reviewed have no revision yet. */
+/**
+ * Records that these files go back past the uptake, or forward again. Files that are only being
+ * reviewed have no revision yet.
+ */
 export function addCrossing<T extends Uptake>(
   uptake: T,
   { revision = Number.MAX_SAFE_INTEGER }: Files,

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The first line of a zone file that `azimuth export` has written. It says which changes the file has seen, so
- * that later ones stay when it comes into force, and an edit of the others counts.
+ * Writes and reads the export line: the comment at the top of a zone file that `azimuth export` has
+ * written. It names the last change in the store that the export contains. When the file comes into
+ * force, later changes by API are therefore kept, and an edit of the exported ones takes effect.
  *
- * Edits keep the line. So it counts only while the rows belong to a file that the export was made from.
+ * An edited file keeps the line. So the line is trusted only while the zone's rows in the store
+ * still belong to a file that the export was made from.
  */
 import { nameToText } from "../../../dns/protocol/names.ts";
 import type { RRset } from "../../../dns/zone/records.ts";
@@ -19,19 +21,24 @@ import type { StoreReader } from "../../store/reader.ts";
 import { apexOfScope, NO_FILE, RRSET_KEYS, readZoneHead } from "../../store/zone-rows.ts";
 
 export interface ZoneExport {
+  /** The state of the store when the export was written. */
   readonly point: StorePoint;
   /** Short digests of the file that it replaces, and of those that earlier exports have replaced. */
   readonly sources: readonly string[];
 }
 
-/** For zones without a file, and those whose file cannot keep its place. No zone folder may list it. */
+/**
+ * The folder for exported zones that have no file, or whose file cannot keep its path. No zone
+ * folder may list it.
+ */
 export const EXPORTED_FOLDER = "exported-zones";
 
-const LINE = /^; azimuth export of ([0-9a-z,]+) with the changes up to (\d[\d.a-f]{0,24}):/m;
-/** The line may stand below a title. Octets. */
+const EXPORT_LINE = /^; azimuth export of ([0-9a-z,]+) with the changes up to (\d[\d.a-f]{0,24}):/m;
+/** The line is searched for in this many bytes, because it may be below a title. */
 const HEAD_SIZE = 4096;
 const SOURCES_MAX = 4;
 
+/** Shortens the digest of a zone file. A zone without a file has "api". */
 export const shortDigest = (digest: string): string =>
   digest === NO_FILE ? "api" : digest.slice(0, 12);
 
@@ -41,11 +48,14 @@ export const isChallengeName = (owner: Uint8Array): boolean =>
 
 /** Reads the export line of a zone file. */
 export function zoneExportOf(text: Uint8Array): ZoneExport | undefined {
-  const found = LINE.exec(Buffer.from(text.subarray(0, HEAD_SIZE)).toString("latin1"));
-  return found ? { sources: found[1]!.split(","), point: found[2]! } : undefined;
+  const match = EXPORT_LINE.exec(Buffer.from(text.subarray(0, HEAD_SIZE)).toString("latin1"));
+  return match ? { sources: match[1]!.split(","), point: match[2]! } : undefined;
 }
 
-/** Empty for a zone without rows. `from`: the file that is exported, which the rows may not belong to yet. */
+/**
+ * Returns the export line, or "" for a zone without rows. `from` describes the file that is
+ * exported, to which the rows may not belong yet.
+ */
 export function zoneExportLine(
   reader: StoreReader,
   scope: string,
@@ -62,24 +72,34 @@ export function zoneExportLine(
 
 /** How the rows of a zone relate to an export that comes into force. */
 export interface BesideExport {
-  /** By key: the RRsets that were changed or deleted after the export, as it had them; undefined if that is unknown. */
+  /**
+   * The RRsets that were changed or deleted after the export, by key. The value is the RRset as the
+   * export had it, or undefined if that is unknown.
+   */
   readonly later: ReadonlyMap<string, RRset | undefined>;
-  /** The export was written with all rows that are not in `later`, and has not been in force yet. */
+  /**
+   * True if the export contains all rows that are not in `later`, and has not been in force yet.
+   */
   readonly hasOthers: boolean;
   /** The zone has changes after the export that `later` lacks. */
   readonly isStale: boolean;
   /** It is not known which rows the export was written with, so an editor may have removed a row that it lacks. */
   readonly mayBeEdited?: boolean;
-  /** The version of the store that the file has seen, if it is known to be an export of this store. */
+  /**
+   * The version of the store that the file contains, if it is known to be an export of this store.
+   */
   readonly version?: number | undefined;
 }
 
 export const NO_EXPORT: BesideExport = { later: new Map(), hasOthers: false, isStale: false };
 
-export const staleExportText = (what: string): string =>
-  `${what} cannot be merged exactly with the changes made at run time: items deleted since the export may return, and items that you removed from it may stay. Export again`;
+export const staleExportText = (subject: string): string =>
+  `${subject} cannot be merged exactly with the changes made at run time: items deleted since the export may return, and items that you removed from it may stay. Export again`;
 
-/** `applied`: the exports that have been in force, whose edits are like those of any file. */
+/**
+ * Compares a zone's rows with the export line `mark` of its new file. `applied` lists the exports
+ * that have been in force. Edits of those are treated like edits of any file.
+ */
 export function besideExport(
   reader: StoreReader,
   scope: string,
@@ -93,18 +113,20 @@ export function besideExport(
   if (applied.includes(mark.point)) return { ...NO_EXPORT, version };
 
   const isOwn = isOwnPoint(reader, mark.point);
-  const seen = isOwn ? { version } : {};
+  const versionField = isOwn ? { version } : {};
   // Another file has come into force since the export, so the rows no longer show what has changed after it.
   if (!mark.sources.includes(shortDigest(file.digest))) {
     const isChanged =
       isOwn && readHistory(reader, version).some(({ apex }) => apex === apexOfScope(scope));
-    return { ...NO_EXPORT, ...seen, isStale: isChanged || hasGapAfter(reader, version) };
+    return { ...NO_EXPORT, ...versionField, isStale: isChanged || hasGapAfter(reader, version) };
   }
 
   const keys = reader.keysBetween(scope, RRSET_KEYS, Math.max(version, fileVersion));
   const later = new Map<string, RRset | undefined>(keys.map((key) => [key, undefined]));
   const hasOthers = fileVersion <= version && isOwn;
-  // The oldest change comes last, and has replaced what the export had.
+
+  // The history is newest first, so the oldest change is applied last. It has replaced what the
+  // export had.
   const history = hasOthers && keys.length > 0 ? readHistory(reader, version) : [];
   for (const { apex, sets } of history) {
     if (apex !== apexOfScope(scope)) continue;
@@ -115,5 +137,5 @@ export function besideExport(
   }
 
   const isStale = keys.length > 0 && hasGapAfter(reader, version);
-  return { ...seen, later, hasOthers, isStale, mayBeEdited: !hasOthers };
+  return { ...versionField, later, hasOthers, isStale, mayBeEdited: !hasOthers };
 }

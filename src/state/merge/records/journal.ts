@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Merges the journal of an earlier release with the rows of the store, which may belong to another file. */
+/**
+ * Merges a journal of dynamic updates from an earlier release with the zone's rows in the store.
+ * The rows may have been written for another version of the zone file than the journal.
+ */
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { indexZone } from "../../../dns/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../../dns/zone/records.ts";
@@ -15,26 +18,34 @@ import {
 } from "../../store/zone-rows.ts";
 import { judgeRows } from "./judge.ts";
 
-/** The rest of a journal beside the rows that the store has now, owner by owner. */
+/**
+ * Merges the part of a journal that is not in the store yet, and yields the result for each owner
+ * name.
+ */
 export function* mergeJournal(
   reader: StoreReader,
   { apex, file, owners }: JournalRest,
   journalWins: boolean,
 ): Generator<Merged> {
   const scope = zoneScope(apex);
-  const name = nameFromText(apex)!;
-  const stored = readZoneHead(reader, scope).file;
+  const apexName = nameFromText(apex)!;
+  const storedFile = readZoneHead(reader, scope).file;
+
   for (const changes of owners) {
-    const all =
-      stored === null ? [] : reader.list(scope, ownerKeys(changes.owner)).map(decodeRRset);
-    const rows = stored?.digest === file.digest ? all : listCountingRows(name, changes.inFile, all);
-    const merged = mergeOwner(name, changes, rows, journalWins);
+    const storedRows =
+      storedFile === null ? [] : reader.list(scope, ownerKeys(changes.owner)).map(decodeRRset);
+    const rows =
+      storedFile?.digest === file.digest
+        ? storedRows
+        : listCountingRows(apexName, changes.inFile, storedRows);
+    const merged = mergeOwner(apexName, changes, rows, journalWins);
+
     // Any change would break the signatures.
     yield file.isSigned ? { rows: [], lost: [...merged.rows, ...merged.lost] } : merged;
   }
 }
 
-/** The rows that count beside a changed file. */
+/** Keeps the rows that still apply on top of the changed file. */
 function listCountingRows(
   apex: Uint8Array,
   inFile: readonly RRset[],

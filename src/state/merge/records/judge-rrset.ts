@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides what becomes of the changes of one RRset when the zone file changes. The remembered changes are split into
- * those that the file has seen and the others. The others, and the row of the store, are merged with the file.
+ * Decides what becomes of the run-time changes (by API or UPDATE) of one RRset when the zone file
+ * changes. The store has a row for the RRset, with its new content and its base: the digest of the
+ * RRset in the file when the change was made. Once a file contains a change, it has "taken it up",
+ * and the change is only remembered, for a rollback. The remembered changes are split into those
+ * that the author of the new file has seen, and the others. The others, and the row, are merged
+ * with the file.
  *
  * Invariants
- *   unseen-stays  A change that a file has taken up, as an export does, returns with a file whose author has
- *       not seen it (seen.ts), and so has not removed it.
- *   seen-is-no-edit  If a file that has seen it then comes again, its edits count again. Only what the API has
- *       changed after the export is merged with it.
+ *   unseen-stays  A change that a file has taken up, as an export does, is served again with a file whose
+ *       author has not seen it (seen.ts), and so cannot have removed it.
+ *   seen-is-no-edit  If a file that has seen the change then comes back, its edits apply again. Only what
+ *       the API has changed after the export is merged with it.
  */
 
 import type { RRset } from "../../../dns/zone/records.ts";
@@ -18,7 +22,7 @@ import { mergeRRset, squashRows, withoutTtlChange } from "./rrset.ts";
 import { assertLegalFlags, type FileOrigin, hasSeen, type Taken } from "./seen.ts";
 
 export interface Verdict {
-  /** The change. If it counts, it is merged with the file, which is its base now. */
+  /** The change. If it counts, it has been merged with the file, which is its new base. */
   readonly row: RRsetRow;
   /** counts: the row is served. absorbed: the file has the change. overridden: the file wins. */
   readonly fate: "counts" | "absorbed" | "overridden";
@@ -36,7 +40,7 @@ export interface Verdict {
   readonly isUntouched?: true;
 }
 
-/** What is known of the changed file and of the past of its zone. */
+/** The facts about the changed file and about the history of its zone. */
 export interface MergeContext extends ZonePast, FileOrigin {}
 
 /** The changes of one RRset, in their order. */
@@ -44,29 +48,33 @@ interface Changes {
   /** Remembered changes that the changed file has seen. */
   readonly seen: readonly Taken[];
   readonly unseen: readonly Taken[];
-  /** What the API has done after all remembered changes. */
+  /** The change that the API has made after all remembered ones. */
   readonly own: RRsetRow | undefined;
   /** `unseen` and `own` as one change, which is to be merged with the file. */
   readonly sum: RRsetRow | undefined;
 }
 
-/** So many changes of one RRset are remembered separately. Older ones are joined. */
+/** At most this many changes of one RRset are remembered separately. Older ones are squashed. */
 const TAKEN_MAX = 8;
-/** Above this, changes that files have taken back are forgotten. Octets. */
+/** When the changes that files have undone take more bytes than this, they are forgotten. */
 const UNDONE_SIZE_MAX = 1024 * 1024;
 
 /** False for a row that equals its base. */
 export const isChange = (row: RRsetRow): boolean => baseOf(row) !== row.base;
 
-/** Whether the file wins a conflict, if only about the TTL. */
+/** Whether the file wins a conflict, even one only about the TTL. */
 export function isOverride({ fate, lostTtl, lostChange }: Verdict): boolean {
   return fate === "overridden" || lostTtl !== undefined || lostChange !== undefined;
 }
 
+/** The remembered changes of a verdict, without those that are ahead of the file. */
 export const withoutAhead = ({ taken = [] }: Verdict): Taken[] =>
   taken.filter(({ isAhead }) => !isAhead);
 
-/** `inFile` has no records if the file lacks the RRset. */
+/**
+ * Judges the changes of the RRset `key` against its content in the changed file. `inFile` has no
+ * records if the file lacks the RRset.
+ */
 export function judgeRRset(
   zoneContext: MergeContext,
   key: string,
@@ -79,7 +87,7 @@ export function judgeRRset(
     return { row, fate: "absorbed", taken: remembered, isUntouched: true };
   }
 
-  const context = withTtls(zoneContext, remembered);
+  const context = withRememberedTtls(zoneContext, remembered);
   const changes = splitChanges(context, remembered, stored, inFile);
   const verdict =
     judgeAfterExport(context, key, changes, inFile) ?? judgeChanges(context, key, changes, inFile);
@@ -94,10 +102,12 @@ export function judgeRRset(
 }
 
 /**
- * Changes that are ahead have no row while the file in force agrees with them, so the usual merge sees no conflict.
- * Example: the API deletes `www`, and a rollback leads to the zone without a file. The next file has another `www`.
+ * Finds a conflict that the usual merge misses. Changes that are ahead (newer than the file in
+ * force) have no row while that file agrees with them. Example: the API deletes `www`, and a
+ * rollback leads to the zone without a file. The next file has another `www`.
  *
- * An edit of a file that agrees is no conflict, since its author has seen the value. A rollback is no such edit.
+ * An edit of a file that agrees is not a conflict, since its author has seen the value. A rollback
+ * is not such an edit.
  */
 function findHiddenLoss(
   { fileSerial, isCluster, known, ttls }: MergeContext,
@@ -115,7 +125,10 @@ function findHiddenLoss(
   return fate === "absorbed" ? { lostTtl } : { lostChange: sum };
 }
 
-/** The file still has the only remembered change. That is so for nearly all RRsets when an export is edited. */
+/**
+ * Whether the file still has the only remembered change. That holds for nearly all RRsets when an
+ * export is edited.
+ */
 function isUntouched(
   context: MergeContext,
   key: string,
@@ -130,8 +143,11 @@ function isUntouched(
   return baseOf(only.row) === fileDigest && hasSeen(context, only, fileDigest);
 }
 
-/** A change may be the base of the next one, so the merge has to try its TTL too. */
-function withTtls(context: MergeContext, remembered: readonly Taken[]): MergeContext {
+/**
+ * Adds the TTLs of the remembered changes to those that the merge tries, because one change may be
+ * the base of the next.
+ */
+function withRememberedTtls(context: MergeContext, remembered: readonly Taken[]): MergeContext {
   const ttls = remembered.map(({ row }) => row.ttl).filter((ttl) => !context.ttls.includes(ttl));
   return ttls.length === 0 ? context : { ...context, ttls: [...ttls, ...context.ttls] };
 }
@@ -154,6 +170,10 @@ function judgeRolloutChange(
   return hasSameData ? null : mergeWithFile(row, inFile, context.ttls, true);
 }
 
+/**
+ * Splits the remembered changes into seen and unseen ones, and combines the unseen ones with the
+ * stored row.
+ */
 function splitChanges(
   context: MergeContext,
   remembered: readonly Taken[],
@@ -172,7 +192,7 @@ function splitChanges(
   const seen = remembered
     .slice(0, seenCount)
     .map(({ isAhead: _, result: __, ...change }) =>
-      change.serial === null ? takeUp(context, change.row) : change,
+      change.serial === null ? takeUpChange(context, change.row) : change,
     );
   const unseen = remembered.slice(seenCount);
 
@@ -183,20 +203,20 @@ function splitChanges(
       : stored;
 
   // If the last file lacked the same changes, the row is their sum already.
-  const lacksTheSame = remembered.every(({ isAhead }, i) => !isAhead === i < seenCount);
+  const lacksSameChanges = remembered.every(({ isAhead }, i) => !isAhead === i < seenCount);
   const hasFirstBase = unseen[0]?.row.base === fileDigest && stored?.base !== fileDigest;
-  if (lacksTheSame && !hasFirstBase) return { seen, unseen, own, sum: stored };
+  if (lacksSameChanges && !hasFirstBase) return { seen, unseen, own: own, sum: stored };
 
   // The sum begins with the first change that has this file as its base.
   const rows = [...unseen.map(({ row }) => row), ...(own && isChange(own) ? [own] : [])];
   const start = rows.findIndex(({ base }) => base === fileDigest);
   const sum =
     rows.length === 0 ? undefined : squashRows(rows.slice(Math.max(0, start)), context.ttls);
-  return { seen, unseen, own, sum };
+  return { seen, unseen, own: own, sum };
 }
 
-/** Remembers that the changed file is the first to have this change. */
-function takeUp(context: MergeContext, row: RRsetRow): Taken {
+/** Returns the record of a change that the changed file is the first to contain. */
+function takeUpChange(context: MergeContext, row: RRsetRow): Taken {
   const { serial, version, fileSerial: replaced, isCluster, known } = context;
   const isRollback =
     serialNewer(replaced ?? serial!, serial!) || (isCluster && known !== undefined);
@@ -208,8 +228,8 @@ const wasMadeDuringRollout = ({ later }: MergeContext, row: RRsetRow): boolean =
   later.has(rowKey(row)) && later.get(rowKey(row)) !== baseOf(row);
 
 /**
- * For an export that comes into force for the first time. The base of its merge is the RRset that it was written
- * with. Null if the usual merge applies.
+ * Judges an RRset against an export that comes into force for the first time. The base of the merge
+ * is the RRset that the export was written with. Returns null if the usual merge applies.
  */
 function judgeAfterExport(
   context: MergeContext,
@@ -223,7 +243,7 @@ function judgeAfterExport(
   const row = own ?? { ...inFile, rdatas: [], base: "" };
   const fileDigest = baseOf(inFile);
   const remember = (change: RRsetRow) =>
-    withinLimit([...seen, takeUp(context, change)], context.ttls);
+    squashToLimit([...seen, takeUpChange(context, change)], context.ttls);
 
   // The export was written with this row. If it differs, somebody has edited it, which is no conflict.
   if (!changedSince.has(key)) {
@@ -245,7 +265,9 @@ function judgeAfterExport(
   return { ...verdict, taken: isChange(taken) ? remember(taken) : seen };
 }
 
-/** The usual merge. */
+/**
+ * The usual merge: merges the unseen changes with the file, and decides which changes to remember.
+ */
 function judgeChanges(
   context: MergeContext,
   key: string,
@@ -257,24 +279,26 @@ function judgeChanges(
   const fileDigest = baseOf(inFile);
   const change = sum ?? { ...inFile, base: fileDigest };
   if (sum === undefined && unseen.length === 0) {
-    const taken = markUndone(context, withinLimit(seen, ttls), fileDigest);
+    const taken = markUndone(context, squashToLimit(seen, ttls), fileDigest);
     return { row: change, fate: "absorbed", taken };
   }
 
   const isFromRollout = context.later.has(key);
   const verdict = mergeWithFile(change, inFile, ttls, losesFile || isFromRollout);
 
-  // A zone of the API has to return whole with a rollback, whatever its first file says.
+  // A zone that was created by API must return complete after a rollback, whatever its first file
+  // contains.
   const isFirstFile =
     context.fileSerial === null && fileDigest !== "" && seen.length + unseen.length === 0;
-  // Changes that later files have had stay theirs, even if the file of a rollback agrees with them.
+  // Changes that later files have taken up stay ahead, even if the file of a rollback agrees with
+  // them.
   const staysAhead = context.isCluster && context.known !== undefined && areExported(changes);
   const isTakenUp = isFirstFile || (verdict.fate === "absorbed" && !staysAhead);
   if (isTakenUp && context.serial !== null && isChange(change)) {
     const kept = verdict.lostTtl === undefined ? change : withoutTtlChange(change, ttls);
     const isWholeSum = kept === change && verdict.fate === "absorbed" && unseen.length > 0;
-    const added = isWholeSum ? takeUpEach(context, changes) : [takeUp(context, kept)];
-    return { ...verdict, taken: withinLimit(isChange(kept) ? [...seen, ...added] : seen, ttls) };
+    const added = isWholeSum ? takeUpEach(context, changes) : [takeUpChange(context, kept)];
+    return { ...verdict, taken: squashToLimit(isChange(kept) ? [...seen, ...added] : seen, ttls) };
   }
 
   const isOlderFile = unseen.length > 0 || (losesFile && change.base !== "");
@@ -282,27 +306,34 @@ function judgeChanges(
   const hadConflict =
     verdict.fate === "overridden" || (isFromRollout && change.base !== fileDigest);
   const ahead = isOlderFile && !hadConflict ? markAhead(context, changes, verdict) : [];
-  return { ...verdict, taken: [...withinLimit(seen, ttls), ...ahead] };
+  return { ...verdict, taken: [...squashToLimit(seen, ttls), ...ahead] };
 }
 
+/** Whether files have deliberately taken up all unseen changes, and the API has made none since. */
 const areExported = ({ unseen, own }: Changes): boolean =>
   !(own && isChange(own)) && unseen.every(({ serial, isChance }) => serial !== null && !isChance);
 
-/** The file agrees with the sum of these changes. Other files have seen only the first ones, so each keeps its base. */
+/**
+ * Takes up the changes separately when the file agrees with their sum. Other files may have seen
+ * only the first ones, so each keeps its base.
+ */
 function takeUpEach(context: MergeContext, { unseen, own }: Changes): Taken[] {
   const all = own && isChange(own) ? [...unseen, { row: own, serial: null }] : unseen;
   return all.map(({ isAhead: _, result: __, isUndone: ___, ...change }: Taken, i) =>
-    change.serial === null || i === all.length - 1 ? takeUp(context, change.row) : change,
+    change.serial === null || i === all.length - 1 ? takeUpChange(context, change.row) : change,
   );
 }
 
-/** The file is older than these changes. Each keeps its own base, for the files that have seen those before it. */
+/**
+ * Marks the changes as ahead, because the file is older than they are. Each keeps its own base, for
+ * the files that have seen those before it.
+ */
 function markAhead(context: MergeContext, { unseen, own }: Changes, verdict: Verdict): Taken[] {
   const exported = unseen.filter(({ serial }) => serial !== null);
   const unexported = unseen.filter(({ serial }) => serial === null);
   if (own && isChange(own)) unexported.push({ row: own, serial: null });
 
-  const all = [...exported, ...withinLimit(unexported, context.ttls)];
+  const all = [...exported, ...squashToLimit(unexported, context.ttls)];
   const result = verdict.fate === "counts" ? baseOf(verdict.row) : null;
   return all.map((change, i) => ({
     ...change,
@@ -327,12 +358,17 @@ function markUndone(
   return isUndone ? seen.map((change) => ({ ...change, isUndone })) : seen;
 }
 
-function withinLimit(taken: readonly Taken[], ttls: readonly number[]): readonly Taken[] {
+/** Squashes the oldest changes until at most TAKEN_MAX are left. */
+function squashToLimit(taken: readonly Taken[], ttls: readonly number[]): readonly Taken[] {
   if (taken.length <= TAKEN_MAX) return taken;
   const [first, second, ...rest] = taken as [Taken, Taken, ...Taken[]];
-  return withinLimit([{ ...first, row: squashRows([first.row, second.row], ttls) }, ...rest], ttls);
+  return squashToLimit(
+    [{ ...first, row: squashRows([first.row, second.row], ttls) }, ...rest],
+    ttls,
+  );
 }
 
+/** Merges one change with the file's RRset. The file wins a conflict, unless `rowWins` is set. */
 function mergeWithFile(
   row: RRsetRow,
   inFile: RRset,

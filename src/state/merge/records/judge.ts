@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which rows of a zone count beside a changed file. judge-rrset.ts merges each RRset. This file then checks
- * that the RRsets of each name can stand together.
+ * Decides which run-time changes of a zone, its rows in the store, still apply when its zone file
+ * changes. judge-rrset.ts merges each RRset. This file then checks that the RRsets of each name can
+ * coexist.
  *
  * Invariant
- *   file-wins-conflicts  Also if a row cannot stand beside a CNAME of the file, or is a CNAME beside its
- *       records. Only a row that was written during the rollout of that file wins.
+ *   file-wins-conflicts  The file also wins if a row cannot coexist with a CNAME of the file, or is a CNAME at
+ *       a name where the file has records. Only a row that was written during the rollout of that file wins.
  */
 import { Type, typeText } from "../../../dns/protocol/iana.ts";
 import { nameToText } from "../../../dns/protocol/names.ts";
@@ -36,7 +37,10 @@ interface ZoneContext extends MergeContext {
   readonly isSigned: boolean;
 }
 
-/** What becomes of each change beside a changed file. For the order of `rows`, see `rowsByOwner`. */
+/**
+ * Yields a verdict for each change of the zone. For the required order of `rows`, see
+ * `rowsByOwner`.
+ */
 export function* judgeRows(
   file: ScannedFile,
   rows: Iterable<RRsetRow>,
@@ -50,7 +54,8 @@ export function* judgeRows(
     exportedAt: past.exported.version,
   };
 
-  // A later change may have deleted its row, and has to be judged all the same.
+  // A change after the export, or during the rollout, may have deleted its row. It must still be
+  // judged.
   const laterKeys = [...past.exported.later.keys(), ...past.later.keys()];
   for (const owner of rowsByOwner(rows, past.taken(), laterKeys)) yield* judgeOwner(context, owner);
 }
@@ -69,7 +74,10 @@ function judgeOwner(context: ZoneContext, { owner, rrsets }: OwnerRows): Verdict
   return overrideClashes(context, verdicts, inFile);
 }
 
-/** Deletes the records of a staged file that cannot stand beside a row that wins against it. */
+/**
+ * Deletes the records of a staged (rolled-out) file that cannot coexist with a row that wins
+ * against it.
+ */
 function deleteStagedClashes(
   context: ZoneContext,
   verdicts: readonly Verdict[],
@@ -90,7 +98,10 @@ function deleteStagedClashes(
   return [...byType.values()];
 }
 
-/** file-wins-conflicts: ends the rows that cannot stand beside the other RRsets of their name. */
+/**
+ * Overrides the rows that cannot coexist with the other RRsets of their name (file-wins-conflicts),
+ * and all rows if the file is signed.
+ */
 function overrideClashes(
   { isSigned }: ZoneContext,
   verdicts: readonly Verdict[],
@@ -105,15 +116,16 @@ function overrideClashes(
 
   return verdicts.map((verdict): Verdict => {
     const { row, fate, stored } = verdict;
-    // The API has replaced an A by a CNAME, which is overridden now. If a rollback repeated only the deletion of the
-    // A, the name would be empty.
-    if (fate === "absorbed" && verdicts.some((other) => hasMadeWay(row, other)))
+    // The API has replaced an A by a CNAME, which the file overrides. The deletion of the A is
+    // forgotten: if a rollback repeated only that, the name would be empty.
+    if (fate === "absorbed" && verdicts.some((other) => hasMadeRoomFor(row, other)))
       return { ...verdict, taken: [] };
     if (fate !== "counts") return verdict;
 
     const clashes = (other: RRset): boolean =>
       row.rdatas.length > 0 && other.rdatas.length > 0 && excludes(other.type, row.type);
-    // A change that returns has no row, and was not checked against the rows that were written since.
+    // A remembered change that is served again has no row, and was not checked against the rows
+    // that were written since.
     const isLost =
       isSigned || servedFromFile.some(clashes) || (!stored && servedFromStore.some(clashes));
     if (!isLost) return verdict;
@@ -122,14 +134,14 @@ function overrideClashes(
 }
 
 /** Whether `deletion` has made room for a change that is overridden. */
-const hasMadeWay = (deletion: RRsetRow, { row, fate }: Verdict): boolean =>
+const hasMadeRoomFor = (deletion: RRsetRow, { row, fate }: Verdict): boolean =>
   fate === "overridden" &&
   row.rdatas.length > 0 &&
   deletion.rdatas.length === 0 &&
   isChange(deletion) &&
   displaces(deletion.type, row.type);
 
-/** Null without a SOA. */
+/** Returns the serial in the file's SOA, or null if it has none. */
 export function serialIn(file: ScannedFile): number | null {
   const soa = rrsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
   return soa === undefined ? null : soaSerial(soa.rdatas[0]!);
@@ -141,18 +153,19 @@ export function isSignedFile(file: ScannedFile): boolean {
 }
 
 export function rrsetsAt({ value, index }: ScannedFile, owner: Uint8Array): RRset[] {
-  const at = index.find(owner, 0, owner.length);
-  const found: RRset[] = [];
-  if (at < 0) return found;
-  for (let from = index.start[at]!; from < index.start[at + 1]!; ) {
-    const to = rrsetEnd(value, index, at, from);
-    found.push(rrsetValue(value, index, from, to));
+  const ownerIndex = index.find(owner, 0, owner.length);
+  const rrsets: RRset[] = [];
+  if (ownerIndex < 0) return rrsets;
+
+  for (let from = index.start[ownerIndex]!; from < index.start[ownerIndex + 1]!; ) {
+    const to = rrsetEnd(value, index, ownerIndex, from);
+    rrsets.push(rrsetValue(value, index, from, to));
     from = to;
   }
-  return found;
+  return rrsets;
 }
 
-/** "name TYPE", and the TTL if nothing else is lost. */
+/** Describes an overridden change as "name TYPE", with the TTL if only that is lost. */
 export function overrideText({ row, lostTtl }: Verdict): string {
   return lostTtl === undefined ? rrsetText(row) : `${rrsetText(row)} (only the TTL ${lostTtl})`;
 }
@@ -160,15 +173,19 @@ export function overrideText({ row, lostTtl }: Verdict): string {
 export const rrsetText = ({ owner, type }: Pick<RRset, "owner" | "type">): string =>
   `${nameToText(owner)} ${typeText(type)}`;
 
-/** The serial with which a file is served. */
+/**
+ * Returns the serial with which a file is served. An unchanged file keeps the zone's current
+ * serial. A changed one gets its own serial or the next one, whichever is newer.
+ */
 export function serialOf(
-  { file, serial: counter }: Pick<ZoneHead, "file" | "serial">,
+  { file, serial: currentSerial }: Pick<ZoneHead, "file" | "serial">,
   { digest, serial }: { readonly digest: string; readonly serial: number },
 ): number {
   if (file === null) return serial;
-  const isSame = file.digest === digest || (file.flushed === digest && serial === counter);
-  return isSame ? counter : laterSerial(serial, nextCount(counter));
+  const isSameFile =
+    file.digest === digest || (file.flushed === digest && serial === currentSerial);
+  return isSameFile ? currentSerial : laterSerial(serial, nextCount(currentSerial));
 }
 
-/** `b` unless `a` is newer. */
+/** Returns `b` unless `a` is newer. */
 export const laterSerial = (a: number, b: number): number => (serialNewer(a, b) ? a : b);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Joins the kinds of rows that a merge reads, so that it holds only those of one owner at a time. */
+/**
+ * Groups the input of a zone's merge by owner name: the stored RRset rows, the remembered changes,
+ * and further keys. The sorted streams are read in step, so only the rows of one owner are in
+ * memory at a time.
+ */
 
 import { nameOfKey, type RRsetRow, rowKey } from "../../store/zone-rows.ts";
 import type { TakenRow } from "./past.ts";
@@ -8,6 +12,7 @@ interface RRsetRows {
   readonly key: string;
   readonly type: number;
   stored: RRsetRow | undefined;
+  /** The encoded changes of this RRset that files have taken up (past.ts). */
   takenText: string | null;
 }
 
@@ -17,8 +22,9 @@ export interface OwnerRows {
 }
 
 /**
- * `rows` and `taken` are in the order of their keys. If there are only `rows`, it is enough that those of an owner
- * follow each other. `otherKeys`: RRsets that are listed even without a row.
+ * Yields the rows of each owner. `rows` and `taken` must be sorted by key. If there are only
+ * `rows`, it is enough that those of an owner are adjacent. `otherKeys` names RRsets that are
+ * listed even without a row.
  */
 export function* rowsByOwner(
   rows: Iterable<RRsetRow>,
@@ -30,24 +36,29 @@ export function* rowsByOwner(
     openCursor(taken, ({ key }) => key),
     openCursor(otherKeys.toSorted(), (key) => key),
   ] as const;
-  for (;;) {
-    let first: string | null = null;
-    for (const { key } of cursors) if (key !== null && (first === null || key < first)) first = key;
-    if (first === null) return;
 
-    const prefix = first.slice(0, first.lastIndexOf(" ") + 1);
-    const found = new Map<string, RRsetRows>();
+  for (;;) {
+    let smallestKey: string | null = null;
+    for (const { key } of cursors)
+      if (key !== null && (smallestKey === null || key < smallestKey)) smallestKey = key;
+    if (smallestKey === null) return;
+
+    // A key ends with the type, so the part before it identifies the owner.
+    const prefix = smallestKey.slice(0, smallestKey.lastIndexOf(" ") + 1);
+    const rrsetByKey = new Map<string, RRsetRows>();
     const entryFor = (key: string): RRsetRows => {
       const type = Number(key.slice(prefix.length));
-      if (!found.has(key)) found.set(key, { key, type, stored: undefined, takenText: null });
-      return found.get(key)!;
+      if (!rrsetByKey.has(key))
+        rrsetByKey.set(key, { key, type, stored: undefined, takenText: null });
+      return rrsetByKey.get(key)!;
     };
+
     for (const [key, row] of cursors[0].take(prefix)) entryFor(key).stored = row;
     for (const [key, { text }] of cursors[1].take(prefix)) entryFor(key).takenText = text;
     for (const [key] of cursors[2].take(prefix)) entryFor(key);
 
-    const rrsets = [...found.values()];
-    yield { owner: (rrsets[0]!.stored ?? nameOfKey(first)).owner, rrsets };
+    const rrsets = [...rrsetByKey.values()];
+    yield { owner: (rrsets[0]!.stored ?? nameOfKey(smallestKey)).owner, rrsets };
   }
 }
 
@@ -62,6 +73,7 @@ function openCursor<T>(items: Iterable<T>, keyOf: (item: T) => string) {
   return {
     /** The key of the next item; null at the end. */
     key: advance(),
+    /** Consumes the next items whose keys begin with `prefix`. */
     take(prefix: string): [key: string, item: T][] {
       const taken: [string, T][] = [];
       for (; this.key?.startsWith(prefix); this.key = advance()) taken.push([this.key, item]);

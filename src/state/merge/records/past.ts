@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a merge with a changed file has to know beside the RRset rows (judge.ts). It has rows of its own in
- * the scope of the zone, which version 0.3.0 ignores.
+ * Reads and writes the history that is needed to merge a changed zone file with the zone's RRset
+ * rows (judge.ts). A base is the digest of an RRset before a change, and a file has "taken up" a
+ * change once it contains it. The history has its own rows in the zone's scope of the store, which
+ * version 0.3.0 ignores:
  *
  *   ttl <seconds>              an uncommon TTL of a base. A base is a digest, so its TTL is found by trying
  *   staged r <owner> <type>    the digest of the file that was being rolled out when this RRset was changed,
@@ -42,7 +44,10 @@ const TAKEN_KEYS = "taken ";
 const EXPORTS_KEY = "exports";
 const EXPORTS_MAX = 16;
 
-/** These TTLs get no row, so none may ever leave the list. They are also tried for the bases that version 0.3.0 wrote. */
+/**
+ * These TTLs get no row, so none may ever be removed from the list. They are also tried for the
+ * bases that version 0.3.0 wrote.
+ */
 const COMMON_TTLS: readonly number[] = [
   3600, 300, 86_400, 60, 0, 1, 5, 10, 15, 20, 30, 120, 180, 600, 900, 1200, 1800, 7200, 10_800,
   14_400, 21_600, 28_800, 38_400, 43_200, 172_800, 259_200, 604_800,
@@ -57,22 +62,28 @@ export interface TakenRow {
 export interface ZonePast {
   /** The TTLs that a base may have. */
   readonly ttls: readonly number[];
-  /** By key: `baseOf` the RRsets before they were changed while the file was being rolled out. */
+  /**
+   * The RRsets that were changed while the file was being rolled out, by key. The value is their
+   * digest (`baseOf`) before that.
+   */
   readonly later: ReadonlyMap<string, string | undefined>;
   readonly exported: BesideExport;
   /** Whether an export leaves this row out. */
   readonly isUnexported: (row: RRsetRow) => boolean;
   /** The remembered changes, in the order of their keys. They are read page by page, since an export may have millions. */
   readonly taken: () => Iterable<TakenRow>;
-  /** The size of all these rows, and of those that are undone. Octets. */
+  /** The bytes of all these rows, and of those that are undone. */
   readonly takenSizes: () => { readonly all: number; readonly undone: number };
-  /** The serial in the file that the rows belong to. Null: so far the zone has had no file. */
+  /** The serial in the file that the rows belong to. Null if the zone has had no file so far. */
   readonly fileSerial: number | null | undefined;
   /** The files that have been in force, the latest first. */
   readonly files: readonly KnownFile[];
   /** The changed file, if it has been in force before. */
   readonly known: KnownFile | undefined;
-  /** The zone returns to the API. Without a file, its changes cannot lose a conflict. */
+  /**
+   * True if the zone loses its file and is served from the store alone. Its changes then cannot
+   * lose a conflict.
+   */
   readonly losesFile: boolean;
   /** In a cluster a changed file need not raise its serial. */
   readonly isCluster: boolean;
@@ -102,34 +113,39 @@ export interface ChangedFile {
   readonly isUnexported?: ZonePast["isUnexported"];
 }
 
-/** Throws if a row is damaged. */
+/** Reads the history of a zone, as it applies to the file `changed`. Throws if a row is damaged. */
 export function readZonePast(
   reader: StoreReader,
   scope: string,
   changed?: ChangedFile,
   onMany?: () => void,
 ): ZonePast {
-  const list = (prefix: string) =>
+  const readRows = (prefix: string) =>
     readInPages(reader, scope, prefix, onMany).map(({ key, value }) => {
       return { key: key.slice(prefix.length), text: Buffer.from(value).toString() };
     });
   const head = readZoneHead(reader, scope);
   const files = readKnownFiles(reader, scope, head);
-  const exported = besideExport(reader, scope, changed?.exported, readApplied(reader, scope));
+  const exported = besideExport(
+    reader,
+    scope,
+    changed?.exported,
+    readAppliedExports(reader, scope),
+  );
   let sizes: ReturnType<typeof measureTaken> | undefined;
 
   return {
-    ttls: [...list(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
+    ttls: [...readRows(TTL_KEYS).map(({ key }) => Number(key)), ...COMMON_TTLS],
     later: new Map(
-      list(STAGED_KEYS).flatMap(({ key, text }) => {
+      readRows(STAGED_KEYS).flatMap(({ key, text }) => {
         const [digest, before] = text.split(" ");
         return digest === changed?.digest ? [[key, before]] : [];
       }),
     ),
     exported,
     isUnexported: changed?.isUnexported ?? NO_PAST.isUnexported,
-    taken: () => list(TAKEN_KEYS),
-    takenSizes: () => (sizes ??= measureTaken(list(TAKEN_KEYS))),
+    taken: () => readRows(TAKEN_KEYS),
+    takenSizes: () => (sizes ??= measureTaken(readRows(TAKEN_KEYS))),
     fileSerial: head.file?.digest === NO_FILE ? null : head.file?.serial,
     files,
     losesFile: changed?.digest === NO_FILE,
@@ -149,22 +165,24 @@ function measureTaken(rows: Iterable<TakenRow>): { all: number; undone: number }
   return sizes;
 }
 
-function readApplied(reader: StoreReader, scope: string): string[] {
+function readAppliedExports(reader: StoreReader, scope: string): string[] {
   const value = reader.get({ scope, key: EXPORTS_KEY })?.value;
   return value ? Buffer.from(value).toString().split(" ") : [];
 }
 
-/** Notes that an export has been in force. */
-export function putApplied(reader: StoreReader, scope: string, made?: ZoneExport): Put[] {
-  const list = readApplied(reader, scope);
-  if (made === undefined || list.includes(made.point)) return [];
-  return [putText(scope, EXPORTS_KEY, [made.point, ...list].slice(0, EXPORTS_MAX).join(" "))];
+/** Returns the write, if any, that records that an export has been in force. */
+export function putApplied(reader: StoreReader, scope: string, zoneExport?: ZoneExport): Put[] {
+  const applied = readAppliedExports(reader, scope);
+  if (zoneExport === undefined || applied.includes(zoneExport.point)) return [];
+  return [
+    putText(scope, EXPORTS_KEY, [zoneExport.point, ...applied].slice(0, EXPORTS_MAX).join(" ")),
+  ];
 }
 
 export const areUndone = (taken: readonly Taken[]): boolean =>
   taken.every(({ isUndone }) => isUndone);
 
-/** Makes the changed file the first of the known ones. */
+/** Returns the write that makes the changed file the first of the known ones. */
 export function putKnownFile(scope: string, past: ZonePast, digest: string, lacks: Lacks): Put {
   const file = { digest: shortDigest(digest), version: past.known?.version ?? past.version, lacks };
   return putText(scope, FILES_KEY, encodeKnownFiles(withFile(past.files, file)));
@@ -173,14 +191,17 @@ export function putKnownFile(scope: string, past: ZonePast, digest: string, lack
 type Lacks = KnownFile["lacks"];
 type EncodedTaken = [serial: number | null, row: string, more?: Partial<Taken>, version?: number];
 
-/** The oldest change comes first. */
+/**
+ * Decodes the remembered changes of an RRset, oldest first. `lacks` lists the store versions whose
+ * changes the file in force lacks.
+ */
 export function decodeTaken(key: string, text: string | null, lacks: Lacks): Taken[] {
   if (text === null) return [];
-  return (JSON.parse(text) as EncodedTaken[]).map(([serial, digits, more, version]) => {
-    const row = decodeRRset({ key, value: new Uint8Array(Buffer.from(digits, "base64")) });
+  return (JSON.parse(text) as EncodedTaken[]).map(([serial, base64, flags, version]) => {
+    const row = decodeRRset({ key, value: new Uint8Array(Buffer.from(base64, "base64")) });
     return {
       isAhead: version !== undefined && lacks.includes(version),
-      ...more,
+      ...flags,
       serial,
       version,
       row,
@@ -193,9 +214,9 @@ export function encodeTaken(taken: readonly Taken[], lacks: Lacks): string | nul
   const list = taken.map(
     ({ serial, row, version, replaced, isChance, isUndone, isAhead = false, result }) => {
       const isImplied = isAhead === (version !== undefined && lacks.includes(version));
-      const more = { replaced, isChance, isUndone, result, ...(!isImplied && { isAhead }) };
-      const digits = Buffer.from(encodeRRset(row)).toString("base64");
-      return version === undefined ? [serial, digits, more] : [serial, digits, more, version];
+      const flags = { replaced, isChance, isUndone, result, ...(!isImplied && { isAhead }) };
+      const base64 = Buffer.from(encodeRRset(row)).toString("base64");
+      return version === undefined ? [serial, base64, flags] : [serial, base64, flags, version];
     },
   );
   return list.length === 0 ? null : JSON.stringify(list);
@@ -204,7 +225,7 @@ export function encodeTaken(taken: readonly Taken[], lacks: Lacks): string | nul
 export const putTaken = (scope: string, key: string, text: string | null): Put =>
   putText(scope, TAKEN_KEYS + key, text);
 
-/** Notes the uncommon TTLs of new bases. Most zones have none. */
+/** Returns the writes that record the uncommon TTLs of new bases. Most zones have none. */
 export function putTtls(reader: StoreReader, scope: string, ttls: Iterable<number>): Put[] {
   return [...new Set(ttls)]
     .filter(
@@ -213,7 +234,10 @@ export function putTtls(reader: StoreReader, scope: string, ttls: Iterable<numbe
     .map((ttl) => putText(scope, TTL_KEYS + ttl, "1"));
 }
 
-/** Notes that an RRset is written during the rollout of the file with this digest. Only the first write counts. */
+/**
+ * Returns the write that records that an RRset is changed during the rollout of the file with this
+ * digest. Only the first change is recorded.
+ */
 export function putStaged(
   reader: StoreReader,
   { scope, key }: Put,

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which changes the author of a zone file has seen. A file that lacks a change has removed it only if so.
+ * Decides which changes by API the author of a zone file has seen. A file that lacks a change has
+ * removed it only if its author has seen it. Otherwise the file is merely older, and the change
+ * stays.
  *
- * A new file is judged by its serial and its first line. The row `files` keeps that result for the last files
- * of a zone, so a file means the same when a rollback brings it into force again.
+ * A new file is judged by its serial and its export line (export-line.ts). The row `files` keeps
+ * that result for the last files of a zone, so a file means the same when a rollback brings it into
+ * force again.
  */
 
 import { assert } from "../../../base/common/assert.ts";
@@ -13,10 +16,13 @@ import { baseOf, type RRsetRow, type ZoneHead } from "../../store/zone-rows.ts";
 import { shortDigest } from "./export-line.ts";
 
 export const FILES_KEY = "files";
-/** As many as a cluster keeps revisions, and revision 0. */
+/** One for each revision that a cluster keeps, and one for revision 0. */
 const FILES_MAX = 101;
 
-/** A remembered change of one RRset: a file has taken it up, or it follows such a change. */
+/**
+ * A remembered change of one RRset. A file has "taken it up", which means that it contains the
+ * change, or it follows such a change.
+ */
 export interface Taken {
   readonly row: RRsetRow;
   /** The serial that is written in the first file that had the change. Null: no file has had it yet. */
@@ -56,7 +62,10 @@ export interface Taken {
   readonly result?: string | null | undefined;
 }
 
-/** For a list that a merge has just made. `isChance` may come with any of the other flags. */
+/**
+ * Asserts that the flags of a list that a merge has just made are consistent. `isChance` may come
+ * with any of the other flags.
+ */
 export function assertLegalFlags(taken: readonly Taken[]): void {
   for (const [i, { isAhead, isUndone, result }] of taken.entries()) {
     if (isAhead) {
@@ -74,19 +83,23 @@ export interface KnownFile {
   readonly digest: string;
   /** The version of the store when the file was exported, or first came into force. */
   readonly version: number;
-  /** The versions of the changes that were ahead of it. */
+  /** The store versions of the changes that were ahead of the file, and that it therefore lacks. */
   readonly lacks: readonly number[];
 }
 
+/** The clues to the age of a zone file. */
 export interface FileOrigin {
   /** The serial that is written in the file; null for a zone without a file. */
   readonly serial: number | null;
   readonly known: KnownFile | undefined;
-  /** The version in its first line, if it comes from an export of this store. */
+  /** The store version in its export line, if it comes from an export of this store. */
   readonly exportedAt: number | undefined;
 }
 
-/** `fileDigest`: `baseOf` the RRset in the file. */
+/**
+ * Whether the author of the file has seen the change. `fileDigest` is `baseOf` the RRset in the
+ * file.
+ */
 export function hasSeen(file: FileOrigin, change: Taken, fileDigest: string): boolean {
   const { serial, known, exportedAt = 0 } = file;
   const { version = Number.POSITIVE_INFINITY, replaced } = change;
@@ -96,7 +109,8 @@ export function hasSeen(file: FileOrigin, change: Taken, fileDigest: string): bo
   if (known !== undefined && change.version !== undefined) {
     if (version <= known.version) return !known.lacks.includes(version);
     if (change.isChance) return baseOf(change.row) === fileDigest;
-    // With the same serial it may be no rollback: an edit that takes the change back also gives an earlier file.
+    // With the same serial it may not be a rollback: an edit that takes the change back also
+    // reproduces an earlier file.
     if (serial !== change.serial) return false;
   }
 
@@ -132,12 +146,18 @@ function readStoredFiles(reader: StoreReader, scope: string): KnownFile[] {
   return list.map(([digest, version, ...lacks]) => ({ digest, version, lacks }));
 }
 
-/** False for the first file, and for one that version 0.3.0 has merged. */
+/**
+ * Whether the zone's current file is recorded in the row `files`. False for the first file, and for
+ * one that version 0.3.0 has merged.
+ */
 export function hasKnownFile(reader: StoreReader, scope: string, { file }: ZoneHead): boolean {
   return file !== null && readStoredFiles(reader, scope)[0]?.digest === shortDigest(file.digest);
 }
 
-/** The first in the list is the file that the rows belong to. */
+/**
+ * Returns the files that have been in force, latest first. The first one is the file that the rows
+ * belong to.
+ */
 export function readKnownFiles(reader: StoreReader, scope: string, head: ZoneHead): KnownFile[] {
   if (head.file === null) return [];
   const files = readStoredFiles(reader, scope);
@@ -146,6 +166,7 @@ export function readKnownFiles(reader: StoreReader, scope: string, head: ZoneHea
   return withFile(files, { digest, version: head.fileVersion - 1, lacks: [] });
 }
 
+/** Puts a file at the front of the list, and drops the oldest beyond FILES_MAX. */
 export function withFile(files: readonly KnownFile[], file: KnownFile): KnownFile[] {
   return [file, ...files.filter(({ digest }) => digest !== file.digest)].slice(0, FILES_MAX);
 }

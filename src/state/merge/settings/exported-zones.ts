@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Follows a zone of the API into the files and back. An export puts it into the files, where the API can still change
- * its settings (field-changes.ts) and delete it. With files from before the export it is a zone of the API again.
- * home.ts lists the states of its row.
+ * Tracks who owns the settings of a zone that was created by API, as the configuration files
+ * change. An export moves the zone into the files, where the API can still change its settings
+ * (field-changes.ts) and delete it. After a rollback to files from before the export, it belongs to
+ * the API again. Files can also "adopt" the zone, by listing it without an export. home.ts lists
+ * the states of the zone's row in the store. To "settle" a row is to update it for the files in
+ * force.
  */
 
 import { sameValue } from "../../../base/common/same-value.ts";
@@ -29,7 +32,7 @@ import {
   zoneOfFiles,
 } from "./home.ts";
 
-/** The row as it is to be beside these files; the same object if it is up to date. */
+/** Updates the row for these files. Returns the same object if it is up to date. */
 export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const settled = settleByNumber(files, apex, row);
   const { adopted } = settled;
@@ -37,7 +40,10 @@ export function settleHome<T extends ZoneHome>(files: DesiredState, apex: string
   return settleByRevision(files, settled, adopted);
 }
 
-/** These files lack a zone that other files have adopted. Only the revisions show if they have removed it or are older. */
+/**
+ * Settles a zone that other files have adopted, and that these files lack. Only the revisions show
+ * whether they have removed it or are older.
+ */
 function settleByRevision<T extends ZoneHome>(files: DesiredState, row: T, adopted: Adoption): T {
   // A rollback has given the zone back to the API. Files that have seen the adoption remove it again.
   if (row.settings !== null) {
@@ -66,20 +72,22 @@ const hasSeenAdoption = (files: DesiredState, adopted: Adoption): boolean =>
 const isAdoptedAgain = (files: DesiredState, adopted: Adoption): boolean =>
   isRolledBack(adopted) && hasSeenAdoption(files, adopted);
 
-/** Takes one step from state to state, and calls itself until the row fits the export number of the files. */
+/**
+ * Makes one state transition, and calls itself until the row fits the export number of the files.
+ */
 function settleByNumber<T extends ZoneHome>(files: DesiredState, apex: string, row: T): T {
   const { exportNumber = 0 } = files;
   const { settings, exported, removed, deletedUntil, wasDeleted } = row;
-  const isWritten = zoneAt(files, apex) !== undefined;
+  const isInFiles = zoneAt(files, apex) !== undefined;
 
   // The files have dropped a deleted zone.
-  if (!isWritten && deletedUntil !== undefined && exportNumber <= deletedUntil) {
+  if (!isInFiles && deletedUntil !== undefined && exportNumber <= deletedUntil) {
     const deletion = { until: deletedUntil, after: exportNumber };
     return settleByNumber(files, apex, { ...row, deletedUntil: undefined, wasDeleted: deletion });
   }
 
   // They have it again. If it is a new zone in a later export, the earlier exports must not replace that.
-  if (isWritten && wasDeleted !== undefined) {
+  if (isInFiles && wasDeleted !== undefined) {
     const keepsDeletion = isDeleted(files, row) || exportNumber > wasDeleted.until;
     const until = keepsDeletion ? wasDeleted.until : undefined;
     return settleByNumber(files, apex, { ...row, deletedUntil: until, wasDeleted: undefined });
@@ -98,12 +106,13 @@ function settleByNumber<T extends ZoneHome>(files: DesiredState, apex: string, r
   }
 
   if (exported === undefined) return row;
-  const uncovered = dropRestoredEdit(files, exported);
-  if (uncovered !== exported) return settleByNumber(files, apex, { ...row, exported: uncovered });
+  const withoutEdit = dropRestoredEdit(files, exported);
+  if (withoutEdit !== exported)
+    return settleByNumber(files, apex, { ...row, exported: withoutEdit });
   return settleExportedZone(files, zone, row, exported);
 }
 
-/** The zone has belonged to the API so far. */
+/** Settles a zone that has belonged to the API so far. */
 function settleZoneOfApi<T extends ZoneHome>(
   files: DesiredState,
   apex: string,
@@ -133,7 +142,7 @@ function settleZoneOfApi<T extends ZoneHome>(
   return { ...rest, settings: null, exported, ...adoption } as T;
 }
 
-/** The zone has been in the files so far. `zone`: as these files have it. */
+/** Settles a zone that has been in the files so far. `zone` is its version in these files. */
 function settleExportedZone<T extends ZoneHome>(
   files: DesiredState,
   zone: Zone | undefined,
@@ -165,7 +174,10 @@ function settleExportedZone<T extends ZoneHome>(
 const asRemoved = (files: DesiredState, exported: Exported): Exported =>
   isRollback(files) ? { ...exported, isRolledBack: true } : exported;
 
-/** If the files have come forward to the export again: `wasExported` with the changes that the API has made meanwhile. */
+/**
+ * If the files have come forward to the export again, returns `wasExported` with the changes that
+ * the API has made meanwhile.
+ */
 function resumeExport(
   files: DesiredState,
   { settings, wasExported }: ZoneHome,
@@ -174,10 +186,10 @@ function resumeExport(
   if (!settings || !wasExported || exportNumber < wasExported.exportNumber) return undefined;
 
   const before = decodeSettings(wasExported.settings, files);
-  const now = decodeSettings(settings, files);
+  const current = decodeSettings(settings, files);
   const changes = FIELDS.flatMap((field): FieldChange | [] => {
     const earlier = findChange(wasExported, field);
-    if (isAlike(files, before, now, field)) return earlier ?? [];
+    if (isAlike(files, before, current, field)) return earlier ?? [];
     if (earlier) return { field, base: earlier.base, said: earlier.said ?? {} };
 
     const base = fieldText(files, before, field);
@@ -186,7 +198,10 @@ function resumeExport(
   return { ...wasExported, settings, changes };
 }
 
-/** The row of a zone that was changed after these files were exported, as if they had been in force then. */
+/**
+ * Adjusts the row of a zone that was changed after these files were exported, as if the export had
+ * been in force at that time.
+ */
 export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later: LaterZone): T {
   const { exportNumber = 0 } = files;
   const { settings, wasDeleted, isTakenOut, isEdited } = later;
@@ -204,15 +219,18 @@ export function withLater<T extends ZoneHome>(files: DesiredState, row: T, later
   }
   if (row.exported === undefined) return row;
 
-  const seen = decodeSettings(settings, files);
+  const atExport = decodeSettings(settings, files);
   const changes = row.exported.changes.map((change) => ({
     ...change,
-    said: addExportValue(change.said, exportNumber, fieldText(files, seen, change.field)),
+    said: addExportValue(change.said, exportNumber, fieldText(files, atExport, change.field)),
   }));
   return { ...row, exported: { ...row.exported, changes } };
 }
 
-/** Whether an export that was written with this row no longer has a field as the API had changed it. */
+/**
+ * Whether an editor has changed, in an export that was written with this row, a field that the API
+ * had set.
+ */
 export function isEditedIn(files: DesiredState, zone: Zone | undefined, row: ZoneHome): boolean {
   const exported = row.exported ?? resumeExport(files, row);
   return changedFields(exported).some(
@@ -220,21 +238,24 @@ export function isEditedIn(files: DesiredState, zone: Zone | undefined, row: Zon
   );
 }
 
-/** The export was written with all changes of the row, whatever it says now. */
+/**
+ * Marks all changes of the row as taken up by the export. It was written with them, even if it has
+ * been edited since.
+ */
 function markAllTaken<T extends ZoneHome>(files: DesiredState, row: T): T {
   const { exportNumber = 0 } = files;
   const exported = row.exported ?? resumeExport(files, row);
   if (exported === undefined) return row;
 
-  const ours = decodeSettings(exported.settings, files);
+  const apiZone = decodeSettings(exported.settings, files);
   const changes = exported.changes.map(({ wasTakenBy = exportNumber, ...change }) => {
-    const said = addExportValue(change.said, exportNumber, fieldText(files, ours, change.field));
+    const said = addExportValue(change.said, exportNumber, fieldText(files, apiZone, change.field));
     return { takenBy: wasTakenBy, ...change, said };
   });
   return { ...row, [row.exported ? "exported" : "wasExported"]: { ...exported, changes } };
 }
 
-/** One line for each change by API that these files override. */
+/** Returns one message for each change by API that these files override. */
 export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): string[] {
   const { settings, exported } = settleHome(files, apex, row);
   const before = row.exported ?? resumeExport(files, row);
@@ -250,7 +271,7 @@ export function overriddenIn(files: DesiredState, apex: string, row: ZoneHome): 
 
   return (before?.changes ?? [])
     .filter((change) => isLost(change) && isUnseen(change))
-    .map(({ field }) => replacedText(field, apex));
+    .map(({ field }) => describeReplacedField(field, apex));
 }
 
 /** The versions of one zone that show what an export overrides. */
@@ -264,8 +285,9 @@ export interface ZoneVersions {
 }
 
 /**
- * The same for changes that count as taken up, although they are later than this export. Example: the files have `.1`,
- * and the API sets `.2`. An export is edited to `.3`, and the API sets `.1` again. The files in force take that up at
+ * Returns one message for each change that an export overrides, although the change counts as taken
+ * up. Such a change is later than the export. Example: the files have `.1`, and the API sets `.2`.
+ * An export is edited to `.3`, and the API sets `.1` again. The files in force take that up at
  * once, so the export seems to have seen it.
  */
 export function lostAfterExport(
@@ -277,35 +299,40 @@ export function lostAfterExport(
   const exported = row.exported ?? resumeExport(files, row);
   if (exported === undefined) return [];
 
-  // An edit that the API has only restored is no change of the API.
-  const uncovered = dropRestoredEdit(files, exported);
-  if (uncovered !== exported)
-    return lostAfterExport(files, apex, { ...row, exported: uncovered }, versions);
+  // An edit of the files that the API has only restored is not a change by API.
+  const withoutEdit = dropRestoredEdit(files, exported);
+  if (withoutEdit !== exported)
+    return lostAfterExport(files, apex, { ...row, exported: withoutEdit }, versions);
 
   const { atExport, inForce, next } = versions;
-  const ours = decodeSettings(exported.settings, files);
-  const seen = decodeSettings(atExport, files);
+  const apiZone = decodeSettings(exported.settings, files);
+  const exportedZone = decodeSettings(atExport, files);
   const wasServed = ({ field, base }: FieldChange): boolean =>
-    inForce ? isAlike(files, inForce, ours, field) : base === fieldText(files, ours, field);
+    inForce ? isAlike(files, inForce, apiZone, field) : base === fieldText(files, apiZone, field);
   const isConflict = ({ field }: FieldChange): boolean =>
-    !isAlike(files, ours, seen, field) &&
-    (next === undefined || [ours, seen].every((side) => !isAlike(files, next, side, field)));
+    !isAlike(files, apiZone, exportedZone, field) &&
+    (next === undefined ||
+      [apiZone, exportedZone].every((side) => !isAlike(files, next, side, field)));
 
   return exported.changes
     .filter((change) => wasServed(change) && isConflict(change))
-    .map(({ field }) => replacedText(field, apex));
+    .map(({ field }) => describeReplacedField(field, apex));
 }
 
-/** The same for files that get a zone of the API, if their author has not seen it. */
+/**
+ * Returns one message for each setting that is lost when the files adopt a zone of the API that
+ * their author has not seen.
+ */
 export function lostByAdoption(files: DesiredState, apex: string, row: ZoneHome): string[] {
   const { settings } = row;
   const zone = zoneOfFiles(files, apex, row);
   if (settings === null || zone === undefined || resumeExport(files, row)) return [];
 
-  const ours = decodeSettings(settings, files);
-  const lost = FIELDS.filter((field) => field in settings && !isAlike(files, zone, ours, field));
-  const lines = lost.map((field) => replacedText(field, apex));
-  if (ours.transfer.catalog && !zone.transfer.catalog) lines.push(replacedText("catalog", apex));
+  const apiZone = decodeSettings(settings, files);
+  const lost = FIELDS.filter((field) => field in settings && !isAlike(files, zone, apiZone, field));
+  const lines = lost.map((field) => describeReplacedField(field, apex));
+  if (apiZone.transfer.catalog && !zone.transfer.catalog)
+    lines.push(describeReplacedField("catalog", apex));
   if (!hasOwnFile(zone) && !hasPrimaries(settings))
     lines.push(
       `all records of the zone ${apex}, set by API, are not served until the zone is removed from the files`,
@@ -313,7 +340,7 @@ export function lostByAdoption(files: DesiredState, apex: string, row: ZoneHome)
   return lines;
 }
 
-const replacedText = (field: Field | "catalog", apex: string): string =>
+const describeReplacedField = (field: Field | "catalog", apex: string): string =>
   `${field} of the zone ${apex}, set by API, is replaced by the files`;
 
 export const ignoredZoneText = (apex: string): string =>

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The settings that the API changes while an exported zone is in the files. Each field is a change of its own, with
- * the value of the files as its base. This file records such changes, and merges them with other files.
+ * Records the settings that the API changes while an exported zone is in the configuration files,
+ * and merges those changes with later or earlier files. Each field is a separate change, whose base
+ * is the value that the files had. Files have "taken up" a change once they contain it. home.ts
+ * declares the types.
  */
 
 import { assert } from "../../../base/common/assert.ts";
@@ -17,19 +19,19 @@ import {
 import { FIELDS, type Field, fieldText, isAlike, writtenField } from "./fields.ts";
 import type { Exported, FieldChange, ValuesByExport } from "./home.ts";
 
-/** So many exports are remembered for one field. */
-const SAID_MAX = 8;
+/** The values of this many exports are remembered for one field. */
+const EXPORT_VALUES_MAX = 8;
 
 export const addExportValue = (
-  said: ValuesByExport | undefined,
+  values: ValuesByExport | undefined,
   exportNumber: number,
   text: string,
 ): ValuesByExport =>
-  Object.fromEntries(Object.entries({ ...said, [exportNumber]: text }).slice(-SAID_MAX));
+  Object.fromEntries(Object.entries({ ...values, [exportNumber]: text }).slice(-EXPORT_VALUES_MAX));
 
-/** The value in this export, or else in the latest one before it. */
-const findExportValue = (said: ValuesByExport, exportNumber: number): string | undefined =>
-  Object.entries(said).findLast(([number]) => Number(number) <= exportNumber)?.[1];
+/** Returns the value in this export, or else in the latest one before it. */
+const findExportValue = (values: ValuesByExport, exportNumber: number): string | undefined =>
+  Object.entries(values).findLast(([number]) => Number(number) <= exportNumber)?.[1];
 
 export const findChange = ({ changes }: Exported, field: Field): FieldChange | undefined =>
   changes.find((change) => change.field === field);
@@ -39,7 +41,10 @@ export function hasSameRole(zone: Zone, settings: ZoneSettings): boolean {
   return hasPrimaries(settings) ? isSecondary(zone) : hasOwnFile(zone);
 }
 
-/** The changes as they are beside these files, without those that lose a conflict. Another role ends them all. */
+/**
+ * Updates the changes for these files, and drops those that lose a conflict. All are dropped if the
+ * files turn a primary into a secondary, or the reverse.
+ */
 export function settleChanges(
   files: DesiredState,
   zone: Zone,
@@ -56,7 +61,7 @@ export function settleChanges(
   return settled;
 }
 
-/** Null if the files override it. */
+/** Updates one change for these files. Returns null if they override it. */
 function settleChange(
   files: DesiredState,
   zone: Zone,
@@ -64,11 +69,11 @@ function settleChange(
   change: FieldChange,
 ): FieldChange | null {
   const { exportNumber = 0 } = files;
-  const { field, base, said = {}, isChance } = change;
+  const { field, base, said: exportValues = {}, isChance } = change;
   const takenBy = change.takenBy ?? change.wasTakenBy ?? Number.POSITIVE_INFINITY;
   const wasTaken = Number.isFinite(takenBy);
   const inFiles = fieldText(files, zone, field);
-  const isKnownValue = findExportValue(said, exportNumber) === inFiles;
+  const isKnownValue = findExportValue(exportValues, exportNumber) === inFiles;
 
   // The files have the value of the API.
   if (isAlike(files, zone, decodeSettings(settings, files), field)) {
@@ -77,24 +82,24 @@ function settleChange(
       field,
       base,
       takenBy: Math.min(takenBy, exportNumber),
-      said: isKnownValue ? said : addExportValue(said, exportNumber, inFiles),
+      said: isKnownValue ? exportValues : addExportValue(exportValues, exportNumber, inFiles),
       ...(isUnseen && { isChance: true as const }),
     };
   }
 
-  // The files have its base again, and only chance has taken it up, so it is served again.
-  const returns = isRollback(files) || change.takenBy === undefined;
-  if (isChance && inFiles === base && returns)
-    return { field, base, said: addExportValue(said, exportNumber, inFiles), isChance };
+  // The files have the change's base again. It was taken up only by chance, so it is served again.
+  const mayReturn = isRollback(files) || change.takenBy === undefined;
+  if (isChance && inFiles === base && mayReturn)
+    return { field, base, said: addExportValue(exportValues, exportNumber, inFiles), isChance };
 
-  // Their author has seen the change, and has edited it. That is no conflict.
-  if (takenBy <= exportNumber && !isKnownValue) return { field, base, takenBy, said };
+  // The author of the files has seen the change, and has edited it. That is not a conflict.
+  if (takenBy <= exportNumber && !isKnownValue) return { field, base, takenBy, said: exportValues };
 
   // Both sides have changed the field.
   if (!isKnownValue && inFiles !== base) return null;
 
   const isAhead = wasTaken && takenBy > exportNumber;
-  return { field, base, said, ...(isAhead && { wasTakenBy: takenBy }) };
+  return { field, base, said: exportValues, ...(isAhead && { wasTakenBy: takenBy }) };
 }
 
 /**
@@ -123,14 +128,17 @@ export function dropRestoredEdit(files: DesiredState, exported: Exported): Expor
   };
 }
 
-/** The settings of `zone` for a client: as the API has written them, unless the files have changed them. */
+/**
+ * Returns the settings of `zone` for an API client: as the API has written them, unless the files
+ * have changed them.
+ */
 export function shownSettings(
   files: DesiredState,
   zone: Zone,
   { settings }: Exported,
 ): ZoneSettings {
-  const ours = decodeSettings(settings, files);
-  const edits = FIELDS.filter((field) => !isAlike(files, zone, ours, field)).map(
+  const apiZone = decodeSettings(settings, files);
+  const edits = FIELDS.filter((field) => !isAlike(files, zone, apiZone, field)).map(
     (field) => [field, writtenField(files, zone, field)] as const,
   );
   const catalog = zone.transfer.catalog === null ? undefined : settings.catalog;
@@ -138,8 +146,8 @@ export function shownSettings(
 }
 
 /**
- * Records a request that has turned the settings that it was `shown` into `wanted`. `zone`: as the files have it.
- * `staged`: as it will be after a rollout.
+ * Records an API request that has changed the settings from `shown`, which the client got, to
+ * `wanted`. `zone` is the zone as the files have it, and `staged` as it will be after a rollout.
  */
 export function withEdit(
   files: DesiredState,
@@ -172,15 +180,17 @@ export function withEdit(
     ...newChanges,
   ];
 
-  // `wanted` also has the values of the files. They stay theirs, so that a rollback takes them back. But if the files
-  // have given the zone another role, the API takes over their primaries, which decide the role.
-  const ownFields = hasSameRole(zone, exported.settings) ? edited : [...edited, "primaries"];
-  const keptValues = FIELDS.filter((field) => !ownFields.includes(field)).map(
+  // `wanted` also has values that come from the files. They are not stored as the API's, so that a
+  // rollback takes them back. But if the files have given the zone another role, the API takes over
+  // their primaries, which decide the role.
+  const apiFields = hasSameRole(zone, exported.settings) ? edited : [...edited, "primaries"];
+  const keptValues = FIELDS.filter((field) => !apiFields.includes(field)).map(
     (field) => [field, exported.settings[field]] as const,
   );
 
-  const ours = decodeSettings(exported.settings, files);
-  const coveredFields = edited.filter((field) => !isAlike(files, before, ours, field));
+  // Remember the edits of the files that this request overwrites.
+  const apiZone = decodeSettings(exported.settings, files);
+  const coveredFields = edited.filter((field) => !isAlike(files, before, apiZone, field));
   const covered = [
     ...(exported.covered ?? []).filter(({ field }) => !coveredFields.includes(field)),
     ...coveredFields.map((field) => ({
@@ -194,7 +204,7 @@ export function withEdit(
   return { ...exported, settings: withValues(wanted, keptValues), changes, covered };
 }
 
-/** Undefined removes a field. */
+/** Sets these fields. The value undefined removes a field. */
 function withValues(
   settings: ZoneSettings,
   values: readonly (readonly [Field, unknown])[],

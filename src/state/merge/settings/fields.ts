@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The settings of a zone as fields of a merge. The files and the API write the same setting in different ways, so fields
- * are compared by their effect, after decoding.
+ * Compares, copies and formats the settings of a zone field by field, for the merge of
+ * configuration files with changes by API. The files and the API write the same setting in
+ * different ways, so fields are compared by their effect, after decoding.
  */
 import { EXPORTED_REMOTES, remoteAt } from "../../../steering/resource/address-remote.ts";
 import { resourceOf } from "../../../steering/resource/changes.ts";
@@ -28,7 +29,10 @@ export const FIELDS = [
 export type Field = (typeof FIELDS)[number];
 type Decoded = Pick<Zone, "transfer" | "strict" | "dnssec">;
 
-/** Equal for equal effects: an export names a server by an id where the API has its address. */
+/**
+ * Returns a value that is equal for settings with equal effects. For example, an export names a
+ * server by an id where the API has its address.
+ */
 function findEffect(
   files: DesiredState,
   { transfer, strict = false, dnssec }: Decoded,
@@ -49,6 +53,7 @@ function findEffect(
   }));
 }
 
+/** Whether a field has the same effect in both zones. */
 export function isAlike(files: DesiredState, a: Decoded, b: Decoded, field: Field): boolean {
   return canonicalText(findEffect(files, a, field)) === canonicalText(findEffect(files, b, field));
 }
@@ -59,7 +64,10 @@ export function fieldText(files: DesiredState, zone: Decoded, field: Field): str
   return isDefault ? "default" : canonicalText(findEffect(files, zone, field));
 }
 
-/** The fields that both sides set to different values. Without `base`, both add the zone. */
+/**
+ * Lists the fields that both sides set to different values. Without `base`, both sides add the
+ * zone.
+ */
 export function contestedFields(
   files: DesiredState,
   base: Zone | undefined,
@@ -73,25 +81,33 @@ export function contestedFields(
   );
 }
 
-/** The zone of the files with these fields of the API. */
-export function withFields<Z extends Decoded>(zone: Z, ours: Decoded, fields: readonly Field[]): Z {
+/** Returns the zone of the files with these fields copied from the API's version. */
+export function withFields<Z extends Decoded>(
+  zone: Z,
+  apiZone: Decoded,
+  fields: readonly Field[],
+): Z {
   let merged = zone;
   let { transfer } = zone;
   for (const field of fields) {
-    if (field === "strict" || field === "dnssec") merged = copyKey(merged, ours, field);
+    if (field === "strict" || field === "dnssec") merged = copyKey(merged, apiZone, field);
     else
-      transfer = copyKey(transfer, ours.transfer, field === "transferSteered" ? "steered" : field);
+      transfer = copyKey(
+        transfer,
+        apiZone.transfer,
+        field === "transferSteered" ? "steered" : field,
+      );
   }
 
   // The members of a catalog get these fields too.
   const { catalog } = transfer;
-  const ourCatalog = ours.transfer.catalog;
-  if (catalog === null || ourCatalog === null) return { ...merged, transfer };
-  const members = withFields(catalog.members, ourCatalog.members, fields);
+  const apiCatalog = apiZone.transfer.catalog;
+  if (catalog === null || apiCatalog === null) return { ...merged, transfer };
+  const members = withFields(catalog.members, apiCatalog.members, fields);
   return { ...merged, transfer: { ...transfer, catalog: { ...catalog, members } } };
 }
 
-/** Removes the key if `from` lacks it. */
+/** Copies one key, or removes it if `from` lacks it. */
 function copyKey<T extends object, K extends keyof T>(
   to: T,
   from: Partial<Record<K, unknown>>,
@@ -101,7 +117,7 @@ function copyKey<T extends object, K extends keyof T>(
   return (from[key] === undefined ? rest : { ...to, [key]: from[key] }) as T;
 }
 
-/** A field as a request would give it; undefined for the default. */
+/** Returns a field as an API request would write it, or undefined for the default. */
 export function writtenField(files: DesiredState, zone: Zone, field: Field): unknown {
   if (fieldText(files, zone, field) === "default") return undefined;
   const { transfer } = zone;
@@ -111,20 +127,20 @@ export function writtenField(files: DesiredState, zone: Zone, field: Field): unk
     case "catalogGroups":
       return transfer[field] ?? [];
     case "allowQuery":
-      return zone.writtenLists?.[field] ?? transfer[field]?.map(writtenRule) ?? ["any"];
+      return zone.writtenLists?.[field] ?? transfer[field]?.map(formatAccessRule) ?? ["any"];
     case "allowTransfer":
     case "allowNotify":
     case "allowUpdate":
     case "allowUpdateForwarding":
-      return zone.writtenLists?.[field] ?? (transfer[field] ?? []).map(writtenRule);
+      return zone.writtenLists?.[field] ?? (transfer[field] ?? []).map(formatAccessRule);
     default:
       return findEffect(files, zone, field) ?? false;
   }
 }
 
 /**
- * The settings that an exported zone had in the API. The remotes that the export has added become addresses again,
- * since older files lack them.
+ * Reconstructs the settings that an exported zone had in the API. The remotes that the export has
+ * added become addresses again, since older files lack them.
  */
 export function exportedSettings(files: DesiredState, zone: Zone): ZoneSettings {
   const fields = FIELDS.map((field) => [field, writtenField(files, zone, field)]);
@@ -147,7 +163,7 @@ export function exportedSettings(files: DesiredState, zone: Zone): ZoneSettings 
   };
 }
 
-function writtenRule({ prefix, key, ...overTls }: AccessRule): unknown {
+function formatAccessRule({ prefix, key, ...overTls }: AccessRule): unknown {
   if (key === null && !overTls.tls) return prefix ?? "any";
   return { ...(prefix !== null && { prefix }), ...(key !== null && { key }), ...overTls };
 }

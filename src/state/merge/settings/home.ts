@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The part of a zone's row that says whether its settings are in the files or belong to the API, and what is
- * remembered for a rollback. All of these fields are released state.
+ * The "home" of a zone that was created by API: the part of its row in the store that records
+ * whether its settings belong to the configuration files or to the API, and what a rollback needs.
+ * Earlier releases have stored all of these fields, so they must not change.
  *
  *   Event                                  Field of the row
  *   the API creates the zone               settings
@@ -25,18 +26,27 @@ export interface ZoneHome {
   readonly exported?: Exported | undefined;
   /** Later files have removed the exported zone. It returns with a rollback past the export. */
   readonly removed?: Exported | undefined;
-  /** `exported` as it was when older files made it a zone of the API again. It counts again with the export. */
+  /**
+   * The value of `exported` when older files made the zone belong to the API again. It is restored
+   * when the export returns.
+   */
   readonly wasExported?: Exported | undefined;
-  /** The API has deleted the zone that the files have, up to the export of this number. */
+  /** The API has deleted the zone. It stays deleted in all files up to this export number. */
   readonly deletedUntil?: number | undefined;
-  /** The same while the files lack the zone. It counts again if the earlier files return. */
+  /**
+   * Replaces `deletedUntil` while the files lack the zone. The deletion applies again if the
+   * earlier files return.
+   */
   readonly wasDeleted?: Deletion | undefined;
   readonly adopted?: Adoption | undefined;
 }
 
-/** Files can also get a zone of the API without an export. Then only revisions show which files are older. */
+/**
+ * Records that files have taken over a zone of the API without an export. Then only revisions show
+ * which files are older.
+ */
 export interface Adoption extends Uptake {
-  /** Those of the API. Missing if they are in `exported`. */
+  /** The settings that the API had. Absent if they are in `exported`. */
   readonly settings?: ZoneSettings;
 }
 
@@ -51,18 +61,24 @@ export interface Exported {
   readonly exportNumber: number;
   /** `exportNumber` before files without a number made it 0. */
   readonly firstNumber?: number;
-  /** The number of the last files that had the zone, if it is another. */
+  /** The number of the last files that had the zone, if it differs from `exportNumber`. */
   readonly lastNumber?: number;
   /** As the API has set them, before the export and since. */
   readonly settings: ZoneSettings;
   /** The fields that the API has changed since the export. */
   readonly changes: readonly FieldChange[];
   readonly covered?: readonly CoveredEdit[];
-  /** Only in `removed`: a rollback has removed the zone, and no edit. So it also returns with a corrected copy of its export. */
+  /**
+   * Only in `removed`: a rollback has removed the zone, not an edit. So it also returns with a
+   * corrected copy of its export.
+   */
   readonly isRolledBack?: true;
 }
 
-/** An edit of the files that the API has changed again. If the API changes it back, the value is still that of the files. */
+/**
+ * An edit of the files that the API has overwritten. If the API changes the field back, the value
+ * still belongs to the files.
+ */
 interface CoveredEdit {
   readonly field: Field;
   readonly exportNumber: number;
@@ -74,16 +90,22 @@ interface CoveredEdit {
   readonly change?: FieldChange | undefined;
 }
 
-/** The new value is in `Exported.settings`. It is served unless `takenBy` is set. */
+/**
+ * A change of one field by API. The new value is in `Exported.settings`. It is served unless
+ * `takenBy` is set.
+ */
 export interface FieldChange {
   readonly field: Field;
   /** The value in the files when the API changed it (`fieldText`). */
   readonly base: string;
   /** The number of the export that has taken the change up. */
   readonly takenBy?: number;
-  /** The same while the files in force are older. */
+  /** Replaces `takenBy` while the files in force are older than that export. */
   readonly wasTakenBy?: number;
-  /** The values that exports have had. If an export has its value again, that is no edit. */
+  /**
+   * The values that exports have had for the field. If an export has its value again, that is not
+   * an edit.
+   */
   readonly said?: ValuesByExport;
   /**
    * The files of a rollout or rollback agree with the change without having seen it, so it outlasts the next rollback.
@@ -110,7 +132,7 @@ export function isDeleted(files: DesiredState, row: ZoneHome | undefined): boole
   return exportNumber <= until && (isRollback(files) || isOtherExport);
 }
 
-/** The zone of the files, unless the API has deleted it. */
+/** Returns the zone as the files have it, unless the API has deleted it. */
 export function zoneOfFiles(
   files: DesiredState,
   apex: string,
@@ -127,7 +149,7 @@ export function hasFilePast(row: ZoneHome): boolean {
   );
 }
 
-/** The fields in which the API differs from the files. */
+/** Lists the fields in which the API differs from the files. */
 export function changedFields(exported: Exported | undefined): Field[] {
   return (
     exported?.changes.flatMap(({ field, takenBy }) => (takenBy === undefined ? field : [])) ?? []
@@ -137,7 +159,7 @@ export function changedFields(exported: Exported | undefined): Field[] {
 export const lastNumberIn = ({ exportNumber, lastNumber }: Exported): number =>
   lastNumber ?? exportNumber;
 
-/** The highest number of an export that the row knows. */
+/** Returns the highest export number that the row mentions. */
 export function lastExportIn(row: ZoneHome): number {
   const numbers = [row.exported, row.removed, row.wasExported].map((exported) =>
     exported ? lastNumberIn(exported) : 0,
@@ -145,7 +167,10 @@ export function lastExportIn(row: ZoneHome): number {
   return Math.max(...numbers, row.deletedUntil ?? 0, row.wasDeleted?.until ?? 0);
 }
 
-/** What is kept of a zone that the API deletes, so that no export that has had it brings it back. */
+/**
+ * Returns the fields to keep when the API deletes a zone, so that no export that has had the zone
+ * brings it back.
+ */
 export function afterDeletion(
   { exportNumber = 0 }: DesiredState,
   { exported, wasExported, deletedUntil, wasDeleted, adopted }: Partial<ZoneHome> = {},
@@ -159,7 +184,10 @@ export function afterDeletion(
   return { deletedUntil: Math.max(last, deletedUntil ?? 0, wasDeleted?.until ?? 0) };
 }
 
-/** What a new zone keeps of an earlier one of its name: the exports that have had that one must not replace it. */
+/**
+ * Returns the fields that a new zone inherits from an earlier one of its name, so that exports with
+ * the earlier zone do not replace it.
+ */
 export function deletionIn({
   removed,
   deletedUntil,

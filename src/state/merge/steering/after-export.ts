@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the rows of steering as if a new export had been in force, as it was written, and was then rolled back. The
- * usual merge then keeps both the later changes by API and the edits of the export. ../after-export.ts has an example.
- * Nothing is written here: the rows reach the store when that merge settles them.
+ * Prepares the steering overrides (the store's rows of changes by API) for the merge with a new
+ * export. The rows are adjusted as if the export had been in force as it was written, and had then
+ * been rolled back. The usual merge then keeps both the later changes by API and the edits of the
+ * export. ../after-export.ts has an example. Nothing is written here: the rows reach the store when
+ * that merge updates them.
  */
 
 import { isRollback } from "../../../steering/resource/changes.ts";
@@ -31,7 +33,10 @@ import {
 } from "../after-export.ts";
 import { isSame, parseBase, rowValueIn } from "./three-way.ts";
 
-/** Read once for each export. Both maps are by key, and lose their entries as the rows are settled. */
+/**
+ * The facts about one export, which are read only once. Both maps are by row key, and lose their
+ * entries as the rows are updated.
+ */
 interface KnownExport {
   readonly mark: ExportMark;
   /** The changes of the export that the API has replaced since. */
@@ -40,18 +45,21 @@ interface KnownExport {
   readonly edited: Map<string, Override>;
 }
 
-/** The returned function gives the overrides as they count beside some files: mostly the same object. */
+/**
+ * Creates a function that adjusts the overrides for the export in `files`. It usually returns the
+ * same object, and caches its last result.
+ */
 export function createOverridesAfterExport(
   reader: () => StoreReader,
 ): (overrides: Overrides, files: DesiredState) => Overrides {
-  let known: KnownExport | undefined;
+  let knownExport: KnownExport | undefined;
   let last: { readonly given: Overrides; readonly result: Overrides } | undefined;
 
   return (given, files) => {
-    if (known === undefined || !isSameExport(known.mark, files)) {
+    if (knownExport === undefined || !isSameExport(knownExport.mark, files)) {
       last = undefined;
       try {
-        known = {
+        knownExport = {
           mark: files,
           replaced: findReplacedChanges(reader(), files),
           edited: findEditedRows(reader(), files, given),
@@ -64,8 +72,8 @@ export function createOverridesAfterExport(
 
     if (last?.given !== given) {
       const result = adjustReplacedRows(
-        adjustEditedRows(given, known.edited, files),
-        known.replaced,
+        adjustEditedRows(given, knownExport.edited, files),
+        knownExport.replaced,
       );
       last = { given, result };
     }
@@ -74,8 +82,9 @@ export function createOverridesAfterExport(
 }
 
 /**
- * Predicts how the promotion of `staged` will adjust the rows that a change by API has `written`. They were made from
- * the `stored` rows, which lack the changes of a staged export. `inForce`: the export of the files in force.
+ * Predicts how the promotion of the rollout `staged` will adjust the rows that a change by API has
+ * `written`. They were made from the `stored` rows, which lack the changes of a staged export.
+ * `inForce` is the export mark of the files in force.
  */
 export function adjustWrittenRows(
   written: ReadonlyMap<string, Override | null>,
@@ -124,18 +133,21 @@ function findEditedRows(
 
   const files = viewOfFiles(state, []);
   const omitted = new Set(state.exportOmits);
-  for (const text of keysInExport(reader, state, STEERING_SCOPE)) {
-    const key = keyOf(text);
-    const row = rows.get(text);
+  for (const rowKey of keysInExport(reader, state, STEERING_SCOPE)) {
+    const key = keyOf(rowKey);
+    const row = rows.get(rowKey);
     if (row === undefined || row.base === null || omitted.has(resourceText(key))) continue;
 
     // A rollback takes up nothing by itself, and the export may have been in force too briefly for that.
-    if (isRollback(state) || !isSame(row.value, rowValueIn(files, key))) edited.set(text, row);
+    if (isRollback(state) || !isSame(row.value, rowValueIn(files, key))) edited.set(rowKey, row);
   }
   return edited;
 }
 
-/** Removes from `edited` the rows that have been written since. */
+/**
+ * Makes the rows in `edited` remember the export's change. Rows that have been written since are
+ * removed from `edited`.
+ */
 function adjustEditedRows(
   overrides: Overrides,
   edited: Map<string, Override>,
@@ -151,7 +163,10 @@ function adjustEditedRows(
   return { ...withRows(overrides, rows), inExport: new Set(rows.keys()) };
 }
 
-/** Removes from `replaced` the changes that the rows remember by now. */
+/**
+ * Makes the rows in `replaced` remember the export's change. Changes that the rows already remember
+ * are removed from `replaced`.
+ */
 function adjustReplacedRows(overrides: Overrides, replaced: Map<string, TakenChange>): Overrides {
   const rows = new Map<string, Override>();
   for (const [key, change] of replaced) {
@@ -178,18 +193,21 @@ function adjustReplacedRows(overrides: Overrides, replaced: Map<string, TakenCha
   return withRows(overrides, rows);
 }
 
-/** Adds the change of the export in the place of the open one. Returns the same row if the export has nothing new. */
+/**
+ * Adds the export's change to a row, in place of the open one (the change that no export has yet).
+ * Returns the same row if the export has nothing new.
+ */
 function rememberExport(row: Override, change: TakenChange): Override {
-  const open = row.taken?.find(({ isOpen }) => isOpen);
-  const earlier = row.taken?.filter((taken) => taken !== open) ?? [];
+  const openChange = row.taken?.find(({ isOpen }) => isOpen);
+  const earlier = row.taken?.filter((taken) => taken !== openChange) ?? [];
 
   // If an earlier export was rolled back, this one continues from the value of that export.
   const ahead = earlier.findLast(
     ({ isAhead, exportNumber }) => isAhead && exportNumber <= change.exportNumber,
   );
-  const base = open?.base ?? (ahead ? canonicalText(ahead.value) : change.base);
+  const base = openChange?.base ?? (ahead ? canonicalText(ahead.value) : change.base);
   if (isChange({ ...change, base })) return { ...row, taken: [...earlier, { ...change, base }] };
-  return open ? { ...row, taken: earlier } : row;
+  return openChange ? { ...row, taken: earlier } : row;
 }
 
 const withRows = (overrides: Overrides, rows: ReadonlyMap<string, Override>): Overrides =>

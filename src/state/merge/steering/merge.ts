@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Combines files and overrides to a valid state, also after an edit of the files that does not fit
- * the overrides. Such an edit is not refused, because a server that starts has nothing to fall back on.
+ * Combines the steering resources of the configuration files with the overrides, the store's rows
+ * of changes by API. The result is valid even after an edit of the files that does not fit the
+ * overrides. Such an edit is not refused, because a starting server has nothing to fall back on.
  *
  *   1. A resource that the files remove or change, although an override needs it as it was, is
  *      *held*: its copy from the store is served.
@@ -52,16 +53,22 @@ import { type Settled, settle } from "./settle.ts";
 
 export interface Merged extends Combined, Settled {
   readonly files: View;
-  /** By key. `rows` has only the others. */
+  /** The suspended rows, by key. `rows` has only the others. */
   readonly suspended: ReadonlyMap<string, { readonly row: Override; readonly reason: string }>;
-  /** By key: the copies that are served. */
+  /** The held copies, which are served instead of the files' resources, by key. */
   readonly held: ReadonlyMap<string, unknown>;
 }
 
-/** So many copies are tried in the place of resources that the files have changed. Each try checks the whole state. */
+/**
+ * At most this many copies are tried in place of resources that the files have changed. Each try
+ * checks the whole state.
+ */
 const TRIES_MAX = 16;
 
-/** `revision`: that of the files in a cluster. `unfit`: mixed rows that an earlier pass has found invalid. */
+/**
+ * Merges files and overrides. `revision` is that of the files, in a cluster. `unfit` has the keys
+ * of rows whose mix with fields of the files an earlier pass has found invalid.
+ */
 export function merge(
   files: View,
   overrides: Overrides,
@@ -75,8 +82,11 @@ export function merge(
   const suspended = new Map<string, { row: Override; reason: string }>();
   const held = new Map<string, unknown>();
   const tryCombining = (alsoHeld: readonly string[] = []): Combined => {
-    const all = new Map([...held, ...alsoHeld.map((text) => [text, copies.get(text)] as const)]);
-    return combine(files, withOverrides(files, rows, all), context);
+    const allHeld = new Map([
+      ...held,
+      ...alsoHeld.map((rowKey) => [rowKey, copies.get(rowKey)] as const),
+    ]);
+    return combine(files, withOverrides(files, rows, allHeld), context);
   };
 
   // Each pass holds further copies or suspends further rows, until no error is left.
@@ -90,30 +100,34 @@ export function merge(
 
     // Fields that are valid on each side, but not together, are a conflict too.
     const blamed = blameRows(combined, rows);
-    const invalid = [...settled.mixed].filter((text) => blamed.has(text));
+    const invalid = [...settled.mixed].filter((rowKey) => blamed.has(rowKey));
     if (invalid.length > 0) {
-      const all = new Set([...unfit, ...invalid]);
-      return merge(files, overrides, revision, context, all);
+      const allUnfit = new Set([...unfit, ...invalid]);
+      return merge(files, overrides, revision, context, allUnfit);
     }
 
     // Hold all needed resources that the files have removed, or else one that they have changed.
     const faulty = errors.flatMap(({ path }) => keyAt(path) ?? []);
     const { missing, changed } = findUsefulCopies(faulty, view, rows, held, copies);
-    const helps = (text: string): boolean =>
-      triesLeft-- > 0 && tryCombining([text]).errors.length < errors.length;
+    const helps = (rowKey: string): boolean =>
+      triesLeft-- > 0 && tryCombining([rowKey]).errors.length < errors.length;
     const toHold = missing.length > 0 ? missing : [changed.find(helps) ?? []].flat();
-    for (const text of toHold) held.set(text, copies.get(text));
+    for (const rowKey of toHold) held.set(rowKey, copies.get(rowKey));
     if (toHold.length > 0) continue;
 
-    // No copy helps.
-    for (const [text, reason] of blamed) suspended.set(text, { row: rows.get(text)!, reason });
-    rows = rows.with(blamed.keys().map((text) => [text, undefined]));
+    // No copy helps, so suspend the rows that cause the errors.
+    for (const [rowKey, reason] of blamed)
+      suspended.set(rowKey, { row: rows.get(rowKey)!, reason });
+    rows = rows.with(blamed.keys().map((rowKey) => [rowKey, undefined]));
     // The rows that are left may need other copies, or none.
     held.clear();
   }
 }
 
-/** Keys of the copies that may help faulty overrides, and that differ from what `view` has. */
+/**
+ * Lists the keys of the copies that may repair faulty overrides: those that `view` lacks
+ * (`missing`), and those that differ from it (`changed`).
+ */
 function findUsefulCopies(
   faulty: readonly ResourceKey[],
   view: View,
@@ -126,41 +140,50 @@ function findUsefulCopies(
   );
   const candidates = dependenciesOf(view, fromStore)
     .flatMap((level) => level.map(keyText).sort())
-    .filter((text) => copies.has(text) && !held.has(text) && !rows.has(text));
+    .filter((rowKey) => copies.has(rowKey) && !held.has(rowKey) && !rows.has(rowKey));
 
-  const readInView = (text: string): string => canonicalText(valueIn(view, keyOf(text)));
+  const readInView = (rowKey: string): string => canonicalText(valueIn(view, keyOf(rowKey)));
   return {
-    missing: candidates.filter((text) => readInView(text) === ""),
-    changed: candidates.filter((text) => readInView(text) !== canonicalText(copies.get(text))),
+    missing: candidates.filter((rowKey) => readInView(rowKey) === ""),
+    changed: candidates.filter(
+      (rowKey) => readInView(rowKey) !== canonicalText(copies.get(rowKey)),
+    ),
   };
 }
 
 /**
- * By key: the rows that are nearest to each error, with that error. For a faulty name that is its own row, else the
- * row of its policy, else those of the pools. If no error leads to any row, all rows are blamed.
+ * Finds the rows that are nearest to each error, and maps their keys to that error. For a faulty
+ * name that is its own row, else the row of its policy, else those of the pools. If no error leads
+ * to any row, all rows are blamed.
  */
 function blameRows({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMap<string, string> {
-  const byWhole = Map.groupBy(rows.others.keys(), (text) => keyText(wholeOf(keyOf(text))));
+  const rowKeysByResource = Map.groupBy(rows.others.keys(), (rowKey) =>
+    keyText(wholeOf(keyOf(rowKey))),
+  );
   const findRows = (key: ResourceKey): readonly string[] =>
-    byWhole.get(keyText(key)) ?? (rows.has(keyText(key)) ? [keyText(key)] : []);
+    rowKeysByResource.get(keyText(key)) ?? (rows.has(keyText(key)) ? [keyText(key)] : []);
 
   const blamed = new Map<string, string>();
   for (const { path, detail } of errors) {
     const key = keyAt(path);
     const levels = key === null ? [] : [[key], ...dependenciesOf(view, [key])];
     const nearest = levels.map((level) => level.flatMap(findRows)).find(({ length }) => length > 0);
-    for (const text of nearest ?? []) {
-      // always-valid: of several errors the first in the alphabet is kept, whatever their order.
-      if (detail < (blamed.get(text) ?? "\uffff")) blamed.set(text, detail);
+    for (const rowKey of nearest ?? []) {
+      // Of several errors, the alphabetically first is kept, so that the result does not depend on
+      // their order (always-valid).
+      if (detail < (blamed.get(rowKey) ?? "\uffff")) blamed.set(rowKey, detail);
     }
   }
   if (blamed.size > 0) return blamed;
 
   const [first] = errors.map(({ detail }) => detail).sort();
-  return new Map([...rows.keys()].map((text) => [text, first!]));
+  return new Map([...rows.keys()].map((rowKey) => [rowKey, first!]));
 }
 
-/** The copies that the store is to have: of each resource of the files that a row needs, directly or through others. */
+/**
+ * Returns the copies that the store should keep: one of each resource of the files that a row
+ * needs, directly or through others.
+ */
 export function wantedCopies({
   files,
   view,
@@ -175,8 +198,8 @@ export function wantedCopies({
 
   const copies = new Map<string, unknown>();
   for (const key of [direct, ...dependenciesOf(view, direct)].flat()) {
-    const isOfFiles = valueIn(files, key) !== null || held.has(keyText(key));
-    if (!isOfFiles) continue;
+    const isFromFiles = valueIn(files, key) !== null || held.has(keyText(key));
+    if (!isFromFiles) continue;
 
     const value = valueIn(view, key);
     // A policy need not name the only map of the files. Its copy must, since that map may be removed too.
@@ -191,25 +214,26 @@ const findReferenceSearch = remembered((sections: Sections) =>
 );
 
 /**
- * Gives the resources of the files, and the held ones, that rows name. Any other resource is a row itself, so what it
- * names is found there. Pages of rows that it has seen are not read again.
+ * Creates a function that lists the resources of the files, and the held ones, that rows refer to.
+ * Any other resource is a row itself, so its references are found there. Pages of rows that were
+ * already searched are not read again.
  */
 function createReferenceSearch(
   sections: Sections,
   policies: readonly Policy[],
   held: Merged["held"],
 ): (rows: Merged["rows"]) => ResourceKey[] {
-  const isOfFiles = (key: ResourceKey): boolean =>
+  const isFromFiles = (key: ResourceKey): boolean =>
     sections[key.kind as WrittenSection].has(key.id) || held.has(keyText(key));
-  const listNamed = (key: ResourceKey, { value }: Override): string[] =>
-    referencesOf({ state: { policies } }, key, value).filter(isOfFiles).map(keyText);
+  const listReferences = (key: ResourceKey, { value }: Override): string[] =>
+    referencesOf({ state: { policies } }, key, value).filter(isFromFiles).map(keyText);
 
-  const searchRow = remembered(([text, row]: Entry<Override>) => listNamed(keyOf(text), row));
+  const searchRow = remembered(([text, row]: Entry<Override>) => listReferences(keyOf(text), row));
   const searchOthers = createPageSearch((rows: readonly Entry<Override>[]) => [
     ...new Set(rows.flatMap((row) => searchRow(row))),
   ]);
   const searchNames = remembered(({ values }: Page<Override>) =>
-    values.flatMap((row) => listNamed({ kind: "names", parent: "", id: "" }, row)),
+    values.flatMap((row) => listReferences({ kind: "names", parent: "", id: "" }, row)),
   );
   const searchZones = createPageSearch((zones: readonly Entry<PackedMap<Override>>[]) => [
     ...new Set(zones.flatMap(([, pages]) => pages.flatMap((page) => searchNames(page)))),
@@ -219,7 +243,7 @@ function createReferenceSearch(
     Array.from(new Set([...searchOthers(others.list), ...searchZones(names.list)]), keyOf);
 }
 
-/** One line for each way in which files and overrides do not fit. */
+/** Returns one message for each way in which files and overrides do not fit. */
 export function conflictLines({ files, view, held, suspended }: Merged): readonly string[] {
   const heldKeys = [...held.keys()].map(keyOf);
   // Files without `maps` imply the built-in map. Their first map ends that, but the operator has removed nothing.
@@ -229,21 +253,21 @@ export function conflictLines({ files, view, held, suspended }: Merged): readonl
     valueIn(files, key) === null &&
     canonicalText(held.get(keyText(key))) === canonicalText(BUILTIN_MAP.value);
 
-  const ofHeld = heldKeys
+  const heldLines = heldKeys
     .filter((key) => !wasImplied(key))
     .map((key) => {
       const change = valueIn(files, key) === null ? "remove" : "change";
       return `${resourceText(key)} stays as it was: the files ${change} it, but a change by API needs it`;
     });
-  const ofSuspended = [...suspended].map(
+  const suspendedLines = [...suspended].map(
     ([text, { reason }]) =>
       `the change of ${resourceText(keyOf(text))} by API is not served: ${reason}`,
   );
-  const ofLoads = [...view.sections.pools]
+  const loadLines = [...view.sections.pools]
     .filter(([, pool]) => lacksLoad(view, pool))
     .map(
       ([id]) =>
         `pool ${id} is served without load data, because the files no longer define its load`,
     );
-  return [...ofHeld, ...ofSuspended, ...ofLoads].sort();
+  return [...heldLines, ...suspendedLines, ...loadLines].sort();
 }

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Puts one row on top of changed files. split.ts finds the change to merge, and three-way.ts merges it. This file
- * decides which changes are remembered afterwards, for the files that may come next.
+ * Rebases one steering row, a change by API, onto changed configuration files. split.ts finds the
+ * change to merge, and three-way.ts merges it. This file decides which changes are remembered
+ * afterwards, for the files that may come next. Files have "taken up" a change once they contain
+ * it. A change is "open" while no export contains it.
  *
  * Invariants
- *   unseen-stays  A change that an export has taken up returns with files from before that export: their
- *       author has not seen it, and so has not removed it. If later files have taken it back, it returns only
- *       with a rollback, since files may also lose their number by accident.
- *   seen-is-no-edit  If that export then comes again, it is the base of the merge: its edits count again,
+ *   unseen-stays  A change that an export has taken up is served again with files from before that export:
+ *       their author has not seen it, and so has not removed it. If later files have undone it, it returns
+ *       only with a rollback, since files may also lose their number by accident.
+ *   seen-is-no-edit  If that export then comes back, it is the base of the merge: its edits apply again,
  *       and later changes stay.
  */
 import { assert } from "../../../base/common/assert.ts";
@@ -39,10 +41,10 @@ export interface Rebased extends MergedValue {
   readonly taken: readonly TakenChange[];
 }
 
-/** So many changes of one resource are remembered separately. Older ones are joined. */
+/** At most this many changes of one resource are remembered separately. Older ones are squashed. */
 const TAKEN_MAX = 8;
 
-/** The files win conflicts. */
+/** Merges a row with the files, which win any conflict. */
 export function rebase(files: View, key: ResourceKey, row: LiveRow): Rebased {
   const changes = splitChanges(files, key, row);
   const merged = mergeChange(files, key, changes.change);
@@ -52,7 +54,9 @@ export function rebase(files: View, key: ResourceKey, row: LiveRow): Rebased {
   return { ...merged, wanted: changes.change.value, taken };
 }
 
-/** The first case that fits decides. */
+/**
+ * Chooses the changes that the row remembers after the merge. The first case that applies decides.
+ */
 function chooseRemembered(
   files: View,
   key: ResourceKey,
@@ -62,7 +66,7 @@ function chooseRemembered(
 ): readonly TakenChange[] {
   const { exportNumber = 0, revision, restores = revision } = files.state;
   const isRestored = isRollback(files.state);
-  const theirs = rowValueIn(files, key);
+  const fileValue = rowValueIn(files, key);
   const hasConflict = merged.conflicts.length > 0;
   const hadOpenChange = row.taken?.at(-1)?.isOpen === true;
   const lacksNoExport = unseen.every(({ isOpen }) => isOpen);
@@ -76,7 +80,7 @@ function chooseRemembered(
 
   // The files have the change, or a part of it.
   const isEdited = change.base !== baseOf(files, key, change.value);
-  const takenValue = isEdited ? findTakenPart(change, theirs, merged) : undefined;
+  const takenValue = isEdited ? findTakenPart(change, fileValue, merged) : undefined;
   if (takenValue !== undefined) {
     // The files of a rollback agree with it without having seen it.
     if (isRestored && !hasConflict) return [...seen, ...unseen];
@@ -84,14 +88,14 @@ function chooseRemembered(
     // Without a number or a revision, nothing could show later which files are older.
     if (exportNumber > 0 || revision !== undefined) {
       const origin = { exportNumber, ...(restores !== undefined && { revision: restores }) };
-      return withinLimit([...seen, { ...origin, base: change.base, value: takenValue }]);
+      return squashToLimit([...seen, { ...origin, base: change.base, value: takenValue }]);
     }
   }
 
   // An ordinary edit. If it concerns other fields, an open change stays as it is.
   if (lacksNoExport) {
     const open = hadOpenChange && containsChanges(merged.value, unseen) ? unseen : [];
-    return [...markUndone(withinLimit(seen), theirs), ...open];
+    return [...markUndone(squashToLimit(seen), fileValue), ...open];
   }
 
   // The files are older than an export. An edit of them may also replace a hidden field, which shows no conflict.
@@ -101,8 +105,8 @@ function chooseRemembered(
 }
 
 /**
- * For a row that was written during the rollout of these files, and has `value` beside them. They have not seen its
- * change even if they agree with it, so it is remembered for their rollback.
+ * Rebases a row that was written during the rollout of these files, and has `value` on top of them.
+ * They have not seen its change even if they agree with it, so it is remembered for their rollback.
  */
 export function rebaseAfterRollout(
   files: View,
@@ -120,12 +124,15 @@ export function rebaseAfterRollout(
     (mergeChange(files, key, change).conflicts.length === 0 && containsChanges(value, unseen));
   const ahead = keepsUnseen ? unseen.filter(({ isOpen }) => !isOpen || hidden.length === 0) : [];
 
-  const taken = [...withinLimit(seen), ...ahead, ...hidden];
+  const taken = [...squashToLimit(seen), ...ahead, ...hidden];
   assertLegalFlags(taken);
   return { value, wanted: change.value, conflicts: [], taken };
 }
 
-/** For a list that was made from the result of `splitChanges`, which sets these flags whatever the store had. */
+/**
+ * Asserts that the flags are consistent. The list must come from `splitChanges`, which sets them
+ * regardless of what the store had.
+ */
 function assertLegalFlags(taken: readonly TakenChange[]): void {
   for (const [i, { isAhead, isUndone, isOpen }] of taken.entries()) {
     if (isAhead) {
@@ -138,7 +145,10 @@ function assertLegalFlags(taken: readonly TakenChange[]): void {
   }
 }
 
-/** An open change for the fields of a row that these files have without having seen them. `value`: the merged row. */
+/**
+ * Returns an open change for the fields of a row that these files have without having seen them, if
+ * there are any. `value` is the merged row.
+ */
 function rememberHiddenFields(
   files: View,
   key: ResourceKey,
@@ -151,28 +161,32 @@ function rememberHiddenFields(
   return base === baseInFiles ? [] : [{ base, value, exportNumber, isOpen: true, isAhead: true }];
 }
 
-/** The value of as much of a change as the files have. Undefined if they have only changed something else. */
-function findTakenPart(change: Change, theirs: unknown, merged: MergedValue): unknown {
+/**
+ * Returns the value of as much of a change as the files contain, or undefined if they have only
+ * changed something else.
+ */
+function findTakenPart(change: Change, fileValue: unknown, merged: MergedValue): unknown {
   const isUnchanged = (value: unknown): boolean => canonicalText(value) === change.base;
-  if (isUnchanged(change.value) || isUnchanged(theirs)) return undefined;
+  if (isUnchanged(change.value) || isUnchanged(fileValue)) return undefined;
   if (change.base === "") return change.value;
   if (merged.conflicts.length > 0) return undefined;
-  if (isSame(merged.value, theirs)) return change.value;
+  if (isSame(merged.value, fileValue)) return change.value;
 
   const hasOnlyPart = isSame(merged.value, change.value) && merged.value !== null;
-  return hasOnlyPart ? theirs : undefined;
+  return hasOnlyPart ? fileValue : undefined;
 }
 
 /** The files have seen all these changes. They are undone if the files lack the resource, or have one of their bases again. */
-function markUndone(seen: readonly TakenChange[], theirs: unknown): readonly TakenChange[] {
-  if (seen.length > 0 && isSame(seen.at(-1)!.value, theirs))
+function markUndone(seen: readonly TakenChange[], fileValue: unknown): readonly TakenChange[] {
+  if (seen.length > 0 && isSame(seen.at(-1)!.value, fileValue))
     return seen.map(({ isUndone: _, ...change }) => change);
 
-  const isUndone = theirs === null || seen.some(({ base }) => base === canonicalText(theirs));
+  const isUndone = fileValue === null || seen.some(({ base }) => base === canonicalText(fileValue));
   return isUndone ? seen.map((change) => ({ ...change, isUndone })) : seen;
 }
 
-function withinLimit(taken: readonly TakenChange[]): readonly TakenChange[] {
+/** Squashes the oldest changes until at most TAKEN_MAX are left. */
+function squashToLimit(taken: readonly TakenChange[]): readonly TakenChange[] {
   if (taken.length <= TAKEN_MAX) return taken;
-  return withinLimit([{ ...taken[0]!, ...squash(taken.slice(0, 2)) }, ...taken.slice(2)]);
+  return squashToLimit([{ ...taken[0]!, ...squash(taken.slice(0, 2)) }, ...taken.slice(2)]);
 }

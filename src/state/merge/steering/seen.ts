@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which changes of steering resources the author of some files has seen. The export number of the files decides. Where
- * a rollback has left that number as it was, the revisions decide (../uptake.ts).
+ * Decides whether the author of the configuration files has seen a change by API of a steering
+ * resource. Files whose export number is at least that of the change have seen it. If a rollback
+ * has not changed that number, the cluster's revisions decide (../uptake.ts).
  */
 import type { TakenChange } from "../../../steering/resource/overlay/keys.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
@@ -23,7 +24,10 @@ export function isRolledPast(change: TakenChange, files: DesiredState): boolean 
   return hasSameNumber && isRolledBack(change, files);
 }
 
-/** The change as it is stored beside these files: with a further crossing, if they go back past it or forward again. */
+/**
+ * Returns the change as it is to be stored with these files. If they go back past it, or forward
+ * again, that revision is recorded as a "crossing".
+ */
 export function withCrossing(change: TakenChange, files: DesiredState): TakenChange {
   if (!isSeenByNumber(change, files)) return change;
 

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Brings one override up to date with the files. If they have changed its resource, it is merged with them (rebase.ts)
- * and written again. A field that it has lost in a conflict is then gone from the row, and no rollback brings it back.
- * The exception is a resource that the API has created: the files count as having taken it up, so it returns whole.
+ * Settles one override, which is the store's row for a steering resource that the API has changed:
+ * brings it up to date with the configuration files. If they have changed its resource, the row is
+ * merged with them (rebase.ts) and written again. A field that it has lost in a conflict is then
+ * gone from the row, and no rollback brings it back. The exception is a resource that the API has
+ * created: the files count as containing that change, so a rollback restores all of it.
  *
  * The servers of a cluster load a revision at different times. So there the row keeps its former base and value in
  * `other`, for servers that still have an older revision.
@@ -31,28 +33,31 @@ import { isSame, parseBase, rowValueIn } from "./three-way.ts";
 interface RowContext {
   readonly files: View;
   readonly key: ResourceKey;
-  /** Of the files, in a cluster. */
+  /** The revision of the files, in a cluster. */
   readonly revision: number | undefined;
-  /** False: the row cannot stand beside these files, which win whatever they say. */
+  /**
+   * False if the row is not valid together with these files. The files then win, whatever their
+   * value.
+   */
   readonly fits: boolean;
   /** All rows, to look up a pool or its endpoints. */
   readonly rows?: ReadonlyMap<string, Override>;
 }
 
 interface Outcome {
-  /** The row as it counts beside these files. */
+  /** The row as it applies on top of these files. */
   readonly row?: Override;
   /** To be written to the store; null deletes the row. */
   readonly update?: Override | null;
-  /** Reports a lost conflict. */
+  /** The message about a lost conflict. */
   readonly line?: string;
   /** The row was made for a later revision, and does not count yet. */
   readonly isEarly?: boolean;
-  /** The row has fields of both sides, which nobody has checked together. */
+  /** The row mixes fields of the API and of the files, and the mix has not been validated. */
   readonly isMixed?: boolean;
 }
 
-/** Characters of a value that a line shows. */
+/** A message shows this many characters of a value. */
 const SHOWN_MAX = 200;
 
 export const poolKeyText = ({ parent }: ResourceKey): string =>
@@ -62,6 +67,8 @@ export function settleRow(context: RowContext, row: Override): Outcome {
   const { files, key, fits, revision = Number.POSITIVE_INFINITY } = context;
   const { base, other } = row;
 
+  // `other` holds the row's base and value for the revisions from `from` up to, but not including,
+  // `until`.
   const otherValue = other?.value === undefined ? row.value : other.value;
   const matchesOther =
     fits &&
@@ -83,7 +90,8 @@ export function settleRow(context: RowContext, row: Override): Outcome {
   if (base === null)
     return revision > (other?.until ?? 0) ? { update: null } : rememberEnded(context, row);
 
-  // The row was written during the rollout of these files, and has its value beside them already.
+  // The row was written during the rollout of these files, and `other` already has its value for
+  // them.
   if (matchesOther) {
     const pool = key.kind === "endpoints" ? context.rows?.get(poolKeyText(key)) : undefined;
     const hasNewPool = pool?.base === "" && !pool.taken && pool.other?.from === other.from;
@@ -98,9 +106,9 @@ export function settleRow(context: RowContext, row: Override): Outcome {
     return buildOutcome(context, row, { value: null, wanted: null, conflicts: [], taken });
   }
 
-  const theirs = rowValueIn(files, key);
-  if (fits || isSame(rebased.value, theirs)) return buildOutcome(context, row, rebased);
-  return buildOutcome(context, row, { ...rebased, value: theirs, conflicts: [[]] });
+  const fileValue = rowValueIn(files, key);
+  if (fits || isSame(rebased.value, fileValue)) return buildOutcome(context, row, rebased);
+  return buildOutcome(context, row, { ...rebased, value: fileValue, conflicts: [[]] });
 }
 
 /** Whether exactly those changes are marked as ahead that these files have not seen. */
@@ -113,7 +121,10 @@ export function hasCurrentFlags({ state }: View, { taken = [] }: Override): bool
   );
 }
 
-/** Keeps the order and the other flags that the store had, so nothing can be asserted of the result. */
+/**
+ * Marks the changes that these files have not seen as ahead. It keeps the order and the other flags
+ * from the store, so the flags of the result cannot be asserted.
+ */
 function markUnseenAhead({ state }: View, { taken = [] }: Override): TakenChange[] {
   const { exportNumber = 0 } = state;
   return taken.map(({ isAhead: _, ...change }) =>
@@ -123,7 +134,10 @@ function markUnseenAhead({ state }: View, { taken = [] }: Override): TakenChange
   );
 }
 
-/** Version 0.3.0 ends a row that files have taken up. Until the next revision `other` still shows its change. */
+/**
+ * Recovers the remembered change of an ended row. Version 0.3.0 ends a row once files contain its
+ * change, but `other` still shows that change until the next revision.
+ */
 function rememberEnded(context: RowContext, { value, other }: Override): Outcome {
   const { files, key, revision } = context;
   if (other === undefined || other.until !== revision || isRollback(files.state)) return {};
@@ -132,8 +146,8 @@ function rememberEnded(context: RowContext, { value, other }: Override): Outcome
   const { taken } = rebase(files, key, before);
   if (taken.length === 0) return {};
 
-  const theirs = rowValueIn(files, key);
-  return buildOutcome(context, before, { value: theirs, wanted: value, conflicts: [], taken });
+  const fileValue = rowValueIn(files, key);
+  return buildOutcome(context, before, { value: fileValue, wanted: value, conflicts: [], taken });
 }
 
 /**
@@ -164,15 +178,19 @@ function staysDeleted({ files, key, rows }: RowContext, row: Override): boolean 
   );
 }
 
-/** The values before and after each remembered change. */
+/** Lists the values before and after each remembered change. */
 const listVersions = (row: Override | undefined): unknown[] =>
   (row?.taken ?? []).flatMap(({ base, value }) => [parseBase(base), value]);
 
+/**
+ * Turns the result of a merge into the new row and its write. A row with nothing left to serve or
+ * remember is deleted, or in a cluster marked as ended.
+ */
 function buildOutcome(context: RowContext, before: Override, rebased: Rebased): Outcome {
   const { files, key, revision } = context;
   const { value, wanted, conflicts } = rebased;
 
-  // Undone changes and crossings serve only rollbacks, which only a cluster has.
+  // Undone changes and crossings are needed only for rollbacks, which only a cluster has.
   const taken =
     revision === undefined
       ? rebased.taken.filter(({ isUndone }) => !isUndone)
@@ -203,6 +221,6 @@ function describeConflict(key: ResourceKey, { value, wanted, conflicts }: Rebase
     .map((path) => path.join("."))
     .sort()
     .join(", ");
-  const whole = `is ${value === null ? "removed" : "replaced"} by the files`;
-  return `${resourceText(key)}, ${change}, ${fields === "" ? whole : `gets ${fields} from the files`}`;
+  const wholeText = `is ${value === null ? "removed" : "replaced"} by the files`;
+  return `${resourceText(key)}, ${change}, ${fields === "" ? wholeText : `gets ${fields} from the files`}`;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Brings all overrides up to date with the files. settle-row.ts decides for each row. This file adds what an endpoint
- * takes over from its pool, and skips the pages of rows that cannot have changed.
+ * Settles all steering overrides, the store's rows of changes by API: brings them up to date with
+ * the configuration files. settle-row.ts decides for each row. This file adds the rules by which an
+ * endpoint depends on its pool, and skips the pages of rows that cannot have changed.
  */
 
 import {
@@ -29,25 +30,28 @@ import { canonicalText, type WrittenSection } from "../../../steering/resource/w
 import { hasCurrentFlags, poolKeyText, settleRow } from "./settle-row.ts";
 
 export interface Settled {
-  /** The rows that count. */
+  /** The rows that apply. */
   readonly rows: RowMap<Override>;
-  /** Rows that change nothing, and are kept for a rollback. Those of existing names stay in `rows`, whose pages are shared. */
+  /**
+   * Rows that change nothing, and are kept for a rollback. Those of existing steered names stay in
+   * `rows`, so that its pages can be shared.
+   */
   readonly resting: ReadonlyMap<string, Override>;
-  /** Rows with fields of both sides, which nobody has checked together. */
+  /** The keys of rows that mix fields of the API and of the files, which has not been validated. */
   readonly mixed: ReadonlySet<string>;
   /** Rows that have lost a conflict. */
   readonly conflicting: ReadonlySet<string>;
-  /** What is to be written to the store; null deletes a row. */
+  /** The writes for the store; null deletes a row. */
   readonly updates: ReadonlyMap<string, Override | null>;
-  /** One line for each change by API that the files replace by something else. */
+  /** One message for each change by API that the files override. */
   readonly overridden: readonly string[];
   /** Rows that were made for a later revision, and do not count yet. */
   readonly early: readonly string[];
 }
 
 /**
- * `revision`: that of the files in a cluster. `unfit`: mixed rows that were found invalid, and give way. `inExport`: see
- * `Overrides`.
+ * Settles the `stored` rows. `revision` is that of the files, in a cluster. `unfit` has the keys of
+ * mixed rows that were found invalid, so that the files win. For `inExport`, see `Overrides`.
  */
 export function settle(
   files: View,
@@ -56,56 +60,72 @@ export function settle(
   unfit: ReadonlySet<string> = new Set(),
   inExport: ReadonlySet<string> = new Set(),
 ): Settled {
-  const all = RowMap.from(stored);
-  const counting = new Map<string, Override | undefined>();
+  const storedRows = RowMap.from(stored);
+  const activeRows = new Map<string, Override | undefined>();
   const resting = new Map<string, Override>();
   const updates = new Map<string, Override | null>();
-  const lines = new Map<string, string>();
+  const conflictMessages = new Map<string, string>();
   const mixed = new Set<string>();
   const early: string[] = [];
 
   const hasPool = (key: ResourceKey): boolean =>
     key.kind !== "endpoints" ||
     files.sections.pools.has(key.parent) ||
-    counting.get(poolKeyText(key)) !== undefined;
+    activeRows.get(poolKeyText(key)) !== undefined;
 
-  /** An endpoint that was deleted with its pool is no change of its own, and shares the fate of that deletion. */
+  /**
+   * An endpoint that was deleted with its pool is not a separate change, and shares the fate of
+   * that deletion. Returns that fate, or null for any other row.
+   */
   const findPoolDeletion = (key: ResourceKey, row: Override): "holds" | "overridden" | null => {
     if (key.kind !== "endpoints" || row.value !== null) return null;
 
     const poolKey = poolKeyText(key);
-    const pool = all.get(poolKey);
+    const pool = storedRows.get(poolKey);
     if (pool?.value !== null || pool.base === null) return null;
-    if (lines.has(poolKey)) return "overridden";
-    return (counting.get(poolKey) ?? resting.get(poolKey))?.value ? null : "holds";
+    if (conflictMessages.has(poolKey)) return "overridden";
+    return (activeRows.get(poolKey) ?? resting.get(poolKey))?.value ? null : "holds";
   };
 
-  const others = unfit.size > 0 ? all.others : findOpenRowSearch(files.sections)(all.others.list);
-  for (const [text, before] of [...others, ...listNamesToSettle(files, all)].sort(endpointsLast)) {
-    const key = keyOf(text);
+  const others =
+    unfit.size > 0 ? storedRows.others : findStaleRowSearch(files.sections)(storedRows.others.list);
+  for (const [rowKey, before] of [...others, ...listNamesToSettle(files, storedRows)].sort(
+    endpointsLast,
+  )) {
+    const key = keyOf(rowKey);
     const poolDeletion = findPoolDeletion(key, before);
-    const fits = hasPool(key) && !unfit.has(text) && poolDeletion !== "overridden";
-    const context = { files, key, revision, fits, rows: all };
+    const fits = hasPool(key) && !unfit.has(rowKey) && poolDeletion !== "overridden";
+    const context = { files, key, revision, fits, rows: storedRows };
     const { row, update, line, isEarly, isMixed } = settleRow(context, before);
 
     const rests = row !== undefined && isResting(key, row, poolDeletion !== null);
-    counting.set(text, rests ? undefined : row);
-    if (rests) resting.set(text, row);
-    if (update !== undefined) updates.set(text, update);
-    if (line !== undefined && poolDeletion === null) lines.set(text, line);
-    if (isEarly) early.push(text);
-    if (isMixed) mixed.add(text);
+    activeRows.set(rowKey, rests ? undefined : row);
+    if (rests) resting.set(rowKey, row);
+    if (update !== undefined) updates.set(rowKey, update);
+    if (line !== undefined && poolDeletion === null) conflictMessages.set(rowKey, line);
+    if (isEarly) early.push(rowKey);
+    if (isMixed) mixed.add(rowKey);
   }
 
-  const conflicting = new Set(lines.keys());
-  const overridden = [...lines].flatMap(([text, line]) => (inExport.has(text) ? [] : line));
+  const conflicting = new Set(conflictMessages.keys());
+  const overridden = [...conflictMessages].flatMap(([rowKey, line]) =>
+    inExport.has(rowKey) ? [] : line,
+  );
   overridden.sort();
-  return { rows: all.with(counting), resting, mixed, conflicting, updates, overridden, early };
+  return {
+    rows: storedRows.with(activeRows),
+    resting,
+    mixed,
+    conflicting,
+    updates,
+    overridden,
+    early,
+  };
 }
 
 type Entry = readonly [key: string, row: Override];
 
-/** An endpoint needs the outcome of its pool. */
+/** Sorts endpoints last, because they need the outcome of their pool. */
 const endpointsLast = ([a]: Entry, [b]: Entry): number =>
   Number(a.startsWith("endpoints ")) - Number(b.startsWith("endpoints "));
 
@@ -115,43 +135,56 @@ function isResting(key: ResourceKey, row: Override, isDeletedWithPool: boolean):
   return isDeletedWithPool || (row.taken !== undefined && !isChange(row));
 }
 
-/** Gives the rows that may not be up to date. Most others were made beside these very files, and have no history. */
-const findOpenRowSearch = remembered((sections: Sections) => {
-  const isOpen = ([text, { base, other, taken }]: Entry): boolean => {
-    const { kind, id } = keyOf(text);
+/**
+ * Returns a search for the rows that may be out of date. It skips those whose base matches these
+ * files and that have no history.
+ */
+const findStaleRowSearch = remembered((sections: Sections) => {
+  const mayBeStale = ([rowKey, { base, other, taken }]: Entry): boolean => {
+    const { kind, id } = keyOf(rowKey);
     // A pool and its endpoints depend on each other.
     if (kind === "pools" || kind === "endpoints") return true;
     if (other !== undefined || taken !== undefined) return true;
     return base !== canonicalText(sections[kind as WrittenSection].get(id));
   };
-  return createPageSearch((rows: readonly Entry[]) => rows.filter(isOpen));
+  return createPageSearch((rows: readonly Entry[]) => rows.filter(mayBeStale));
 });
 
 const hasOnlyPlainRows = remembered(({ values }: Page<Override>) =>
   values.every(({ base, taken }) => base === "" && taken === undefined),
 );
 
-/** Leaves out the zones in which only the API has ever steered names. */
-const findOpenZoneSearch = remembered((zones: DesiredState["zones"]) => {
-  const isOpen = ([apex, pages]: ZoneRows): boolean =>
+/**
+ * Returns a search for the zones whose rows of steered names may be out of date. It skips zones in
+ * which only the API has ever steered names.
+ */
+const findStaleZoneSearch = remembered((zones: DesiredState["zones"]) => {
+  const mayBeStale = ([apex, pages]: ZoneRows): boolean =>
     !pages.every((page) => hasOnlyPlainRows(page)) ||
     Boolean(zoneAt({ zones }, apex)?.steered.length);
-  return createPageSearch((rows: readonly ZoneRows[]) => rows.filter(isOpen));
+  return createPageSearch((rows: readonly ZoneRows[]) => rows.filter(mayBeStale));
 });
 
 type ZoneRows = readonly [apex: string, pages: PackedMap<Override>];
 
-/** By page of rows: the steered names of the files with which all its rows were found to be up to date. */
+/**
+ * For each page of rows, the steered names of the files against which all its rows were found to be
+ * up to date.
+ */
 const checkedAgainst = new WeakMap<Page<Override>, WeakRef<SteeredNames>>();
 
-/** The rows of steered names that may not be up to date. There may be a million, so whole pages are skipped. */
+/**
+ * Yields the rows of steered names that may be out of date. There may be a million, so whole pages
+ * are skipped.
+ */
 function* listNamesToSettle(files: View, { names }: RowMap<Override>): Generator<Entry> {
   const needsNoNewFlags = (row: Override): boolean =>
     row.taken === undefined || (row.value !== null && hasCurrentFlags(files, row));
 
-  for (const [parent, pages] of findOpenZoneSearch(files.state.zones)(names.list)) {
+  for (const [parent, pages] of findStaleZoneSearch(files.state.zones)(names.list)) {
     const steered = zoneAt(files.state, parent)?.steered ?? [];
     const packed = packedNames(steered);
+
     for (const page of pages) {
       const hasOnlyNewNames = page.values.every((row) => row.base === "" && needsNoNewFlags(row));
       const wasChecked =

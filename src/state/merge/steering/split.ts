@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Splits the changes of one row into those that some files have seen and the others, and finds the one change that is
- * to be merged with these files. Mostly that is the row itself. After a rollback, or on the way forward again, it is
- * the sum of the unseen changes.
+ * Splits the changes by API of one steering row into those that the author of the configuration
+ * files has seen and the others, and finds the one change that is to be merged with these files.
+ * Usually that is the row itself. After a rollback, or on the way forward again, it is the sum of
+ * the unseen changes. A change is *ahead* if the files in force have not seen it, and *open* if no
+ * export contains it yet.
  *
  * A field is *hidden* if the API has set it and the files in force happen to have the same value. The row then shows
  * no change of it, and only a remembered change that is ahead does.
@@ -32,11 +34,14 @@ import {
 export type LiveRow = Override & Change;
 
 export interface SplitChanges {
-  /** None of them is ahead. */
+  /** The changes that the files have seen. None of them is ahead. */
   readonly seen: readonly TakenChange[];
-  /** All of them are ahead. The last is open if the row has a change that no export has. */
+  /**
+   * The other changes, which are all ahead. The last is open if the row has a change that no export
+   * has.
+   */
   readonly unseen: readonly TakenChange[];
-  /** To be merged with the files. */
+  /** The change to merge with the files. */
   readonly change: Change;
   /** These files lack a change that the files before them had seen. */
   readonly isBack: boolean;
@@ -55,13 +60,16 @@ export function splitChanges(files: View, key: ResourceKey, row: LiveRow): Split
   const isForward = seen.some(({ isAhead }) => isAhead);
   const isBack = others.some(({ isAhead }) => !isAhead);
 
-  const theirs = rowValueIn(files, key);
-  const sum = squash(unseen.length > 0 ? unseen : [{ base: canonicalText(theirs), value: theirs }]);
+  const fileValue = rowValueIn(files, key);
+  const sum = squash(
+    unseen.length > 0 ? unseen : [{ base: canonicalText(fileValue), value: fileValue }],
+  );
   const baseInFiles = baseOf(files, key, sum.value);
-  // A pool that was deleted beside older files lacks the endpoints in its base.
-  const sumBase = isForward && sum.base === canonicalText(theirs) ? baseInFiles : sum.base;
+  // If a pool was deleted while older files were in force, the base of that deletion lacks the
+  // endpoints.
+  const sumBase = isForward && sum.base === canonicalText(fileValue) ? baseInFiles : sum.base;
 
-  // The row will do as long as the files have seen the same changes as those before them.
+  // The row itself is enough as long as the files have seen the same changes as those before them.
   const rowChange = isRestored || isNewExport(row, exportNumber) ? revealHiddenFields(row) : row;
   const isWhollyHidden =
     !isChange(rowChange) && others.some((taken) => isRestored || isOpenBefore(taken, exportNumber));
@@ -72,7 +80,7 @@ export function splitChanges(files: View, key: ResourceKey, row: LiveRow): Split
   return {
     seen: seen.map(({ isAhead: _, ...taken }): TakenChange => taken),
     unseen: unseen.map(({ isUndone: _, ...taken }): TakenChange => ({ ...taken, isAhead: true })),
-    change: isRestored ? withKnownBases(change, others, theirs) : change,
+    change: isRestored ? withKnownBases(change, others, fileValue) : change,
     isBack,
     isForward,
   };
@@ -81,11 +89,14 @@ export function splitChanges(files: View, key: ResourceKey, row: LiveRow): Split
 const isOpenBefore = (change: TakenChange, exportNumber: number): boolean =>
   change.isOpen === true && change.exportNumber < exportNumber;
 
-/** Whether files with this number are a later export than those beside which the open change was stored. */
+/**
+ * Whether files with this number are a later export than those that were in force when the open
+ * change was stored.
+ */
 export const isNewExport = ({ taken = [] }: Override, exportNumber: number): boolean =>
   taken.some((change) => isOpenBefore(change, exportNumber));
 
-/** The change of a row together with its hidden fields. */
+/** Returns the change of a row together with its hidden fields. */
 export const revealHiddenFields = (row: LiveRow): Change =>
   (row.taken ?? []).filter(({ isAhead }) => isAhead).reduceRight<Change>(revealFields, row);
 
@@ -107,29 +118,29 @@ export function revealFields(change: Change, earlier: Change): Change {
  * A sum has the base of its first part. Where the files have the base of a later part, that would look like a
  * conflict, so the sum gets that field of the files in its base.
  */
-function withKnownBases(sum: Change, parts: readonly Change[], theirs: unknown): Change {
+function withKnownBases(sum: Change, parts: readonly Change[], fileValue: unknown): Change {
   const base = parseBase(sum.base);
   const { value } = sum;
-  if (!isMapping(base) || !isMapping(value) || !isMapping(theirs)) return sum;
+  if (!isMapping(base) || !isMapping(value) || !isMapping(fileValue)) return sum;
 
-  const beganWithTheirs = (field: string, part: Change): boolean => {
+  const beganWithFileValue = (field: string, part: Change): boolean => {
     const from = readField(parseBase(part.base), field);
-    return isSame(from, theirs[field] ?? null) && !isSame(from, readField(part.value, field));
+    return isSame(from, fileValue[field] ?? null) && !isSame(from, readField(part.value, field));
   };
-  const knownFields = mergeValues(base, theirs, value)
+  const knownFields = mergeValues(base, fileValue, value)
     .conflicts.map(([field]) => field!)
-    .filter((field) => parts.some((part) => beganWithTheirs(field, part)));
+    .filter((field) => parts.some((part) => beganWithFileValue(field, part)));
 
-  const fields = Object.keys({ ...base, ...theirs }).flatMap((field) => {
-    const source = knownFields.includes(field) ? theirs : base;
+  const fields = Object.keys({ ...base, ...fileValue }).flatMap((field) => {
+    const source = knownFields.includes(field) ? fileValue : base;
     return field in source ? [[field, source[field]]] : [];
   });
   return { base: canonicalText(Object.fromEntries(fields)), value };
 }
 
 /**
- * The remembered changes that matter beside these files. Files can lose their export number by accident, as when an
- * editor drops the first line. That must not look like a rollback.
+ * Lists the remembered changes that matter for these files. Files can lose their export number by
+ * accident, as when an editor drops the first line. That must not look like a rollback.
  */
 function listRemembered(files: View, key: ResourceKey, row: LiveRow): readonly TakenChange[] {
   const { exportNumber = 0 } = files.state;
@@ -140,7 +151,7 @@ function listRemembered(files: View, key: ResourceKey, row: LiveRow): readonly T
   const kept = taken.filter((change) => !change.isUndone || isSeenIn(change, files.state));
   const newlyUnseen = kept.filter((change) => !change.isAhead && !isSeenIn(change, files.state));
   const isEdited = row.base !== baseOf(files, key, row.value);
-  if (isEdited || isCircle(newlyUnseen, row)) return kept;
+  if (isEdited || isRoundTrip(newlyUnseen, row)) return kept;
 
   // The number is lower, but the resource is the same, so the files have seen these changes after all.
   if (exportNumber === 0) return kept.filter((change) => !newlyUnseen.includes(change));
@@ -149,11 +160,17 @@ function listRemembered(files: View, key: ResourceKey, row: LiveRow): readonly T
   );
 }
 
-/** Several exports have led back to where they began, so files from before them look like the last one. */
-const isCircle = (unseen: readonly TakenChange[], { base }: Change): boolean =>
+/**
+ * Whether several exports have led back to the value that they began with, so that files from
+ * before them look like the last one.
+ */
+const isRoundTrip = (unseen: readonly TakenChange[], { base }: Change): boolean =>
   unseen.length > 1 && unseen[0]!.base === base;
 
-/** The change of a row without the remembered changes that are ahead, which its value includes. */
+/**
+ * Returns the change of a row without the remembered changes that are ahead, which its value
+ * includes.
+ */
 function findOwnChange(key: ResourceKey, { base, value, taken = [] }: LiveRow): Change {
   const ahead = taken.filter(({ isAhead }) => isAhead);
   if (ahead.length === 0) return { base, value };
@@ -165,10 +182,10 @@ function findOwnChange(key: ResourceKey, { base, value, taken = [] }: LiveRow): 
 /** Joins all changes that no export has into one open change, which comes last. */
 function appendOpenChange(
   unseen: readonly TakenChange[],
-  own: Change,
+  ownChange: Change,
   exportNumber: number,
 ): readonly TakenChange[] {
-  const open = squash([...unseen.filter(({ isOpen }) => isOpen), own]);
+  const open = squash([...unseen.filter(({ isOpen }) => isOpen), ownChange]);
   const exported = unseen.filter(({ isOpen }) => !isOpen);
   return isChange(open) ? [...exported, { ...open, exportNumber, isOpen: true }] : exported;
 }

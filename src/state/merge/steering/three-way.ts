@@ -5,7 +5,7 @@
  * Example: the base is `{v4: .1, weight: 1}`. The API sets `weight: 5`, and the files set `v4: .2`. The result has
  * both. Had the files set `weight: 3`, that field would be a conflict.
  *
- * In all of this folder `theirs` is the value in the files, and null means that there is no such resource.
+ * Throughout this folder, a value of null means that there is no such resource.
  */
 import type { Change, ResourceKey } from "../../../steering/resource/overlay/keys.ts";
 import { baseOf, settingsOf, type View, valueIn } from "../../../steering/resource/overlay/view.ts";
@@ -21,11 +21,12 @@ export interface MergedValue {
 
 export const isSame = (a: unknown, b: unknown): boolean => canonicalText(a) === canonicalText(b);
 
+/** A base is stored as canonical JSON, or "" if the resource did not exist. */
 export const parseBase = (base: string): unknown => (base === "" ? null : JSON.parse(base));
 
 export const readField = (value: unknown, name: string): unknown => valueAt(value, [name]) ?? null;
 
-/** `winner` decides conflicts. */
+/** Merges `winner` and `other`, which both derive from `base`. `winner` decides conflicts. */
 export function mergeValues(base: unknown, winner: unknown, other: unknown): MergedValue {
   if (isSame(other, base) || isSame(other, winner)) return { value: winner, conflicts: [] };
   if (isSame(winner, base)) return { value: other, conflicts: [] };
@@ -46,7 +47,10 @@ export function mergeValues(base: unknown, winner: unknown, other: unknown): Mer
   };
 }
 
-/** A value in the form of a row. The row of a pool has no endpoints, since each has a row of its own. */
+/**
+ * Converts a value to the form of a row. The row of a pool has no endpoints, since each has a row
+ * of its own.
+ */
 export const toRowValue = (key: ResourceKey, value: unknown): unknown =>
   key.kind === "pools" ? settingsOf(value) : value;
 
@@ -57,21 +61,21 @@ export function rowValueIn(files: View, key: ResourceKey): unknown {
 
 /** Merges one change with the files, which win conflicts. */
 export function mergeChange(files: View, key: ResourceKey, { base, value }: Change): MergedValue {
-  const theirs = rowValueIn(files, key);
-  const wholeConflict = { value: theirs, conflicts: [[]] };
+  const fileValue = rowValueIn(files, key);
+  const wholeConflict = { value: fileValue, conflicts: [[]] };
   if (base === baseOf(files, key, value)) return { value, conflicts: [] };
 
   // The base of a deleted pool includes its endpoints, so an edit of an endpoint is a conflict too.
   const isDeletion = value === null && base !== "";
-  if (isDeletion && theirs !== null) return wholeConflict;
+  if (isDeletion && fileValue !== null) return wholeConflict;
 
-  const merged = mergeValues(toRowValue(key, parseBase(base)), theirs, value);
+  const merged = mergeValues(toRowValue(key, parseBase(base)), fileValue, value);
   const isCreation = value !== null && base === "";
   if (!isCreation) return merged;
 
   // Both sides have added the resource, and may share nothing but its id. So the files must have nothing that the API
   // lacks. The API may have more, since an export lacks the fields that were set after it. Names must be equal.
-  return isSame(key.kind === "names" ? theirs : merged.value, value) ? merged : wholeConflict;
+  return isSame(key.kind === "names" ? fileValue : merged.value, value) ? merged : wholeConflict;
 }
 
 /** Joins consecutive changes into one. Edits of the files between them are left out. */
