@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Elections.
+ * Raft elections: the pre-vote, the vote, and counting the replies.
  *
  * Invariants
  *   E1  A server votes once in each term, also for itself, and the vote is on disk before it is
@@ -26,42 +26,51 @@ import type { Message, MessageBody } from "./types.ts";
 
 type MessageOf<K extends MessageBody["kind"]> = Extract<Message, { readonly kind: K }>;
 
-/** Asks whether an election would be won (E3). */
+/** Starts a pre-vote, which tests whether an election would be won (E3). */
 export function startPreVote(raft: Raft, now: number): void {
   resetElectionTimer(raft, now);
   if (!isVoter(raft)) return;
+
   raft.role = "precandidate";
   raft.leader = "";
   raft.votes.clear();
-  const body = { kind: "prevote", ...lastOf(raft) } as const;
-  for (const to of othersOf(raft)) sendNow(raft, to, body, raft.term + 1);
+
+  const body = { kind: "prevote", ...describeLastEntry(raft) } as const;
+  for (const to of listOtherVoters(raft)) sendNow(raft, to, body, raft.term + 1);
   recordVote(raft, raft.id, true, now);
 }
 
-/** Begins a new term. `asked` by the leader of this one, which E3 would protect. */
+/**
+ * Starts an election in a new term. `asked` means that the current leader has requested it, so
+ * voters do not protect that leader (E3).
+ */
 export function campaign(raft: Raft, now: number, asked: boolean): void {
   resetElectionTimer(raft, now);
   if (!isVoter(raft)) return;
+
   setTerm(raft, raft.term + 1, raft.id);
   raft.role = "candidate";
   raft.leader = "";
   raft.votes.clear();
-  const body = { kind: "vote", asked, ...lastOf(raft) } as const;
-  for (const to of othersOf(raft)) sendWritten(raft, to, body);
+
+  const body = { kind: "vote", asked, ...describeLastEntry(raft) } as const;
+  for (const to of listOtherVoters(raft)) sendWritten(raft, to, body);
+  // The own vote is sent as a message too, so that it counts only once it is on disk (E1).
   sendWritten(raft, raft.id, { kind: "voteReply", granted: true });
 }
 
-function lastOf({ log }: Raft) {
+function describeLastEntry({ log }: Raft) {
   return { lastIndex: lastIndex(log), lastTerm: lastTerm(log) };
 }
 
-function othersOf({ log, id }: Raft): readonly string[] {
-  return membersOf(log).voters.filter((one) => one !== id);
+function listOtherVoters({ log, id }: Raft): readonly string[] {
+  return membersOf(log).voters.filter((voter) => voter !== id);
 }
 
 /**
- * The connection of the leader has ended, as it does at once when its process dies: the election need
- * not wait for the timeout. If the leader still works, servers in contact with it vote no (E3).
+ * Forgets the leader because its connection has ended, which happens at once when its process dies.
+ * The election then need not wait for the timeout. If the leader still works, servers in contact
+ * with it vote no (E3).
  */
 export function forgetLeader(raft: Raft, now: number): void {
   if (raft.role !== "follower" || raft.leader === "") return;
@@ -69,7 +78,10 @@ export function forgetLeader(raft: Raft, now: number): void {
   raft.electionAt = Math.min(raft.electionAt, now + raft.timing.spreadMs * raft.random());
 }
 
-/** Whether a leader that works would be replaced (E3). */
+/**
+ * Whether this server is the leader or has recently been contacted by it. It then ignores requests
+ * for votes (E3).
+ */
 export function hasRecentLeader(raft: Raft, now: number): boolean {
   if (raft.role === "leader") return true;
   return raft.leader !== "" && now - raft.lastContactAt < raft.timing.electionMs;
@@ -89,15 +101,16 @@ export function onVote(raft: Raft, message: MessageOf<"vote">, now: number): voi
   sendWritten(raft, message.from, { kind: "voteReply", granted });
 }
 
-/** E2. */
+/** Whether the candidate's log is at least as recent as ours (E2). */
 function isUpToDate({ log }: Raft, asked: { lastIndex: number; lastTerm: number }): boolean {
   const term = lastTerm(log);
   return asked.lastTerm > term || (asked.lastTerm === term && asked.lastIndex >= lastIndex(log));
 }
 
 export function onPrevoteReply(raft: Raft, message: MessageOf<"prevoteReply">, now: number): void {
-  const isOurs = !message.granted || message.term === raft.term + 1;
-  if (raft.role === "precandidate" && isOurs) recordVote(raft, message.from, message.granted, now);
+  const isForThisPreVote = !message.granted || message.term === raft.term + 1;
+  if (raft.role === "precandidate" && isForThisPreVote)
+    recordVote(raft, message.from, message.granted, now);
 }
 
 export function onVoteReply(raft: Raft, message: MessageOf<"voteReply">, now: number): void {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The log in memory: entries after the last snapshot, and the members of the cluster according to
- * them.
+ * The Raft log in memory: the entries after the last snapshot, and the members of the cluster
+ * according to them.
  *
  * Invariants
  *   L1  Entries have consecutive indexes; the first one follows the snapshot.
@@ -16,11 +16,11 @@ import type { Entry, Members, SnapshotMeta } from "./types.ts";
 export interface Log {
   snapshot: SnapshotMeta;
   entries: Entry[];
-  /** The first index that the disk has not been given (L3). */
+  /** The first index that has not been handed out for writing (L3). */
   unwritten: number;
-  /** Up to here everything is on disk. */
+  /** The last index that is on disk. */
   stable: number;
-  /** Members by the entries that name them, the latest last. */
+  /** The entries that change the members, oldest first. */
   changes: { readonly index: number; readonly members: Members }[];
   /** Changes whenever entries are replaced, so that late confirmations of the disk are ignored. */
   epoch: number;
@@ -42,7 +42,7 @@ export function lastTerm(log: Log): number {
   return log.entries.at(-1)?.term ?? log.snapshot.term;
 }
 
-/** Null for what is not there: too new, or covered by the snapshot. */
+/** Returns null if the log lacks the entry: it is too new, or covered by the snapshot. */
 export function termAt({ snapshot, entries }: Log, index: number): number | null {
   if (index === snapshot.index) return snapshot.term;
   return entries[index - snapshot.index - 1]?.term ?? null;
@@ -57,27 +57,33 @@ export function membersIndex({ changes, snapshot }: Log): number {
   return changes.at(-1)?.index ?? snapshot.index;
 }
 
-/** Appends entries in the place of all that stand at their indexes and behind them. */
+/** Appends entries, and first removes any existing ones from their first index on. */
 export function appendEntries(log: Log, entries: readonly Entry[]): void {
   const first = entries[0];
   if (first === undefined) return;
+
   const { snapshot } = log;
   assert(
     first.index > snapshot.index && first.index <= lastIndex(log) + 1,
     "the entries would leave a gap in the Raft log",
   );
+
   if (first.index <= lastIndex(log)) log.epoch += 1;
   log.entries.length = first.index - snapshot.index - 1;
   log.changes = log.changes.filter(({ index }) => index < first.index);
   log.unwritten = Math.min(log.unwritten, first.index);
   log.stable = Math.min(log.stable, first.index - 1);
+
   for (const entry of entries) {
     log.entries.push(entry);
     if (entry.kind === "members") log.changes.push({ index: entry.index, members: entry.members });
   }
 }
 
-/** Entries from `index` on, of about `octetsMax` octets together; at least one if there is any. */
+/**
+ * Returns the entries from `index` on, up to about `octetsMax` bytes. It returns at least one if
+ * there is any.
+ */
 export function entriesFrom(log: Log, index: number, octetsMax: number): readonly Entry[] {
   const from = index - log.snapshot.index - 1;
   let to = from;
@@ -90,17 +96,17 @@ export function entriesFrom(log: Log, index: number, octetsMax: number): readonl
   return log.entries.slice(from, to);
 }
 
-/** What an entry takes beside its data, about. */
+/** The approximate size of an entry without its data. */
 const ENTRY_OCTETS = 32;
 
-/** What a snapshot of the state at `index` is called. */
+/** Describes a snapshot of the state at `index`. */
 export function snapshotAt(log: Log, index: number): SnapshotMeta {
   const term = termAt(log, index);
   assert(
     term !== null && index <= log.stable,
     "the snapshot covers entries that are not in the Raft log",
   );
-  const last = log.changes.findLast((one) => one.index <= index);
+  const last = log.changes.findLast((change) => change.index <= index);
   return { index, term, members: last?.members ?? log.snapshot.members };
 }
 
@@ -108,11 +114,11 @@ export function snapshotAt(log: Log, index: number): SnapshotMeta {
 export function compactLog(log: Log, index: number): void {
   const snapshot = snapshotAt(log, index);
   log.entries = log.entries.slice(index - log.snapshot.index);
-  log.changes = log.changes.filter((one) => one.index > index);
+  log.changes = log.changes.filter((change) => change.index > index);
   log.snapshot = snapshot;
 }
 
-/** Begins anew behind a snapshot. */
+/** Empties the log, and continues it after a snapshot. */
 export function resetLog(log: Log, snapshot: SnapshotMeta): void {
   log.snapshot = snapshot;
   log.entries = [];

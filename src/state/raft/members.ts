@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Determines the intended members: the servers in the configuration, each with its present disk.
+ * Founds a Raft cluster, and moves its members step by step towards the intended ones: the servers
+ * in the configuration, each with its present disk.
  *
  * A server that lost its disk does not know its votes and acknowledgements any more. It must not
  * return under its old id, so each new log has a new id: `ns3/5f2c…`. The leader removes the old
@@ -25,15 +26,15 @@ export function serverOf(id: NodeId): string {
   return id.slice(0, id.lastIndexOf("/"));
 }
 
-/** Q1: the first entry of the log. `ids`: one for each server that is configured. */
+/** Returns the first entry of the log. `ids` has one id for each configured server (Q1). */
 export function foundingEntry(ids: readonly NodeId[]): Entry {
   const members = { voters: [...ids].sort(), learners: [] };
   return { index: 1, term: 1, kind: "members", members };
 }
 
 /**
- * Begins a cluster of these servers, this one among them. One server alone may do so, when none of them
- * has a log; the others learn from the log who they are.
+ * Founds a cluster of these servers, including this one. One server may do so alone if none of them
+ * has a log. The others learn the members from the log.
  */
 export function found(raft: Raft, ids: readonly NodeId[], now: number): void {
   assert(lastIndex(raft.log) === 0, "only a server without a log can found a cluster");
@@ -43,8 +44,8 @@ export function found(raft: Raft, ids: readonly NodeId[], now: number): void {
 }
 
 /**
- * The next step from the members in force to those that are `present`; null if there is none. `gone`: names
- * of servers that are to take part no more.
+ * Returns the members after the next single step towards the ids that are `present`, or null if
+ * nothing is to be done. `gone` names the servers that have been removed from the cluster.
  */
 export function nextMembers(
   raft: Raft,
@@ -60,30 +61,45 @@ export function nextMembers(
       (peer !== undefined && now - peer.lastContactAt <= 2 * raft.timing.electionMs)
     );
   };
-  const isOver = (id: NodeId): boolean =>
+
+  // Whether the id is to be removed (Q2).
+  const isObsolete = (id: NodeId): boolean =>
     gone.includes(serverOf(id)) ||
     (!isAlive(id) &&
       !present.includes(id) &&
       present.some((other) => serverOf(other) === serverOf(id)));
-  // Q3.
+
+  // A voter is removed only if the remaining ones still have a live majority (Q3).
   const canSpare = (id: NodeId): boolean => {
     const rest = voters.filter((other) => other !== id);
     return rest.filter(isAlive).length * 2 > rest.length;
   };
-  const lost = voters.find((id) => isOver(id) && canSpare(id));
-  if (lost !== undefined) return { voters: voters.filter((id) => id !== lost), learners };
-  const idle = learners.find(isOver);
-  if (idle !== undefined) return { voters, learners: learners.filter((id) => id !== idle) };
-  const ready = learners.find((id) => isAlive(id) && hasCaughtUp(raft, id));
-  if (ready !== undefined) {
-    return { voters: [...voters, ready].sort(), learners: learners.filter((id) => id !== ready) };
+
+  const obsoleteVoter = voters.find((id) => isObsolete(id) && canSpare(id));
+  if (obsoleteVoter !== undefined)
+    return { voters: voters.filter((id) => id !== obsoleteVoter), learners };
+
+  const obsoleteLearner = learners.find(isObsolete);
+  if (obsoleteLearner !== undefined)
+    return { voters, learners: learners.filter((id) => id !== obsoleteLearner) };
+
+  const readyLearner = learners.find((id) => isAlive(id) && hasCaughtUp(raft, id));
+  if (readyLearner !== undefined) {
+    return {
+      voters: [...voters, readyLearner].sort(),
+      learners: learners.filter((id) => id !== readyLearner),
+    };
   }
-  const taken = [...[...voters, ...learners].map(serverOf), ...gone];
-  const fresh = present.find((id) => !taken.includes(serverOf(id)));
+
+  const excludedServers = [...[...voters, ...learners].map(serverOf), ...gone];
+  const fresh = present.find((id) => !excludedServers.includes(serverOf(id)));
   return fresh === undefined ? null : { voters, learners: [...learners, fresh] };
 }
 
-/** A voter that lacks much would hold back every change until it has that. */
+/**
+ * A learner is promoted only if it lacks few entries. Otherwise it could delay every commit until
+ * it has caught up.
+ */
 function hasCaughtUp({ log, peers }: Raft, id: NodeId): boolean {
   return (peers.get(id)?.match ?? 0) >= lastIndex(log) - LAG_MAX;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Raft as a function: a few servers agree on one log, while a majority of them works.
+ * The Raft consensus algorithm without I/O: a few servers agree on one log, as long as a majority
+ * of them works. This file has the functions that a caller uses.
  *
  * There is no socket, disk, clock or randomness here. The input is messages and times, and
  * `takeReady` returns what must be sent, written and applied. So a test can simulate years of
@@ -61,7 +62,7 @@ export interface RaftOptions {
   readonly timing: Timing;
   readonly random: () => number;
   readonly hardState: HardState;
-  /** The state that is saved; index 0 without any. */
+  /** The saved snapshot; its index is 0 if there is none. */
   readonly snapshot: SnapshotMeta;
   readonly entries: readonly Entry[];
   readonly now: number;
@@ -107,14 +108,17 @@ export function createRaft(options: RaftOptions): Raft {
 export function step(raft: Raft, message: Message, now: number): void {
   const { kind, term, from } = message;
   if (term > raft.term) {
-    const isAsking = kind === "prevote" || (kind === "vote" && !message.asked);
-    if (isAsking && hasRecentLeader(raft, now)) return;
-    const isQuestion = kind === "prevote" || (kind === "prevoteReply" && message.granted);
-    if (!isQuestion) becomeFollower(raft, term, isFromLeader(message) ? from : "", now);
+    const challengesLeader = kind === "prevote" || (kind === "vote" && !message.asked);
+    if (challengesLeader && hasRecentLeader(raft, now)) return;
+
+    // The term of a pre-vote is only proposed, so it is not adopted.
+    const hasProposedTerm = kind === "prevote" || (kind === "prevoteReply" && message.granted);
+    if (!hasProposedTerm) becomeFollower(raft, term, isFromLeader(message) ? from : "", now);
   } else if (term < raft.term) {
-    refuseOld(raft, message);
+    refuseOldTerm(raft, message);
     return;
   }
+
   switch (kind) {
     case "prevote":
       onPrevote(raft, message);
@@ -160,7 +164,7 @@ function onLeaderContact(raft: Raft, from: NodeId, now: number): void {
 }
 
 /** A leader or pre-candidate of an old term is sent the new term; its message is ignored. */
-function refuseOld(raft: Raft, message: Message): void {
+function refuseOldTerm(raft: Raft, message: Message): void {
   const { kind, from } = message;
   if (kind === "prevote") sendNow(raft, from, { kind: "prevoteReply", granted: false });
   else if (isFromLeader(message)) {
@@ -169,7 +173,7 @@ function refuseOld(raft: Raft, message: Message): void {
   }
 }
 
-/** To be called at `wakeAt`, or later. */
+/** Sends heartbeats or starts a pre-vote, if that is due. Call it at `wakeAt`, or later. */
 export function tick(raft: Raft, now: number): void {
   if (raft.role === "leader") {
     if (now >= raft.heartbeatAt) sendHeartbeats(raft, now);
@@ -181,7 +185,11 @@ export function wakeAt(raft: Raft): number {
   return raft.role === "leader" ? raft.heartbeatAt : raft.electionAt;
 }
 
-/** The entry that holds the data if it is committed in this term; null if this is not the leader. */
+/**
+ * Appends data to the log, and returns its entry. The data takes effect if that entry is committed
+ * with this term. Returns null if this server is not the leader, or is transferring leadership.
+ * Entries are sent when `isLast` ends a batch.
+ */
 export function propose(raft: Raft, data: Uint8Array, now: number, isLast = true): Entry | null {
   if (raft.role !== "leader" || raft.transferTo !== "") return null;
   return appendOwn(raft, { kind: "data", data }, now, isLast);
@@ -200,7 +208,10 @@ export function readIndex(raft: Raft, context: number, now: number): boolean {
   return beginRead(raft, context, now);
 }
 
-/** It leads, and has committed an entry of its own: so it knows all that was agreed on before. */
+/**
+ * Whether this server is the leader and has committed an entry of its own term, so that it knows
+ * everything that was committed before.
+ */
 export function leads({ role, log, commit, term }: Raft): boolean {
   return role === "leader" && termAt(log, commit) === term;
 }
@@ -213,39 +224,45 @@ export function transfer(raft: Raft, to: NodeId, now: number): void {
   maybeTransfer(raft, now);
 }
 
-/** The work that has accumulated since the last call; null for nothing. */
+/** Returns the work that has accumulated since the last call, or null if there is none. */
 export function takeReady(raft: Raft): Ready | null {
   const { log, messages, afterWrite, readResults: reads, restored } = raft;
   const entries = log.entries.slice(log.unwritten - log.snapshot.index - 1);
-  // R2.
-  const until = Math.min(raft.commit, log.stable);
+  // Entries are applied only when they are committed and on our own disk (R2).
+  const applyUntil = Math.min(raft.commit, log.stable);
   const isIdle = messages.length + afterWrite.length + reads.length + entries.length === 0;
-  if (isIdle && until <= raft.applied && !raft.hardChanged && restored === null) return null;
+  if (isIdle && applyUntil <= raft.applied && !raft.hardChanged && restored === null) return null;
+
   const hardState = raft.hardChanged ? { term: raft.term, vote: raft.vote } : null;
   const { index } = log.snapshot;
-  const committed = log.entries.slice(raft.applied - index, Math.max(raft.applied, until) - index);
+  const committed = log.entries.slice(
+    raft.applied - index,
+    Math.max(raft.applied, applyUntil) - index,
+  );
+
   log.unwritten = lastIndex(log) + 1;
-  raft.applied = Math.max(raft.applied, until);
+  raft.applied = Math.max(raft.applied, applyUntil);
   raft.hardChanged = false;
   raft.messages = [];
   raft.afterWrite = [];
   raft.readResults = [];
   raft.restored = null;
+
   const written = { index: lastIndex(log), epoch: log.epoch };
   return { messages, restored, hardState, entries, afterWrite, written, committed, reads };
 }
 
-/** Everything of a Ready is on disk; to be called in their order. */
+/** Reports that everything of a Ready is on disk. Call it in the order of the Readys. */
 export function persisted(raft: Raft, { index, epoch }: Ready["written"], now: number): void {
-  // Meanwhile it may have been replaced by what is still to be written.
+  // The entries may have been replaced meanwhile by others that are still to be written.
   if (epoch !== raft.log.epoch || index <= raft.log.stable) return;
   raft.log.stable = index;
   if (raft.role === "leader") maybeCommit(raft, now);
 }
 
 /**
- * The state of `snapshot` is saved, but the disk has lost the end of the log, and nobody sends it: the
- * log goes on behind that state.
+ * Continues the log after `snapshot`. This is for a server that has saved that state, but has lost
+ * the end of its log, which no other server will send.
  */
 export function resumeAt(raft: Raft, snapshot: SnapshotMeta, now: number): void {
   assert(
@@ -256,7 +273,7 @@ export function resumeAt(raft: Raft, snapshot: SnapshotMeta, now: number): void 
   restoreSnapshot(raft, snapshot);
 }
 
-/** The state at `index` is saved: entries up to there are not needed any more. */
+/** Drops the entries up to `index`, after the state at that index has been saved. */
 export function compact(raft: Raft, index: number): void {
   assert(index <= raft.applied, "only applied entries can be compacted");
   // A newer state may have come from the leader while this one was written.

@@ -35,11 +35,17 @@ import type {
 
 type MessageOf<K extends MessageBody["kind"]> = Extract<Message, { readonly kind: K }>;
 
-/** Octets of entries in one message: a heartbeat behind it does not wait for long. */
+/**
+ * The bytes of entries in one message are limited, so that a heartbeat after it is not delayed for
+ * long.
+ */
 const APPEND_OCTETS = 256 * 1024;
-/** Part of the election timeout in which a server that is up to date need not answer heartbeats. */
+/**
+ * The fraction of the election timeout during which a server that is up to date need not answer
+ * heartbeats.
+ */
 const SILENT_PART = 0.75;
-/** Messages with entries on their way to one server. */
+/** The most unacknowledged messages with entries to one server. */
 const WINDOW = 8;
 
 export function becomeLeader(raft: Raft, now: number): void {
@@ -51,7 +57,7 @@ export function becomeLeader(raft: Raft, now: number): void {
   sendHeartbeats(raft, now);
 }
 
-/** Appends an entry of the leader itself. It is sent with the one that `isLast`. */
+/** Appends a new entry on the leader. Entries are sent to the others when `isLast` ends a batch. */
 export function appendOwn(raft: Raft, payload: Payload, now: number, isLast = true): Entry {
   const entry: Entry = { index: lastIndex(raft.log) + 1, term: raft.term, ...payload };
   appendEntries(raft.log, [entry]);
@@ -65,10 +71,11 @@ function syncPeers(raft: Raft, now: number): void {
   const { voters, learners } = membersOf(raft.log);
   const wanted = [...voters, ...learners].filter((id) => id !== raft.id);
   for (const id of [...raft.peers.keys()]) if (!wanted.includes(id)) raft.peers.delete(id);
+
   for (const id of wanted) {
     if (raft.peers.has(id)) continue;
     const next = lastIndex(raft.log);
-    const unknown = {
+    const initialProgress = {
       match: 0,
       next,
       lastContactAt: now,
@@ -76,19 +83,23 @@ function syncPeers(raft: Raft, now: number): void {
       isProbing: true,
       isPaused: false,
     };
-    raft.peers.set(id, { ...unknown, inFlight: [], snapshotAt: null, quiet: null });
+    raft.peers.set(id, { ...initialProgress, inFlight: [], snapshotAt: null, quiet: null });
   }
 }
 
 /**
- * These servers may have been restarted with less than they have acknowledged. Refusals below `match` count
- * as late messages, so they would never get it again.
+ * Forgets how much of the log the matching servers have. They may have restarted with less than
+ * they had acknowledged. A refusal below `match` counts as a late message, so they would otherwise
+ * never get those entries again.
  */
-export function forgetProgress(raft: Raft, isMeant: (id: NodeId) => boolean): void {
-  for (const [id, peer] of raft.peers) if (isMeant(id)) peer.match = 0;
+export function forgetProgress(raft: Raft, matches: (id: NodeId) => boolean): void {
+  for (const [id, peer] of raft.peers) if (matches(id)) peer.match = 0;
 }
 
-/** Sends a heartbeat, with what there is to send, and steps down when no majority answers. */
+/**
+ * Sends a heartbeat, with any pending entries, to each server. Steps down if no majority has
+ * answered lately.
+ */
 export function sendHeartbeats(raft: Raft, now: number): void {
   const { electionMs, heartbeatMs } = raft.timing;
   const isActive = (id: NodeId): boolean =>
@@ -97,22 +108,28 @@ export function sendHeartbeats(raft: Raft, now: number): void {
     becomeFollower(raft, raft.term, "", now);
     return;
   }
+
   if (raft.transferTo !== "" && now >= raft.transferUntil) raft.transferTo = "";
   raft.heartbeatAt = now + heartbeatMs;
   raft.round += 1;
+
   for (const [id, peer] of raft.peers) {
     peer.isPaused = false;
     sendAppend(raft, id, now, true);
   }
 }
 
-/** Sends the entries that a server lacks. Without any, only a heartbeat is sent. */
+/**
+ * Sends the entries that a server lacks. If there are none, it sends a message only if
+ * `isHeartbeat` is set.
+ */
 function sendAppend(raft: Raft, id: NodeId, now: number, isHeartbeat = false): void {
   const { log, commit, round } = raft;
   const peer = raft.peers.get(id)!;
   let prevIndex = peer.next - 1;
   let prevTerm = termAt(log, prevIndex);
   let entries: readonly Entry[] = [];
+
   if (prevTerm === null || peer.snapshotAt !== null) {
     sendSnapshot(raft, id, peer, now);
     // The reply shows whether it has installed the snapshot.
@@ -122,6 +139,7 @@ function sendAppend(raft: Raft, id: NodeId, now: number, isHeartbeat = false): v
     entries = entriesFrom(log, peer.next, APPEND_OCTETS);
   }
   if (entries.length === 0 && !isHeartbeat) return;
+
   if (entries.length > 0) {
     if (peer.isProbing) peer.isPaused = true;
     else {
@@ -129,16 +147,19 @@ function sendAppend(raft: Raft, id: NodeId, now: number, isHeartbeat = false): v
       peer.inFlight.push(peer.next - 1);
     }
   }
+
   const body = { kind: "append", prevIndex, prevTerm, entries, commit } as const;
   if (entries.length > 0 || wantsReply(raft, peer, now)) {
     sendNow(raft, id, { ...body, round, quiet: false });
     return;
   }
+
+  // No reply is needed. The last such heartbeat is reused if it is still the same.
   const { quiet } = peer;
-  // The term is that of the leader, and so of all its records of others.
+  // The term need not be compared, because the records of peers are dropped when it changes.
   if (quiet === null || quiet.prevIndex !== prevIndex || quiet.commit !== commit) {
-    const about = { from: raft.id, to: id, term: raft.term };
-    peer.quiet = { ...about, ...body, round: 0, quiet: true };
+    const envelope = { from: raft.id, to: id, term: raft.term };
+    peer.quiet = { ...envelope, ...body, round: 0, quiet: true };
   }
   raft.messages.push(peer.quiet!);
 }
@@ -164,28 +185,35 @@ export function onAppend(raft: Raft, message: MessageOf<"append">): void {
   const reply = (ok: boolean, index: number): void =>
     sendWritten(raft, from, { kind: "appendReply", ok, index, prevIndex, round });
   const { log } = raft;
-  // P2: up to `known` both logs are equal, whatever this message begins with.
+
+  // Up to `known` both logs are equal, whatever this message begins with, because committed entries
+  // are never replaced (P2).
   const known = raft.commit;
   if (prevIndex > known && termAt(log, prevIndex) !== prevTerm) {
-    reply(false, hintFor(raft, prevIndex));
+    reply(false, findRejectHint(raft, prevIndex));
     return;
   }
-  const fresh = message.entries.findIndex(
+
+  const firstNew = message.entries.findIndex(
     ({ index, term }) => index > known && termAt(log, index) !== term,
   );
-  if (fresh >= 0) appendEntries(log, message.entries.slice(fresh));
+  if (firstNew >= 0) appendEntries(log, message.entries.slice(firstNew));
+
   const index = Math.max(known, prevIndex + message.entries.length);
   raft.commit = Math.max(raft.commit, Math.min(message.commit, index));
   if (!message.quiet) reply(true, index);
 }
 
-/** The last index that may be equal: before all entries of the term that was wrong. */
-function hintFor({ log, commit }: Raft, prevIndex: number): number {
+/**
+ * Returns the last index at which the logs may be equal: the one before all entries of the
+ * conflicting term.
+ */
+function findRejectHint({ log, commit }: Raft, prevIndex: number): number {
   const last = lastIndex(log);
   if (prevIndex > last) return last;
-  const wrong = termAt(log, prevIndex);
+  const conflictingTerm = termAt(log, prevIndex);
   let index = prevIndex - 1;
-  while (index > commit && termAt(log, index) === wrong) index -= 1;
+  while (index > commit && termAt(log, index) === conflictingTerm) index -= 1;
   return index;
 }
 
@@ -193,6 +221,7 @@ export function onAppendReply(raft: Raft, message: MessageOf<"appendReply">, now
   const { from, ok, index, prevIndex, round } = message;
   const peer = raft.peers.get(from);
   if (raft.role !== "leader" || peer === undefined) return;
+
   peer.lastContactAt = now;
   peer.round = Math.max(peer.round, round);
   if (ok) {
@@ -208,6 +237,7 @@ export function onAppendReply(raft: Raft, message: MessageOf<"appendReply">, now
     peer.isProbing = true;
     peer.isPaused = false;
   }
+
   advanceReads(raft);
   maybeCommit(raft, now);
   if (!raft.peers.has(from)) return;
@@ -215,23 +245,32 @@ export function onAppendReply(raft: Raft, message: MessageOf<"appendReply">, now
   maybeTransfer(raft, now);
 }
 
-/** P1. */
+/**
+ * Advances the commit index to the last entry that a majority has on disk, if it is of this term
+ * (P1).
+ */
 export function maybeCommit(raft: Raft, now: number): void {
   const { log } = raft;
   let index = lastIndex(log);
-  const has = (id: NodeId): boolean =>
+  const hasEntry = (id: NodeId): boolean =>
     (id === raft.id ? log.stable : (raft.peers.get(id)?.match ?? 0)) >= index;
-  while (index > raft.commit && !hasQuorum(raft, has)) index -= 1;
+  while (index > raft.commit && !hasQuorum(raft, hasEntry)) index -= 1;
   if (index <= raft.commit || termAt(log, index) !== raft.term) return;
+
   raft.commit = index;
   const { voters } = membersOf(log);
-  // They learn it at once, and not with the next heartbeat.
+  // The others learn the new commit index at once, and not with the next heartbeat.
   for (const id of raft.peers.keys()) sendAppend(raft, id, now, true);
+
+  // A leader that has committed its own removal steps down.
   if (!voters.includes(raft.id) && membersIndex(log) <= index)
     becomeFollower(raft, raft.term, "", now);
 }
 
-/** P3: gives false where the leader does not know yet what is committed. */
+/**
+ * Starts a linearizable read (P3). Returns false if this server is not the leader, or does not know
+ * yet what is committed.
+ */
 export function beginRead(raft: Raft, context: number, now: number): boolean {
   if (raft.role !== "leader" || termAt(raft.log, raft.commit) !== raft.term) return false;
   raft.reads.push({ context, index: raft.commit, round: raft.round + 1 });
@@ -240,26 +279,28 @@ export function beginRead(raft: Raft, context: number, now: number): boolean {
   return true;
 }
 
+/** Completes the reads whose heartbeat round a majority has answered. */
 function advanceReads(raft: Raft): void {
   while (raft.reads.length > 0) {
     const { context, index, round } = raft.reads[0]!;
-    const has = (id: NodeId): boolean =>
+    const hasAnswered = (id: NodeId): boolean =>
       id === raft.id || (raft.peers.get(id)?.round ?? 0) >= round;
-    if (!hasQuorum(raft, has)) return;
+    if (!hasQuorum(raft, hasAnswered)) return;
     raft.reads.shift();
     raft.readResults.push({ context, index });
   }
 }
 
-/** P4: why members cannot be changed to these now, or null. */
+/** Returns why the members cannot be changed to `next` at present, or null if they can (P4). */
 export function refuseMembers(raft: Raft, next: Members): string | null {
   const { log, commit } = raft;
   if (membersIndex(log) > commit) return "another change of members is under way";
   if (termAt(log, commit) !== raft.term) return "the leader was just elected";
-  const now = membersOf(log).voters;
-  const others = now.filter((id) => !next.voters.includes(id)).length;
-  const added = next.voters.filter((id) => !now.includes(id)).length;
-  if (others + added > 1) return "only one voter can change at a time";
+
+  const voters = membersOf(log).voters;
+  const removed = voters.filter((id) => !next.voters.includes(id)).length;
+  const added = next.voters.filter((id) => !voters.includes(id)).length;
+  if (removed + added > 1) return "only one voter can change at a time";
   return next.voters.length === 0 ? "one voter must remain" : null;
 }
 
@@ -279,7 +320,10 @@ export function restoreSnapshot(raft: Raft, snapshot: SnapshotMeta): void {
   raft.restored = snapshot;
 }
 
-/** The state of a snapshot is there and saved: takes it unless the log knows as much. */
+/**
+ * Handles a snapshot whose state has been received and saved. It replaces the log, unless the log
+ * already has its last entry.
+ */
 export function onSnapshot(raft: Raft, message: MessageOf<"snapshot">): void {
   const { snapshot, from } = message;
   const { log } = raft;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state of one server between two events, and helpers that elections and replication share. */
+/**
+ * The Raft state of one server between two events, and helpers that elections and replication
+ * share.
+ */
 import { type Log, membersOf } from "./log.ts";
 import type { Message, MessageBody, NodeId, ReadResult, SnapshotMeta, Timing } from "./types.ts";
 
@@ -23,7 +26,7 @@ export interface Peer {
   inFlight: number[];
   /** When it was sent a snapshot that it has not acknowledged; null for none. */
   snapshotAt: number | null;
-  /** The last heartbeat that wanted no reply: at rest the next one is the same value. */
+  /** The last heartbeat that needed no reply. In an idle cluster the same object is sent again. */
   quiet: Extract<Message, { readonly kind: "append" }> | null;
 }
 
@@ -49,16 +52,18 @@ export interface Raft {
   electionAt: number;
   readonly votes: Map<NodeId, boolean>;
   commit: number;
-  /** Handed out to be applied. */
+  /** The last index that has been handed out to be applied. */
   applied: number;
-  /** Of a leader. */
+  /** This field and those up to `transferUntil` are used only by a leader. */
   readonly peers: Map<NodeId, Peer>;
   heartbeatAt: number;
+  /** Counts the heartbeats, so that a reply shows which one it answers. */
   round: number;
   reads: PendingRead[];
+  /** The server that is to take over leadership; "" for none. */
   transferTo: NodeId;
   transferUntil: number;
-  /** For the next Ready. */
+  /** This field and the following ones are collected for the next Ready. */
   hardChanged: boolean;
   messages: Message[];
   afterWrite: Message[];
@@ -66,12 +71,12 @@ export interface Raft {
   restored: SnapshotMeta | null;
 }
 
-/** For messages that do not depend on our own disk. */
+/** Queues a message that does not depend on our own disk. */
 export function sendNow(raft: Raft, to: NodeId, body: MessageBody, term = raft.term): void {
   raft.messages.push({ from: raft.id, to, term, ...body });
 }
 
-/** For votes and acknowledgements: they wait until all earlier writes are on disk. */
+/** Queues a vote or an acknowledgement, which is sent once all earlier writes are on disk. */
 export function sendWritten(raft: Raft, to: NodeId, body: MessageBody, term = raft.term): void {
   raft.afterWrite.push({ from: raft.id, to, term, ...body });
 }

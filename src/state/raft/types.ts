@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The types of log entries, messages between servers, and data that must be on disk. */
+/** The types of Raft: log entries, messages between servers, and the data that must be on disk. */
 
 /** One server with one disk: a server that has lost its log comes back under another id. */
 export type NodeId = string;
@@ -11,7 +11,7 @@ export interface Members {
 }
 
 export type Payload =
-  /** The first entry of each leader: it commits what earlier terms have left. */
+  /** The first entry of each leader. Committing it also commits the entries of earlier terms. */
   | { readonly kind: "empty" }
   | { readonly kind: "data"; readonly data: Uint8Array }
   | { readonly kind: "members"; readonly members: Members };
@@ -39,7 +39,7 @@ export type Message = {
 } & MessageBody;
 
 export type MessageBody =
-  /** Whether an election would be won; nobody changes state for it. `term` is the one to come. */
+  /** Asks whether an election would be won, without changing any state. `term` is the next term. */
   | { readonly kind: "prevote"; readonly lastIndex: number; readonly lastTerm: number }
   | { readonly kind: "prevoteReply"; readonly granted: boolean }
   /** `asked`: the leader itself has asked for this election. */
@@ -51,8 +51,9 @@ export type MessageBody =
     }
   | { readonly kind: "voteReply"; readonly granted: boolean }
   /**
-   * Without entries it is a heartbeat. `round` comes back in the reply. `quiet`: no reply is wanted if the
-   * log is equal, since a cluster at rest would spend most of its time on them.
+   * Without entries it is a heartbeat. `round` is echoed in the reply. `quiet` means that no reply
+   * is wanted if the logs are equal, since an idle cluster would otherwise spend most of its time
+   * on replies.
    */
   | {
       readonly kind: "append";
@@ -64,8 +65,8 @@ export type MessageBody =
       readonly quiet: boolean;
     }
   /**
-   * `ok`: the log equals the leader's up to `index`. Otherwise it may do so at `index` at most, and
-   * `prevIndex` says which message was refused.
+   * With `ok`, the log equals the leader's up to `index`. Otherwise it equals it at most up to
+   * `index`, and `prevIndex` identifies the refused message.
    */
   | {
       readonly kind: "appendReply";
@@ -76,14 +77,16 @@ export type MessageBody =
     }
   /** The transport carries the state itself, and delivers this message once that is complete. */
   | { readonly kind: "snapshot"; readonly snapshot: SnapshotMeta }
-  /** The receiver is to become leader now. */
+  /** Asks the receiver to start an election at once, to take over leadership. */
   | { readonly kind: "campaign" };
 
-/** Milliseconds. */
 export interface Timing {
   /** Election timeout: the time without messages after which a leader may be replaced. */
   readonly electionMs: number;
-  /** Each waits a random part of this longer: otherwise they would compete for the same votes. */
+  /**
+   * Each server waits a random fraction of this longer, so that they do not compete for the same
+   * votes.
+   */
   readonly spreadMs: number;
   readonly heartbeatMs: number;
   /** A snapshot that was not acknowledged for so long is sent again. */
@@ -94,21 +97,21 @@ export interface Timing {
 export interface Ready {
   /** To be sent at once. */
   readonly messages: readonly Message[];
-  /** The state is replaced: it is on disk already, and the log begins anew behind it. */
+  /** A snapshot that replaces the state. It is on disk already, and the log restarts after it. */
   readonly restored: SnapshotMeta | null;
   readonly hardState: HardState | null;
-  /** To be written; the first one replaces all that the log had from its index on. */
+  /** To be written. They replace all entries from the index of the first one on. */
   readonly entries: readonly Entry[];
   /** To be sent when everything up to here, and all that was to be written before, is on disk. */
   readonly afterWrite: readonly Message[];
-  /** To be given to `persisted` then. */
+  /** To be passed to `persisted` when the writes are on disk. */
   readonly written: { readonly index: number; readonly epoch: number };
   /** To be applied, each once and in order. */
   readonly committed: readonly Entry[];
   readonly reads: readonly ReadResult[];
 }
 
-/** A read may be answered from the state at `index` or later; null: it has to be asked anew. */
+/** A read may be answered from the state at `index` or later. With null, it must be retried. */
 export interface ReadResult {
   readonly context: number;
   readonly index: number | null;
