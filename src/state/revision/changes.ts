@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The state that results from the log: revisions, the members of the cluster, and forced states.
+ * The replicated state machine of a cluster. It applies the commands in the Raft log to the shared
+ * state: the revisions of the configuration, the servers, and forced states such as drains.
  *
- * Files are sent first, in parts, so that no entry is long and heartbeats are not delayed. Then a
- * change lists all files of the new revision. Files of the previous revision are not sent again.
+ * The files of a new revision are sent first, in parts, so that no entry is long and heartbeats are
+ * not delayed. Then a `change` command names the list of all its files, its "tree". Files of the
+ * previous revision are not sent again.
  *
  * Invariants
  *   V1  The result depends on the entries alone, so it is the same on every server.
@@ -24,12 +26,12 @@ import {
   type RolloutPlan,
 } from "./rollout.ts";
 
-/** The data of an entry. */
+/** The content of a log entry. */
 export type Command =
   | {
       readonly kind: "part";
       readonly digest: FileDigest;
-      /** Octets before it in the file. */
+      /** The offset of this part in the file. */
       readonly at: number;
       readonly size: number;
       readonly data: Uint8Array;
@@ -37,14 +39,17 @@ export type Command =
   | ({
       readonly kind: "change";
       readonly base: number;
-      /** Only a part of the clients gets it at first. */
+      /** If present, the revision is rolled out in stages. */
       readonly plan?: RolloutPlan | undefined;
     } & Omit<Revision, "number" | "rollout">)
   /** Gives the revision that is rolled out to another share of the clients. */
   | ({ readonly kind: "rollout"; readonly request: string } & RolloutMove)
-  /** Takes a server in, gives it another address, or removes it. */
+  /** Adds a server, changes its address, or removes it. */
   | ({ readonly kind: "server"; readonly request: string } & ServerChange)
-  /** Forces something, or ends that (`state` null); `subject` null: everything that is forced. */
+  /**
+   * Forces a state on a subject, or ends that if `state` is null. A `subject` of null ends all
+   * forced states.
+   */
   | {
       readonly kind: "forced";
       readonly request: string;
@@ -54,23 +59,29 @@ export type Command =
       readonly atMs: number;
     };
 
-/** What an operator wants of a POP, a pool or an endpoint; what it means is the business of health. */
+/**
+ * A state that an operator has forced on a POP, a pool or an endpoint. Only the health code
+ * interprets it.
+ */
 export interface SharedForced {
   readonly subject: string;
   readonly state: { readonly until: number | null; readonly state?: string };
 }
 
-/** A change of the state (lineage.ts). */
+/** Identifies one change of the state, so that two histories can be compared (lineage.ts). */
 export interface ChangeMark {
   readonly index: number;
   readonly request: string;
   /** Milliseconds of UNIX time. */
   readonly atMs: number;
-  /** Only of a change of forced states; null: of all. */
+  /** Only for a change of forced states. Null means all subjects. */
   readonly subject?: string | null;
 }
 
-/** The last decision about a server, beside the configurations of the machines. */
+/**
+ * The last change of a server's membership. It applies in addition to the configuration files of
+ * the machines.
+ */
 export interface ServerChange {
   readonly name: string;
   /** Where the others reach it, `192.0.2.1:5301`. */
@@ -83,21 +94,27 @@ export interface ServerChange {
   readonly atMs: number;
 }
 
-/** What is on disk, and what a server gets that has lost it. */
+/** The part of the state that is saved on disk, and that is sent to a server that has lost it. */
 export interface SavedCluster {
   /** The last entry that is part of this state. */
   index: number;
-  /** Term and members at that entry; null or not given with etcd, and from earlier versions. */
+  /**
+   * The term and the members at that entry. Null or absent with etcd, and in states of earlier
+   * releases.
+   */
   snapshot?: SnapshotMeta | null;
-  /** The latest last. */
+  /** Oldest first. */
   revisions: readonly Revision[];
   /** One for each server at most. */
   servers: readonly ServerChange[];
   /** One for each subject at most; some may have ended. */
   forced: readonly SharedForced[];
-  /** The last changes, the latest last. Only with etcd, and not from earlier versions. */
+  /** The last changes, oldest first. Only with etcd, and absent in states of earlier releases. */
   marks?: readonly ChangeMark[];
-  /** The term with which the last recovery began this cluster (recovery.ts); not given without one. */
+  /**
+   * The term with which the last recovery began this cluster (recovery.ts). Absent if there was
+   * none.
+   */
   recoveredTerm?: number;
 }
 
@@ -106,16 +123,19 @@ export interface ClusterState extends SavedCluster {
   tree: Tree;
   /** Files of the revision that is rolled out in stages; none without one. */
   staged: Tree;
-  /** Files on their way, and the first entry that brought some of them. */
+  /**
+   * Files that are being received; `got` counts their bytes so far. `incomingFrom` is the index of
+   * the first entry with one of their parts.
+   */
   readonly incoming: Map<FileDigest, { readonly octets: Uint8Array; got: number }>;
   incomingFrom: number;
 }
 
-/** Revisions that can be shown and restored. */
+/** The number of revisions that are kept, and so can be shown and restored. */
 export const REVISIONS_MAX = 100;
-/** Octets of all files of one change. */
+/** The most bytes of all files of one change. */
 export const CHANGE_SIZE_MAX = 256 * 1024 * 1024;
-/** Octets of a file that pass in one request of the API, as text. */
+/** The most bytes of a file that one API request carries, as text. */
 export const PART_MAX = 512 * 1024;
 
 export type Outcome =
@@ -129,13 +149,13 @@ export type Outcome =
   | { readonly kind: "conflict"; readonly request: string; readonly current: number }
   /** A rollout is under way (O1 of rollout.ts). */
   | { readonly kind: "busy"; readonly request: string; readonly rolledOut: RolledOut }
-  /** The share of a rollout is another one. */
+  /** The rollout has moved to another share of the clients. */
   | { readonly kind: "moved"; readonly request: string }
   /** The rollout has ended, or is at another step (O2 of rollout.ts). */
   | { readonly kind: "late"; readonly request: string }
-  /** Another change than that of a revision. */
+  /** A change of servers or forced states was applied. */
   | { readonly kind: "done"; readonly request: string }
-  /** Files are missing: a leader that lost its place took some of the parts with it. */
+  /** Files are missing, because some parts were lost in a change of leader. */
   | { readonly kind: "incomplete"; readonly request: string };
 
 export const NOTHING_SAVED: SavedCluster = {
@@ -171,32 +191,40 @@ export function savedOf({
   return marks.length === 0 ? saved : { ...saved, marks };
 }
 
-/** Takes one entry in; null if it decides nothing. Entries that are part of the state change nothing. */
+/**
+ * Applies one log entry. Returns null if it has no outcome: it is a part of a file, or the state
+ * already includes it.
+ */
 export function applyCommand(state: ClusterState, index: number, command: Command): Outcome | null {
   if (index <= state.index) return null;
+
   if (command.kind === "part") {
-    takePart(state, index, command);
+    applyFilePart(state, index, command);
     return null;
   }
+
   if (command.kind === "rollout") {
-    const outcome = takeMove(state, command);
+    const outcome = applyRolloutMove(state, command);
     if (outcome.kind === "moved") {
       state.index = index;
       forgetIncoming(state);
     }
     return outcome;
   }
+
   if (command.kind !== "change") {
-    if (command.kind === "server") takeServer(state, command);
-    else takeForced(state, command);
+    if (command.kind === "server") applyServerChange(state, command);
+    else applyForcedState(state, command);
     state.index = index;
     forgetIncoming(state);
     return { kind: "done", request: command.request };
   }
-  const outcome = decide(state, command);
+
+  const outcome = decideChange(state, command);
   if (outcome.kind !== "accepted") return outcome;
+
   state.revisions = pruneRevisions([...state.revisions, outcome.revision]);
-  const tree = treeOf(outcome.files.get(command.tree)!)!;
+  const tree = decodeTree(outcome.files.get(command.tree)!)!;
   if (outcome.revision.rollout === undefined) state.tree = tree;
   else state.staged = tree;
   state.index = index;
@@ -204,30 +232,35 @@ export function applyCommand(state: ClusterState, index: number, command: Comman
   return outcome;
 }
 
-/** Entries up to here may be forgotten when the state is saved. */
+/**
+ * Returns the index up to which entries may be dropped when the state is saved. The parts of
+ * incomplete changes must stay in the log.
+ */
 export function finishedIndex({ incoming, incomingFrom }: ClusterState, applied: number): number {
   return incoming.size === 0 ? applied : incomingFrom - 1;
 }
 
-function takeServer(
+function applyServerChange(
   state: ClusterState,
   { kind: _, request: __, ...change }: Extract<Command, { kind: "server" }>,
 ): void {
   state.servers = [...state.servers.filter(({ name }) => name !== change.name), change];
 }
 
-function takeForced(
+function applyForcedState(
   cluster: ClusterState,
   { subject, state, atMs }: Extract<Command, { kind: "forced" }>,
 ): void {
-  const left = cluster.forced.filter((one) => {
-    const { until } = one.state;
-    return subject !== null && one.subject !== subject && (until === null || until > atMs);
+  // States that have expired are dropped too.
+  const remaining = cluster.forced.filter((forced) => {
+    const { until } = forced.state;
+    return subject !== null && forced.subject !== subject && (until === null || until > atMs);
   });
-  cluster.forced = subject === null || state === null ? left : [...left, { subject, state }];
+  cluster.forced =
+    subject === null || state === null ? remaining : [...remaining, { subject, state }];
 }
 
-function takeMove(
+function applyRolloutMove(
   state: ClusterState,
   { kind: _, request, ...move }: Extract<Command, { kind: "rollout" }>,
 ): Outcome {
@@ -235,6 +268,7 @@ function takeMove(
   if (last?.rollout?.request === request) return { kind: "moved", request };
   if (!isRunning(last?.rollout) || last.number !== move.revision) return { kind: "late", request };
   if (last.rollout.step !== move.step) return { kind: "late", request };
+
   const rollout = moveRollout(last.rollout, move, request);
   state.revisions = [...state.revisions.slice(0, -1), { ...last, rollout }];
   if (rollout.percent === 100) state.tree = state.staged;
@@ -242,30 +276,36 @@ function takeMove(
   return { kind: "moved", request };
 }
 
-/** The latest ones, and always the one in force, however many were withdrawn after it. */
+/**
+ * Drops the oldest revision if there are more than REVISIONS_MAX, but never the one in force,
+ * however many were withdrawn after it.
+ */
 export function pruneRevisions(revisions: readonly Revision[]): readonly Revision[] {
   const current = currentRevision(revisions);
-  const first = revisions.findIndex((one) => one !== current);
-  return revisions.length > REVISIONS_MAX ? revisions.toSpliced(first, 1) : revisions;
+  const oldestDroppable = revisions.findIndex((revision) => revision !== current);
+  return revisions.length > REVISIONS_MAX ? revisions.toSpliced(oldestDroppable, 1) : revisions;
 }
 
-function takePart(
+function applyFilePart(
   state: ClusterState,
   index: number,
   { digest, at, size, data }: Extract<Command, { kind: "part" }>,
 ): void {
   const { incoming } = state;
   if (at + data.length > size || size > CHANGE_SIZE_MAX) return;
-  const known = incoming.get(digest);
-  if (known === undefined) {
-    let sum = size;
-    for (const { octets } of incoming.values()) sum += octets.length;
-    // Changes that were begun and never made.
-    if (sum > CHANGE_SIZE_MAX) forgetIncoming(state);
+
+  const partialFile = incoming.get(digest);
+  if (partialFile === undefined) {
+    let totalSize = size;
+    for (const { octets } of incoming.values()) totalSize += octets.length;
+    // Drop the files of changes that were begun and never made.
+    if (totalSize > CHANGE_SIZE_MAX) forgetIncoming(state);
     if (incoming.size === 0) state.incomingFrom = index;
   }
-  const file = known ?? { octets: new Uint8Array(size), got: 0 };
-  // In order: a part that is missing makes the file incomplete, and a second copy changes nothing.
+
+  const file = partialFile ?? { octets: new Uint8Array(size), got: 0 };
+  // Parts must arrive in order. A missing part leaves the file incomplete, and a second copy
+  // changes nothing.
   if (at !== file.got || file.octets.length !== size) return;
   incoming.set(digest, file);
   file.octets.set(data, at);
@@ -277,26 +317,33 @@ function forgetIncoming(state: ClusterState): void {
   state.incomingFrom = 0;
 }
 
-function decide(state: ClusterState, command: Extract<Command, { kind: "change" }>): Outcome {
+/** Decides whether a change becomes a new revision, without changing the state. */
+function decideChange(state: ClusterState, command: Extract<Command, { kind: "change" }>): Outcome {
   const { kind: _, base, plan, ...rest } = command;
   const { request } = rest;
-  const known = state.revisions.findLast((one) => one.request === request);
-  if (known !== undefined) return { kind: "repeated", revision: known };
+  const repeated = state.revisions.findLast((revision) => revision.request === request);
+  if (repeated !== undefined) return { kind: "repeated", revision: repeated };
+
   const rolledOut = stagedRevision(state);
   if (rolledOut !== null) return { kind: "busy", request, rolledOut };
   const current = currentNumber(state);
   if (base !== current) return { kind: "conflict", request, current };
+
   const files = new Map<FileDigest, Uint8Array>();
   for (const [digest, { octets, got }] of state.incoming) {
     if (got === octets.length) files.set(digest, octets);
   }
-  const text = files.get(command.tree);
-  const tree = text === undefined ? null : treeOf(text);
-  const old = new Set(state.tree.values());
-  const isThere = (digest: FileDigest): boolean => files.has(digest) || old.has(digest);
-  if (tree === null || ![...tree.values()].every(isThere)) return { kind: "incomplete", request };
+
+  const treeFile = files.get(command.tree);
+  const tree = treeFile === undefined ? null : decodeTree(treeFile);
+  const currentDigests = new Set(state.tree.values());
+  const isAvailable = (digest: FileDigest): boolean =>
+    files.has(digest) || currentDigests.has(digest);
+  if (tree === null || ![...tree.values()].every(isAvailable))
+    return { kind: "incomplete", request };
+
   const staged = plan && { rollout: beginRollout(plan, request, rest.atMs) };
-  // Also of revisions that were withdrawn none has the same number.
+  // Withdrawn revisions count too, so that no number is used twice.
   const number = (state.revisions.at(-1)?.number ?? 0) + 1;
   const revision = { ...rest, number, ...staged };
   return { kind: "accepted", revision, files };
@@ -309,12 +356,15 @@ interface Listed {
   readonly rollout?: { readonly percent: number } | undefined;
 }
 
-/** The one in force: the last that all clients get, or got. */
+/** Returns the revision in force: the last one that has reached all clients. */
 export function currentRevision<T extends Listed>(revisions: readonly T[]): T | undefined {
   return revisions.findLast(({ rollout }) => (rollout?.percent ?? 100) === 100);
 }
 
-/** The one that a revision has replaced: those that were withdrawn do not count. */
+/**
+ * Returns the number of the revision that `revision` has replaced. Withdrawn revisions do not
+ * count.
+ */
 export function revisionBefore(revisions: readonly Listed[], revision: number): number {
   return (
     currentRevision(revisions.filter(({ number }) => number < revision))?.number ?? revision - 1
@@ -331,6 +381,6 @@ export function stagedRevision({ revisions }: Pick<ClusterState, "revisions">): 
   return isRunning(last?.rollout) ? (last as RolledOut) : null;
 }
 
-function treeOf(text: Uint8Array): Tree | null {
+function decodeTree(text: Uint8Array): Tree | null {
   return parseTree(new TextDecoder().decode(text));
 }

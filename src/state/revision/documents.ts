@@ -10,8 +10,7 @@ import type { SharedForced } from "./changes.ts";
 import type { FileDigest, Revision } from "./revision.ts";
 import type * as schemas from "./schemas.ts";
 
-/** One server, as the one that was asked knows it. */
-
+/** One server, as seen by the server that was asked. */
 export type ClusterMember = ClusterDocument["members"][number];
 
 export type ClusterDocument = Plain<z.infer<typeof schemas.clusterShape>>;
@@ -31,13 +30,13 @@ export type HistoryRow = Omit<Revision, "rollout"> & {
 /** The rollout that is under way, or else the last one; revision 0 if there was none. */
 export type RolloutDocument = Plain<z.infer<typeof schemas.rolloutShape>>;
 
-/** Another share for the revision that is rolled out. */
+/** A request to give the revision that is rolled out to another share of the clients. */
 export interface MoveRequest {
-  /** Of the clients; null: the next stage. 0 withdraws the revision. */
+  /** The new percentage of the clients; null for the next stage. 0 withdraws the revision. */
   readonly percent: number | null;
-  /** What its author has seen: nothing changes if another share of the clients has the revision now. */
+  /** The percentage that the author has seen. Nothing changes if the current one differs. */
   readonly after?: number | undefined;
-  /** Nor does anything change if another revision is being rolled out. */
+  /** The revision that the author means. Nothing changes if another one is being rolled out. */
   readonly revision?: number | undefined;
   /** All clients get it even if its review has refusals. */
   readonly force?: boolean | undefined;
@@ -45,7 +44,7 @@ export interface MoveRequest {
   readonly reason: string;
 }
 
-/** How a new revision is rolled out; what is not given is in node.cluster.rollout. */
+/** How a new revision is rolled out. The defaults come from node.cluster.rollout. */
 export interface StagesRequest {
   readonly stages?: readonly number[] | undefined;
   readonly stageSecs?: number | undefined;
@@ -75,17 +74,23 @@ export interface ChangeRequest {
   readonly reason: string;
   readonly files: readonly (readonly [path: string, digest: FileDigest])[];
   readonly contents: readonly Uint8Array[];
-  /** In place of `files`: those of this revision. Only for the cluster thread of the same process. */
+  /**
+   * Replaces `files`: use the files of the revision with this number. Only for the cluster thread
+   * of the same process.
+   */
   readonly filesOf?: number;
   /** See `Revision`. The cluster thread sets it. */
   readonly isUpgraded?: boolean;
   /** Only a part of the clients gets it at first. */
   readonly staged?: StagesRequest | undefined;
-  /** It may break changes by API. Only given if it does: version 0.2.0 refuses the field. */
+  /**
+   * Allows the revision to break changes by API. It is sent only if needed, because version 0.2.0
+   * refuses the field.
+   */
   readonly force?: boolean;
 }
 
-/** Questions over the socket of the cluster. */
+/** The requests that the cluster thread accepts on its socket. */
 export type ClusterQuestion =
   | { readonly kind: "fleet" }
   | { readonly kind: "history" }
@@ -98,7 +103,10 @@ export type ClusterQuestion =
   | ({ readonly kind: "server" } & ServerOptions)
   /** The common forced states, confirmed by a majority. */
   | { readonly kind: "forced-list" }
-  /** Forces something on all servers, or ends that (`state` null); `subject` null: everything. */
+  /**
+   * Forces a state on all servers, or ends that if `state` is null. A `subject` of null ends all
+   * forced states.
+   */
   | {
       readonly kind: "forced";
       readonly subject: string | null;
@@ -108,24 +116,27 @@ export type ClusterQuestion =
         readonly subject: string;
         readonly state: SharedForced["state"] | null;
       }[];
-      /** Index of the list that it was checked against: after another change it is a conflict. */
+      /**
+       * The index of the list that the command was checked against. If that has changed since, the
+       * result is a conflict.
+       */
       readonly base?: number;
     }
-  /** A part of a file that is here, of PART_MAX octets at most (changes.ts). */
+  /** Reads a part of a stored file, of at most PART_MAX bytes (changes.ts). */
   | { readonly kind: "piece"; readonly digest: FileDigest; readonly offset: number }
-  /** Takes a part of a file for a change to come. */
+  /** Uploads a part of a file for a later change. */
   | ({ readonly kind: "keep"; readonly digest: FileDigest } & FilePart);
 
 export interface AgreedForced {
-  /** Of the state of the cluster that has this list. */
+  /** The index of the cluster state that has this list. */
   readonly index: number;
   readonly list: readonly SharedForced[];
 }
 
 export interface FilePart {
-  /** Octets of the whole file. */
+  /** The size of the whole file, in bytes. */
   readonly size: number;
-  /** Octets before this part. */
+  /** The position of this part in the file. */
   readonly offset: number;
   readonly data: Uint8Array;
 }
@@ -133,7 +144,7 @@ export interface FilePart {
 /** A part as the API shows it: `data` is base64. */
 export type FilePartDocument = Plain<z.infer<typeof schemas.filePartShape>>;
 
-/** What comes of a question. */
+/** The reply to a `ClusterQuestion`. */
 export type ClusterReply =
   | { readonly kind: "answer"; readonly value: unknown }
   | {
@@ -143,10 +154,10 @@ export type ClusterReply =
       readonly hasNoCluster?: true;
     };
 
-/** A server that is to take part, or to take part no more. */
+/** A request to add a server to the cluster, to change its address, or to remove it. */
 export interface ServerOptions {
   readonly name: string;
-  /** "": the one that it has. */
+  /** "" keeps the current address. */
   readonly address: string;
   readonly removed: boolean;
   readonly author: string;
@@ -169,7 +180,7 @@ export interface ClusterAnswers {
   readonly change: ChangeResult;
   readonly server: { readonly kind: "done" };
   readonly "forced-list": AgreedForced & {
-    /** Of the other servers that can be reached and have states of their own. */
+    /** The local forced states of the other reachable servers that have any. */
     readonly others: readonly { readonly name: string; readonly states: readonly LocalForced[] }[];
   };
   readonly forced:

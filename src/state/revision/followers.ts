@@ -1,29 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Followers: servers that follow a cluster without being a part of it. They take its configuration
- * and what it believes of endpoints, and only answer.
+ * The status of followers: servers that copy the configuration and the health of endpoints from a
+ * cluster, and answer queries, but are not members of it.
  */
 import type { ClusterDocument } from "./documents.ts";
 import type { Standing } from "./served.ts";
 
-/** What a follower reports of itself. */
+/** The status that a follower reports. */
 export interface FollowerStatus extends Standing {
-  /** Only in what a follower sends of itself; not given by earlier versions. */
+  /** Set only when the follower itself sends the status. Earlier releases omit it. */
   readonly answersSurveys?: true;
   readonly name: string;
   /** The server that it is connected to. */
   readonly follows: string;
-  /** The last revision that it has served whole; 0 for none since its start. */
+  /** The last revision that it has served completely; 0 for none since its start. */
   readonly revision: number;
-  /** Since when; milliseconds of UNIX time. */
+  /** When it began to serve that revision, in milliseconds of UNIX time. */
   readonly sinceMs: number;
-  /** Of the last table of health that it has accepted; "" for none. */
+  /** The generation (generation.ts) of the last health table that it has accepted; "" for none. */
   readonly generation: string;
   /** Why it does not serve the latest revision, and what it refuses. */
   readonly reasons: readonly string[];
 }
 
-/** The same for operators. */
+/** The status of a follower as the API shows it. */
 export type FollowerDocument = NonNullable<ClusterDocument["subscribers"]>[number];
 
 /** A follower that cannot be reached. */

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The order of what a cluster sends to the servers that follow it.
+ * Generations order the messages that a cluster sends to its followers.
  *
- * A message that was delayed on its way, or comes from a server that was restored from an old backup,
- * must not replace a newer one. The leader of the cluster numbers the tables of health, and there is
- * one leader in a term, so generations can be compared whoever has passed them on.
+ * A message that was delayed, or comes from a server that was restored from an old backup, must not
+ * replace a newer one. The leader of the cluster numbers the health tables, and each term has one
+ * leader. So generations can be compared regardless of which server has relayed them.
  */
 
 export interface Generation {
-  /** Of the configuration that the publisher serves. */
+  /** The revision of the configuration that the publisher serves. */
   readonly revision: number;
   /** Number of the election that the publisher has won. */
   readonly term: number;

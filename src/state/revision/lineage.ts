@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares the state of a server with that in an etcd, which may have been restored from a backup.
+ * Reconciles the cluster state of a server with the one stored in etcd, which may have been
+ * restored from a backup.
  *
- * An index alone does not tell which state is the later one: a restored etcd counts the same numbers
- * again. So a state lists its last changes by their random requests.
+ * An index alone does not show which state is later, because a restored etcd uses the same numbers
+ * again. So a state lists its last changes by their random request ids. These are its "marks".
  *
  * Invariants
  *   G1  A state that has the last change of another one replaces it.
  *   G2  If both have changes of their own, the result has all of them. Those in etcd were made after
  *       the restore, so they come last. Index and number of the revision never fall, because servers
  *       that follow the cluster would refuse that.
- *   G3  No guard has seen the forced states of both sides together. So a state `down` that etcd had
- *       lost returns as a drain, which takes the last address from nobody.
+ *   G3  The forced states of the two sides have never been checked together. So a state `down` that
+ *       etcd had lost returns as a drain, which never leaves clients without an address.
  */
 import {
   type ChangeMark,
@@ -25,10 +26,13 @@ import {
 import type { Revision } from "./revision.ts";
 import { isRunning, moveRollout } from "./rollout.ts";
 
-/** Changes that a state lists: some 70 octets each, in a value that is written with each change. */
+/**
+ * The most marks of a state. Each takes about 70 bytes, in a value that is written with every
+ * change.
+ */
 const MARKS_MAX = 100;
 
-/** The list of `state` after this command has changed it. */
+/** Returns the marks of a state after this command has changed it. */
 export function marksAfter(
   { index, marks = [] }: SavedCluster,
   command: Exclude<Command, { kind: "part" }>,
@@ -38,34 +42,49 @@ export function marksAfter(
   return [...marks, last].slice(-MARKS_MAX);
 }
 
-/** Which state counts; `both`: see `mergeStates`. */
+/**
+ * Decides which state is used: this server's own, the one stored in etcd, or the merge of both
+ * (`mergeStates`).
+ */
 export function laterState(own: SavedCluster, stored: SavedCluster): "own" | "stored" | "both" {
   if (own.index === 0 || hasLastOf(stored.marks, own.marks)) return "stored";
   if (stored.index === 0 || hasLastOf(own.marks, stored.marks)) return "own";
-  const ahead = stored.index - own.index;
-  if (!isForked(own, stored)) return ahead >= 0 ? "stored" : "own";
+
+  const storedLead = stored.index - own.index;
+  if (!isForked(own, stored)) return storedLead >= 0 ? "stored" : "own";
+
   // A server that was away for long, or belonged to another cluster, has nothing to add.
-  const isRelated = own.revisions.some((one) => has(stored.revisions, one));
-  const isFarAhead = ahead >= MARKS_MAX || (ahead > 0 && !isRelated);
-  const number = currentNumber(own);
-  return isFarAhead && number > 0 && currentNumber(stored) > number ? "stored" : "both";
+  const isRelated = own.revisions.some((revision) => hasRequest(stored.revisions, revision));
+  const isFarAhead = storedLead >= MARKS_MAX || (storedLead > 0 && !isRelated);
+  const ownRevision = currentNumber(own);
+  return isFarAhead && ownRevision > 0 && currentNumber(stored) > ownRevision ? "stored" : "both";
 }
 
-/** Earlier versions write no marks, so the revisions are compared too. */
+/**
+ * Whether each state has changes that the other lacks. Earlier releases write no marks, so the
+ * revisions are compared too.
+ */
 function isForked(own: SavedCluster, stored: SavedCluster): boolean {
   const [ownMarks = [], storedMarks = []] = [own.marks, stored.marks];
-  const isReused = (one: ChangeMark): boolean =>
-    !has(ownMarks, one) && ownMarks.some(({ index }) => index === one.index);
+  const isReused = (mark: ChangeMark): boolean =>
+    !hasRequest(ownMarks, mark) && ownMarks.some(({ index }) => index === mark.index);
   if (storedMarks.some(isReused)) return true;
+
   // The restored state is older than all that this server lists, and was changed since.
   const [ownAtMs, storedAtMs] = [ownMarks.at(-1)?.atMs, storedMarks.at(-1)?.atMs];
   if (stored.index < own.index && (storedAtMs ?? 0) > (ownAtMs ?? Infinity)) return true;
+
   if (hasLastOf(own.revisions, stored.revisions)) return false;
   if (hasLastOf(stored.revisions, own.revisions)) return false;
-  return stored.revisions.some(({ number }) => own.revisions.some((one) => one.number === number));
+  return stored.revisions.some(({ number }) =>
+    own.revisions.some((revision) => revision.number === number),
+  );
 }
 
-/** G2. `request` and `atMs` are those of this change. */
+/**
+ * Merges two states that have diverged (G2). `request` and `atMs` identify the merge itself, which
+ * counts as a change.
+ */
 export function mergeStates(
   own: SavedCluster,
   stored: SavedCluster,
@@ -73,45 +92,55 @@ export function mergeStates(
 ): SavedCluster {
   const index = Math.max(own.index, stored.index) + 1;
   const { marks = [] } = own;
-  const later = after(stored.marks ?? [], marks, MARKS_MAX);
+  const laterMarks = listChangesAfter(stored.marks ?? [], marks, MARKS_MAX);
   const servers = [...own.servers, ...stored.servers].toSorted((a, b) => a.atMs - b.atMs);
-  const added = [...later.map((one) => ({ ...one, index })), { index, request, atMs }];
+  const added = [...laterMarks.map((mark) => ({ ...mark, index })), { index, request, atMs }];
   return {
     index,
     revisions: mergeRevisions(own.revisions, stored.revisions, request, atMs),
-    servers: [...new Map(servers.map((one) => [one.name, one])).values()],
-    forced: mergeForced(own.forced, stored, later),
+    servers: [...new Map(servers.map((server) => [server.name, server])).values()],
+    forced: mergeForced(own.forced, stored, laterMarks),
     marks: [...marks, ...added].slice(-MARKS_MAX),
   };
 }
 
+/**
+ * Appends the revisions that only etcd has, renumbered if needed. A running rollout is then
+ * withdrawn.
+ */
 function mergeRevisions(
   own: readonly Revision[],
   stored: readonly Revision[],
   request: string,
   atMs: number,
 ): readonly Revision[] {
-  const later = after(stored, own, REVISIONS_MAX);
-  let all: readonly Revision[] = own.map((one) => {
-    const { rollout } = stored.find(({ request }) => request === one.request) ?? {};
-    if (rollout !== undefined && rollout.step > (one.rollout?.step ?? 0))
-      return { ...one, rollout };
-    return one;
+  const later = listChangesAfter(stored, own, REVISIONS_MAX);
+  let merged: readonly Revision[] = own.map((revision) => {
+    const { rollout } = stored.find(({ request }) => request === revision.request) ?? {};
+    if (rollout !== undefined && rollout.step > (revision.rollout?.step ?? 0))
+      return { ...revision, rollout };
+    return revision;
   });
-  const last = all.at(-1);
+
+  const last = merged.at(-1);
   if (later.length > 0 && isRunning(last?.rollout)) {
     const reason = "another revision was made after etcd was restored";
     const move = { revision: last.number, step: last.rollout.step, percent: 0, author: "" };
     const rollout = moveRollout(last.rollout, { ...move, reason, atMs }, request);
-    all = all.with(-1, { ...last, rollout });
+    merged = merged.with(-1, { ...last, rollout });
   }
-  for (const one of later) {
-    const number = Math.max(one.number, (all.at(-1)?.number ?? 0) + 1);
-    all = pruneRevisions([...all, { ...one, number }]);
+
+  for (const revision of later) {
+    const number = Math.max(revision.number, (merged.at(-1)?.number ?? 0) + 1);
+    merged = pruneRevisions([...merged, { ...revision, number }]);
   }
-  return all;
+  return merged;
 }
 
+/**
+ * Takes the stored forced state for each subject that the `later` changes have touched, and the own
+ * one for the others.
+ */
 function mergeForced(
   own: readonly SharedForced[],
   { forced: stored, marks }: SavedCluster,
@@ -119,13 +148,15 @@ function mergeForced(
 ): readonly SharedForced[] {
   const subjects = later.flatMap(({ subject }) => (subject === undefined ? [] : [subject]));
   if (subjects.includes(null)) return stored;
+
   const changed = new Set(marks === undefined ? stored.map(({ subject }) => subject) : subjects);
   const kept = own.filter(({ subject }) => !changed.has(subject));
-  // G3.
-  const softened = kept.map((one) => {
-    const other = stored.find(({ subject }) => subject === one.subject);
-    const isUnseen = one.state.state === "down" && other?.state.state !== "down";
-    return isUnseen ? { ...one, state: { ...one.state, state: "draining" } } : one;
+
+  // A state `down` that etcd lacks becomes a drain (G3).
+  const softened = kept.map((forced) => {
+    const other = stored.find(({ subject }) => subject === forced.subject);
+    const isUnseen = forced.state.state === "down" && other?.state.state !== "down";
+    return isUnseen ? { ...forced, state: { ...forced.state, state: "draining" } } : forced;
   });
   return [...softened, ...stored.filter(({ subject }) => changed.has(subject))];
 }
@@ -135,21 +166,25 @@ interface Requested {
   readonly atMs: number;
 }
 
-function has(list: readonly Requested[], { request }: Requested): boolean {
-  return list.some((one) => one.request === request);
+function hasRequest(list: readonly Requested[], { request }: Requested): boolean {
+  return list.some((change) => change.request === request);
 }
 
+/** Whether `list` contains the last change of `other`. */
 function hasLastOf(list: readonly Requested[] = [], other: readonly Requested[] = []): boolean {
-  return other.length > 0 && has(list, other.at(-1)!);
+  return other.length > 0 && hasRequest(list, other.at(-1)!);
 }
 
-/** What `list` has after the last element that `known` has too, or has dropped for its limit `max`. */
-function after<T extends Requested>(
+/**
+ * Returns the changes in `list` after the last one that `known` has too, or that `known` has
+ * dropped because of its limit `max`.
+ */
+function listChangesAfter<T extends Requested>(
   list: readonly T[],
   known: readonly Requested[],
   max: number,
 ): readonly T[] {
-  const common = list.findLastIndex((one) => has(known, one));
+  const common = list.findLastIndex((change) => hasRequest(known, change));
   if (common >= 0 || known.length < max) return list.slice(common + 1);
   return list.filter(({ atMs }) => atMs > known[0]!.atMs);
 }

@@ -1,19 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state with which one server continues a cluster that has lost its majority. */
+/**
+ * Builds the state with which one surviving server continues a cluster that has lost its majority.
+ */
 import type { SnapshotMeta } from "../raft/types.ts";
 import { currentRevision, pruneRevisions, type SavedCluster, stagedRevision } from "./changes.ts";
 import { moveRollout } from "./rollout.ts";
 
-/** The numbers of revisions continue at a multiple of this, and at least half of it ahead. */
+/**
+ * After a recovery, revision numbers continue at a multiple of this, and at least half of it ahead.
+ */
 const NUMBER_STEP = 1000;
 
 /**
- * The number of the first revision of the new cluster; 0 if there is none to continue. Followers refuse
- * health of a lower revision than they have seen, and they may have seen some that are lost.
+ * Returns the number of the first revision of the recovered cluster, or 0 if there is no revision
+ * to continue. It must be well ahead, because followers refuse health data of a lower revision than
+ * they have seen, and they may have seen revisions that are lost.
  */
-export function recoveredNumber({ revisions }: Pick<SavedCluster, "revisions">, least = 0): number {
+export function recoveredNumber(
+  { revisions }: Pick<SavedCluster, "revisions">,
+  minimum = 0,
+): number {
   if (currentRevision(revisions) === undefined) return 0;
-  return Math.max(least, numberAbove(revisions.at(-1)!.number));
+  return Math.max(minimum, numberAbove(revisions.at(-1)!.number));
 }
 
 export function numberAbove(last: number): number {
@@ -21,7 +29,7 @@ export function numberAbove(last: number): number {
 }
 
 export interface Recovered {
-  /** Of the server. */
+  /** The name of the surviving server. */
   readonly name: string;
   readonly lost: readonly { readonly name: string; readonly address: string }[];
   readonly revision: number;
@@ -32,36 +40,43 @@ export interface Recovered {
   readonly atMs: number;
 }
 
-/** History and drains stay. The files in force become a new revision, and a rollout is withdrawn. */
+/**
+ * Returns the state after the recovery. History and drains are kept, the files in force become a
+ * new revision, and a running rollout is withdrawn.
+ */
 export function recoveredState(state: SavedCluster, recovered: Recovered): SavedCluster {
   const { lost, snapshot, author, atMs } = recovered;
-  const kept = state.servers.filter(({ name }) => !lost.some((one) => one.name === name));
+  const kept = state.servers.filter(
+    ({ name }) => !lost.some((lostServer) => lostServer.name === name),
+  );
   return {
     index: snapshot.index,
     snapshot,
     recoveredTerm: snapshot.term,
-    revisions: revisionsAfter(state, recovered),
+    revisions: buildRecoveredRevisions(state, recovered),
     servers: [
       ...kept,
-      ...lost.map((one) => ({ ...one, removed: true, isLost: true, author, atMs })),
+      ...lost.map((lostServer) => ({ ...lostServer, removed: true, isLost: true, author, atMs })),
     ],
     forced: state.forced,
   };
 }
 
-function revisionsAfter(
+function buildRecoveredRevisions(
   state: SavedCluster,
   { name, revision, author, request, atMs }: Recovered,
 ): SavedCluster["revisions"] {
   const current = currentRevision(state.revisions);
   const staged = stagedRevision(state);
   let { revisions } = state;
+
   if (staged !== null) {
     const move = { revision: staged.number, step: staged.rollout.step, percent: 0, author, atMs };
     const reason = "the cluster was recovered";
     const rollout = moveRollout(staged.rollout, { ...move, reason }, request);
     revisions = revisions.with(-1, { ...staged, rollout });
   }
+
   if (current === undefined) return revisions;
   const reason = `recovery on ${name}, with the files of revision ${current.number}`;
   const number = Math.max(revision, revisions.at(-1)!.number + 1);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A revision of the shared configuration: its author, reason and files. */
+/**
+ * A revision is one numbered version of the configuration that a cluster shares. This file has its
+ * type, the list of its files (its "tree"), and the paths in the state folder where a server keeps
+ * revisions.
+ */
 
 import type { Rollout } from "./rollout.ts";
 
@@ -7,17 +11,17 @@ import type { Rollout } from "./rollout.ts";
 export type FileDigest = string;
 
 export interface Revision {
-  /** 1, 2, 3 … on all servers alike. */
+  /** 1, 2, 3 …, the same on all servers. */
   readonly number: number;
-  /** Milliseconds of UNIX time, by the clock of the server that took the change. */
+  /** Milliseconds of UNIX time, by the clock of the server that accepted the change. */
   readonly atMs: number;
   readonly author: string;
   readonly reason: string;
   /** Random id of each change, so that a change that is sent twice is applied once. */
   readonly request: string;
-  /** Of the list of its files. */
+  /** The digest of the list of its files. */
   readonly tree: FileDigest;
-  /** Only of a revision that is or was rolled out in stages. */
+  /** Present if the revision is or was rolled out in stages. */
   readonly rollout?: Rollout;
   /** See `restoredBy`. Only for followers, which do not get the earlier revisions. */
   readonly restores?: number;
@@ -28,92 +32,111 @@ export interface Revision {
 export const wasInForce = ({ rollout }: { readonly rollout?: Pick<Rollout, "percent"> }): boolean =>
   (rollout?.percent ?? 100) === 100;
 
-/** Files by their paths below the folder of the configuration, which is itself one of them. */
+/**
+ * Maps the path of each file, relative to the folder of the configuration, to its digest. The
+ * configuration itself is one of the files.
+ */
 export type Tree = ReadonlyMap<string, FileDigest>;
 
 /** The files in which a tree differs from another one; null for a file that it does not have. */
 export type TreeChanges = ReadonlyMap<string, FileDigest | null>;
 
-/** In the state folder: where operators ask the cluster. */
+/** The socket in the state folder on which the cluster thread accepts commands. */
 export const CLUSTER_SOCKET_NAME = "cluster.sock";
-/** Beside it: why the cluster thread has failed, until it works again. */
+/**
+ * A file in the state folder with the reason why the cluster thread has failed. It exists until the
+ * thread works again.
+ */
 export const CLUSTER_FAILURE_NAME = "cluster.failure";
-/** An empty file beside that, if the error had the code `NO_CLUSTER_PORT`. */
+/** An empty file in the state folder, if that error had the code `NO_CLUSTER_PORT`. */
 export const CLUSTER_NO_PORT_NAME = "cluster.no-port";
 export const NO_CLUSTER_PORT = "NO_CLUSTER_PORT";
 
 export const SHARED_CONFIG_NAME = "azimuth.yaml";
 
-/** Below the state folder. */
+/** This path and the following ones are relative to the state folder. */
 export const FILES_FOLDER = "cluster/files";
-/** Releases before 0.4.0 remove all `.part` files there when they start. So it shows that none has run since. */
+/**
+ * Releases before 0.4.0 remove all `.part` files in that folder when they start. So this file shows
+ * that none of them has run since it was written.
+ */
 export const UPGRADED_FILE = `${FILES_FOLDER}/upgraded.part`;
 export const SHARED_FOLDER = "cluster/config";
+/** The stamp of the revision in SHARED_FOLDER; see `loadedText`. */
 export const SHARED_LOADED = "cluster/loaded";
-/** Is there while SHARED_FOLDER has files of two revisions. */
+/** Exists while SHARED_FOLDER has files of two revisions. */
 export const SHARED_INCOMPLETE = "cluster/incomplete";
-/** The same of the revision that is rolled out in stages. */
+/** The folder and the stamp of the revision that is rolled out in stages. */
 export const STAGED_FOLDER = "cluster/staged";
 export const STAGED_LOADED = "cluster/staged-loaded";
-/** Which staged revision a part of the clients gets. */
+/** Names the staged revision that some of the clients get. */
 export const STAGE_FILE = "cluster/stage";
 /** Marks that a revision was served. It is outside of `cluster`, which operators may remove. */
 export const JOINED_FILE = "cluster.joined";
 
-/** The number of a revision, that of the one whose files it restores, and its list of files. */
+/**
+ * Formats a stamp: the number of a revision, that of the revision whose files it restores, and its
+ * list of files.
+ */
 export function loadedText(revision: number, tree: string, restores?: number): string {
   return `${revision}${restores === undefined ? "" : ` restores ${restores}`}\n${tree}`;
 }
 
-/** What the first line of such a text says. */
+/** Parses the revision numbers in the first line of a stamp. */
 export function loadedNumbers(text: string): { revision: number; restores?: number } {
-  const found = /^\d+ restores (\d+)\n/.exec(text);
-  return { revision: Number.parseInt(text, 10), ...(found && { restores: Number(found[1]) }) };
+  const match = /^\d+ restores (\d+)\n/.exec(text);
+  return { revision: Number.parseInt(text, 10), ...(match && { restores: Number(match[1]) }) };
 }
 
 /** A stored and exchanged value, which must not be reworded: nothing else marks a return to revision 0. */
 const ROLLBACK_REASON = "return to revision ";
 
-/** `given`: by the operator. Revision 0 is in no list, so only the reason shows a return to it. */
+/**
+ * Returns the reason to record for a rollback. `given` is the operator's own. Revision 0 is in no
+ * list, so only the reason shows a return to it.
+ */
 export function rollbackReason(revision: number, given = ""): string {
-  const own = `${ROLLBACK_REASON}${revision}`;
-  if (given === "") return own;
-  return revision === 0 ? `${own}: ${given}` : given;
+  const standardReason = `${ROLLBACK_REASON}${revision}`;
+  if (given === "") return standardReason;
+  return revision === 0 ? `${standardReason}: ${given}` : given;
 }
 
-/** The number of the first of these revisions that has had these files in force. */
+/** Returns the number of the first of these revisions that has had these files in force. */
 export function firstWithFiles(
   revisions: readonly (Pick<Revision, "number" | "tree"> & Parameters<typeof wasInForce>[0])[],
   tree: FileDigest,
 ): number | undefined {
-  return revisions.find((one) => one.tree === tree && wasInForce(one))?.number;
+  return revisions.find((revision) => revision.tree === tree && wasInForce(revision))?.number;
 }
 
-/** The revision to whose files one of a list returns; 0 if that is in no list. Undefined for new files. */
+/**
+ * Returns the number of the earlier revision whose files `revision` restores, or 0 for a rollback
+ * to one that is not in the list. Returns undefined for new files.
+ */
 export function restoredBy(revisions: readonly Revision[], revision: Revision): number | undefined {
   const earlier = revisions.filter(({ number }) => number < revision.number);
-  const found = revision.restores ?? firstWithFiles(earlier, revision.tree);
-  return found ?? (revision.reason.startsWith(ROLLBACK_REASON) ? 0 : undefined);
+  const restored = revision.restores ?? firstWithFiles(earlier, revision.tree);
+  return restored ?? (revision.reason.startsWith(ROLLBACK_REASON) ? 0 : undefined);
 }
 
-/** The list of files in such a text; empty if there is none. */
+/** Parses the list of files in a stamp. It is empty if the stamp has none. */
 export function loadedTree(text: string): Tree {
   return parseTree(text.slice(text.indexOf("\n") + 1)) ?? new Map();
 }
 
-/** The list as it is kept: equal files make an equal text. */
+/** Formats a list of files, sorted, so that equal lists give equal texts. */
 export function treeText(tree: Tree): string {
   const rows = [...tree].sort(([a], [b]) => (a < b ? -1 : 1));
   return rows.map(([path, digest]) => `${digest} ${path}\n`).join("");
 }
 
-/** Null for what is no such list. */
+/** Parses the result of `treeText`. Returns null if it is invalid, or lacks the configuration. */
 export function parseTree(text: string): Tree | null {
   const tree = new Map<string, FileDigest>();
   for (const line of text.split("\n").slice(0, -1)) {
-    const found = /^([0-9a-f]{64}) (.+)$/.exec(line);
-    if (found === null || !isInside(found[2]!)) return null;
-    tree.set(found[2]!, found[1]!);
+    const match = /^([0-9a-f]{64}) (.+)$/.exec(line);
+    if (match === null || !isInside(match[2]!)) return null;
+    tree.set(match[2]!, match[1]!);
   }
   return tree.has(SHARED_CONFIG_NAME) ? tree : null;
 }
@@ -134,8 +157,8 @@ export function changedTree(before: Tree, changes: TreeChanges): Tree {
   return tree;
 }
 
-/** Whether a path leads to a file below its folder, on any server. */
+/** Whether a relative path stays within its folder, on any server. */
 export function isInside(path: string): boolean {
   const parts = path.split("/");
-  return !/[\x00-\x1f\x7f]/.test(path) && !parts.some((one) => ["", ".", ".."].includes(one));
+  return !/[\x00-\x1f\x7f]/.test(path) && !parts.some((part) => ["", ".", ".."].includes(part));
 }

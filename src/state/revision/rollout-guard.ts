@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Guards of a rollout: compares what a server measures for the staged revision with what it measures
- * otherwise.
+ * The guards of a staged rollout: four checks that compare one server's measurements for the new
+ * revision with those for the other endpoints, or from before the rollout. They cover probe
+ * success, probe latency, SERVFAIL answers and load.
  *
  * Counts are small at the beginning. So a guard allows for chance: failures must exceed the expected
  * number by three standard deviations, and by three. One or two failed probes never break it.
@@ -9,17 +10,20 @@
 
 /** See node.cluster.rollout (src/state/config/node/schema-cluster.ts). */
 export interface GuardLimits {
-  /** Passed probes of staged endpoints, as a part of what the others reach. */
+  /** The lowest probe success rate of staged endpoints, relative to that of the others. */
   readonly successMinRatio: number;
-  /** P95 of the probes of staged endpoints, by that of the others at the same POP. */
+  /**
+   * The highest P95 of the probe time of staged endpoints, relative to that of the others at the
+   * same POP.
+   */
   readonly latencyMaxRatio: number;
-  /** Part of all answers that may be SERVFAIL in addition to those before the rollout. */
+  /** The share of all answers that may be SERVFAIL in addition to the share before the rollout. */
   readonly servfailMaxRatio: number;
-  /** Load of any endpoint by its capacity. */
+  /** The highest load of any endpoint, relative to its capacity. */
   readonly loadMaxRatio: number;
   /** Steered names may lose addresses: the author of the revision has allowed it. */
   readonly allowsLoss?: true;
-  /** The same for the other harms of the review. */
+  /** The author has also accepted the other harmful effects that the review has found. */
   readonly isForced?: true;
 }
 
@@ -30,7 +34,10 @@ export interface ProbeCounts {
 
 /** What one server has measured in the last minutes. */
 export interface StageFigures {
-  /** Of endpoints that only the staged revision has, and of all others. */
+  /**
+   * The probes of endpoints that only the staged revision has. `others` counts those of all other
+   * endpoints.
+   */
   readonly staged: ProbeCounts;
   readonly others: ProbeCounts;
   /** P95 of probes at the POP where they differ most; null without enough probes of both kinds. */
@@ -41,9 +48,9 @@ export interface StageFigures {
   } | null;
   readonly answers: number;
   readonly servfail: number;
-  /** Part of the answers that was SERVFAIL before the rollout. */
+  /** The share of the answers that was SERVFAIL before the rollout. */
   readonly servfailBefore: number;
-  /** The endpoint with the highest load by capacity; null if none reports both. */
+  /** The endpoint with the highest load relative to its capacity; null if none reports both. */
   readonly load: {
     readonly endpoint: string;
     readonly ratio: number;
@@ -58,58 +65,58 @@ export type GuardName = (typeof guardNames)[number];
 export interface GuardResult {
   readonly guard: GuardName;
   readonly holds: boolean;
-  /** What was measured, and the limit, for people. */
+  /** Describes the measurement for the operator. */
   readonly text: string;
 }
 
-/** A difference of less is no reason to withdraw anything. Milliseconds. */
+/** A smaller increase of latency never fails the guard. */
 const LATENCY_MIN_MS = 10;
 
-/** Guards for which there is something to compare. */
+/** Evaluates the guards for which there are measurements. */
 export function judgeFigures(figures: StageFigures, limits: GuardLimits): readonly GuardResult[] {
   const results = [
-    successOf(figures, limits),
-    latencyOf(figures, limits),
-    servfailOf(figures, limits),
-    loadOf(figures, limits),
+    checkSuccess(figures, limits),
+    checkLatency(figures, limits),
+    checkServfail(figures, limits),
+    checkLoad(figures, limits),
   ];
-  return results.filter((one) => one !== null);
+  return results.filter((result) => result !== null);
 }
 
-function successOf(
+function checkSuccess(
   { staged, others }: StageFigures,
   { successMinRatio }: GuardLimits,
 ): GuardResult | null {
   const count = staged.passed + staged.failed;
   if (count === 0) return null;
-  const least = successMinRatio * passedRatio(others);
-  const holds = !isMore(staged.failed, count * (1 - least));
+  const requiredRatio = successMinRatio * passedRatio(others);
+  const holds = !exceedsChance(staged.failed, count * (1 - requiredRatio));
   const text = `${percentText(passedRatio(staged))} of ${count} probes of new endpoints passed, of others ${percentText(passedRatio(others))}`;
   return { guard: "success", holds, text };
 }
 
-function latencyOf(
+function checkLatency(
   { latency }: StageFigures,
   { latencyMaxRatio }: GuardLimits,
 ): GuardResult | null {
   if (latency === null) return null;
   const { pop, stagedMs, othersMs } = latency;
-  const most = Math.max(othersMs * latencyMaxRatio, othersMs + LATENCY_MIN_MS);
+  const limitMs = Math.max(othersMs * latencyMaxRatio, othersMs + LATENCY_MIN_MS);
   const text = `P95 of probes at ${pop}: ${msText(stagedMs)}, of other endpoints ${msText(othersMs)}`;
-  return { guard: "latency", holds: stagedMs <= most, text };
+  return { guard: "latency", holds: stagedMs <= limitMs, text };
 }
 
-function servfailOf(
+function checkServfail(
   { answers, servfail, servfailBefore }: StageFigures,
   { servfailMaxRatio }: GuardLimits,
 ): GuardResult | null {
   if (answers === 0) return null;
-  const holds = !isMore(servfail, answers * (servfailBefore + servfailMaxRatio));
+  const holds = !exceedsChance(servfail, answers * (servfailBefore + servfailMaxRatio));
   const text = `${percentText(servfail / answers)} of ${answers} answers, before ${percentText(servfailBefore)}`;
   return { guard: "servfail", holds, text };
 }
 
-function loadOf({ load }: StageFigures, { loadMaxRatio }: GuardLimits): GuardResult | null {
+function checkLoad({ load }: StageFigures, { loadMaxRatio }: GuardLimits): GuardResult | null {
   if (load === null) return null;
   const { endpoint, ratio, before } = load;
   // An endpoint that was full before is no reason to withdraw the revision.
@@ -119,7 +126,7 @@ function loadOf({ load }: StageFigures, { loadMaxRatio }: GuardLimits): GuardRes
 }
 
 /** Whether a count is higher than chance explains. */
-function isMore(count: number, expected: number): boolean {
+function exceedsChance(count: number, expected: number): boolean {
   return count > expected + 3 * Math.sqrt(expected) + 3;
 }
 

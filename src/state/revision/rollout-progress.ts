@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when the next part of the clients gets a revision, and when it is withdrawn.
+ * Decides, from the servers' reports, when a staged rollout moves on to a larger share of the
+ * clients, and when its revision is withdrawn.
  *
  * Invariants
- *   P1  The clock of the day decides nothing. Each server counts for how long it has given the
- *       revision to the present share, and the longest of these times counts. So neither a changed
- *       clock nor another leader skips a stage, and a restart of one server delays nothing.
- *   P2  A revision goes on only if every server that can be reached serves it, and every guard holds.
- *   P3  A guard has to fail for a while. A server that refuses the revision ends the rollout at once.
+ *   P1  The wall clock decides nothing. Each server measures how long it has given the revision to
+ *       the present share, and the longest of these times counts. So neither a changed clock nor a
+ *       new leader skips a stage, and a restart of one server delays nothing.
+ *   P2  A rollout moves on only if every reachable server serves the revision, and every guard
+ *       holds.
+ *   P3  A guard ends the rollout only after it has failed for a while. A server that refuses the
+ *       revision ends it at once.
  */
 import type { RolledOut } from "./changes.ts";
 import { nextStage, type Rollout } from "./rollout.ts";
@@ -24,9 +27,9 @@ export interface StageStatus {
   /** Percent of the clients that get it on this server; 0 as long as it is not loaded. */
   readonly percent: number;
   readonly isRefused: boolean;
-  /** That it changes. A server of an older release omits it. */
+  /** The policies that the revision changes. A server of an older release omits them. */
   readonly policies?: readonly string[] | undefined;
-  /** Why it is. */
+  /** Why the revision is refused. */
   readonly reasons: readonly string[];
   /** For how long the server has given it to that share. Milliseconds. */
   readonly heldMs: number;
@@ -40,7 +43,7 @@ export interface StageServer {
   readonly stage: StageStatus | null;
 }
 
-/** What the server that decides remembers from one look to the next. */
+/** The state that the deciding server keeps from one call of `decideStage` to the next. */
 export interface StageWatch {
   readonly revision: number;
   readonly step: number;
@@ -55,57 +58,67 @@ export interface StageDecision {
   readonly move: { readonly percent: number; readonly reason: string } | null;
 }
 
-/** A guard that fails for so long ends the rollout; never longer than a stage. */
+/** A guard that fails for this long, or for a whole stage if that is shorter, ends the rollout. */
 export const FAILING_MS = 30_000;
-/** A server that begins to decide first waits for reports of the others; never longer than a stage. */
+/**
+ * A server that begins to decide first waits this long for the reports of the others, but at most
+ * one stage.
+ */
 const SETTLE_MS = 10_000;
 
-/** `servers` are those that can be reached; `elapsedMs` is the time since the last look. */
+/**
+ * Decides the next move. `servers` are the reachable ones, and `elapsedMs` is the time since the
+ * last call.
+ */
 export function decideStage(
   { number, rollout }: RolledOut,
   servers: readonly StageServer[],
   before: StageWatch | null,
   elapsedMs: number,
 ): StageDecision {
-  const isSame = before?.revision === number && before.step === rollout.step;
+  const isSameStep = before?.revision === number && before.step === rollout.step;
   const failing = new Map<string, number>();
-  const watchedMs = isSame ? before.watchedMs + elapsedMs : 0;
+  const watchedMs = isSameStep ? before.watchedMs + elapsedMs : 0;
   const watch = { revision: number, step: rollout.step, watchedMs, failing };
   const withdraw = (reason: string): StageDecision => ({ watch, move: { percent: 0, reason } });
+
   for (const { name, stage } of servers) {
     if (stage === null || stage.revision !== number) continue;
-    // P3.
+    // A refusal ends the rollout at once, but a guard has to fail for a while (P3).
     if (stage.isRefused) return withdraw(refusalText(name, stage));
-    for (const { guard, text } of failingGuards(stage, rollout)) {
+    for (const { guard, text } of listFailingGuards(stage, rollout)) {
       const key = `${name} ${guard}`;
-      const ms = isSame && before.failing.has(key) ? before.failing.get(key)! + elapsedMs : 0;
-      failing.set(key, ms);
-      if (ms >= Math.min(FAILING_MS, rollout.stageMs))
+      const failingMs =
+        isSameStep && before.failing.has(key) ? before.failing.get(key)! + elapsedMs : 0;
+      failing.set(key, failingMs);
+      if (failingMs >= Math.min(FAILING_MS, rollout.stageMs))
         return withdraw(failureText(name, guard, text));
     }
   }
+
   const next = nextStage(rollout);
   const isSettled = watchedMs >= Math.min(SETTLE_MS, rollout.stageMs);
   if (next === null || !isSettled || leftMs(number, rollout, servers) > 0) {
     return { watch, move: null };
   }
-  const isHeld = obstacles(number, rollout, servers).length === 0;
-  return { watch, move: isHeld ? { percent: next, reason: "" } : null };
+
+  const mayProceed = obstacles(number, rollout, servers).length === 0;
+  return { watch, move: mayProceed ? { percent: next, reason: "" } : null };
 }
 
-/** P1. Time until the stage is over. */
+/** Returns the time until the stage is over, by the server that has served it longest (P1). */
 export function leftMs(
   revision: number,
   { percent, stageMs }: Rollout,
   servers: readonly StageServer[],
 ): number {
-  const held = servers.map(({ stage }) =>
+  const heldTimesMs = servers.map(({ stage }) =>
     stage?.revision === revision && stage.percent === percent ? stage.heldMs : 0,
   );
-  return Math.max(0, stageMs - Math.max(0, ...held));
+  return Math.max(0, stageMs - Math.max(0, ...heldTimesMs));
 }
 
-/** P2. What the next stage waits for, in addition to the time. */
+/** Lists what the next stage waits for, in addition to the time (P2). */
 export function obstacles(
   revision: number,
   rollout: Rollout,
@@ -117,11 +130,13 @@ export function obstacles(
         ? [refusalText(name, stage)]
         : [`${name} does not serve it yet`];
     }
-    return failingGuards(stage, rollout).map(({ guard, text }) => failureText(name, guard, text));
+    return listFailingGuards(stage, rollout).map(({ guard, text }) =>
+      failureText(name, guard, text),
+    );
   });
 }
 
-/** The servers that still serve a revision which was withdrawn. */
+/** Describes the servers that still serve a withdrawn revision. */
 export function lateWithdrawals(
   revision: number,
   { percent }: Rollout,
@@ -141,7 +156,7 @@ export function guardsOf(
   return figures === null ? [] : judgeFigures(figures, limits);
 }
 
-function failingGuards(stage: StageStatus, rollout: Rollout): readonly GuardResult[] {
+function listFailingGuards(stage: StageStatus, rollout: Rollout): readonly GuardResult[] {
   return guardsOf(stage, rollout).filter(({ holds }) => !holds);
 }
 

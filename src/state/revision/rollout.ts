@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A revision that is rolled out in stages: first a part of the clients gets it, and then more.
+ * The state of a staged rollout, in which first a share of the clients gets a new revision, and
+ * then more. A "move" changes that share.
  *
  * The rollout is kept with its revision, so the history of revisions is also that of rollouts. A
  * revision whose rollout has not reached all clients is not the one in force.
@@ -13,7 +14,7 @@
  */
 import type { GuardLimits } from "./rollout-guard.ts";
 
-/** What is decided when a rollout begins. */
+/** The settings that are fixed when a rollout begins. */
 export interface RolloutPlan {
   /** Percent of the clients, ascending. If the last is below 100, it stays until an operator moves on. */
   readonly stages: readonly number[];
@@ -27,12 +28,12 @@ export interface Rollout extends RolloutPlan {
   readonly percent: number;
   /** Counts the moves, from 1 (O2). */
   readonly step: number;
-  /** Of the last move. Milliseconds of UNIX time. */
+  /** The time of the last move, in milliseconds of UNIX time. */
   readonly movedAtMs: number;
   /** The user that moved it; "" for a server, because the stage was over or a guard failed. */
   readonly movedBy: string;
   readonly why: string;
-  /** Of the command that moved it: one that arrives twice counts once. */
+  /** The request id of the last move, so that a command that arrives twice counts once. */
   readonly request: string;
 }
 
@@ -60,43 +61,43 @@ export function moveRollout(rollout: Rollout, move: RolloutMove, request: string
   return { ...rollout, percent, step: rollout.step + 1, ...moved };
 }
 
-/** Some clients get the revision, and others do not. */
+/** Whether the rollout is under way: some clients get the revision, and others do not. */
 export function isRunning(rollout: Rollout | undefined): rollout is Rollout {
   return rollout !== undefined && rollout.percent > 0 && rollout.percent < 100;
 }
 
 /** The share after the present one; null if the last stage stays. */
 export function nextStage({ stages, percent }: Pick<Rollout, "stages" | "percent">): number | null {
-  return stages.find((one) => one > percent) ?? null;
+  return stages.find((stage) => stage > percent) ?? null;
 }
 
-/** In place of a review that has failed. */
+/** Returns the result that replaces a review of the files that could not be made. */
 export function unreviewed(why: string) {
   return { warnings: [`the effects of the files could not be checked: ${why}`], refusals: [] };
 }
 
-/** Why another change is refused, and what to do. */
+/** Explains that a change is refused because of a running rollout, and what to do. */
 export function busyText(revision: number, percent: number): string {
   return `revision ${revision} is being rolled out, and ${percent} % of the clients have it. End that with \`azimuth rollout promote --to 100\` or \`azimuth rollout abort\`, and repeat the change`;
 }
 
-/** The state of the last rollout, for a request that came too late. */
+/** Describes the state of the last rollout, for a request that came too late. */
 export function placeText(revision: number, percent: number): string {
   if (percent === 0) return `revision ${revision} was withdrawn`;
   const clients = percent === 100 ? "all clients" : `${percent} % of the clients`;
   return `${clients} have revision ${revision} now`;
 }
 
-/** Of one stage: a month. */
+/** The longest duration of one stage: 30 days. */
 export const STAGE_SECS_MAX = 2_592_000;
 
 export const STAGES_WANTED =
   "stages are percentages in ascending order that begin below 100, such as 5,30,100";
 
-/** What is wrong with a list of stages; "" if nothing is. */
+/** Returns an error message for an invalid list of stages, or "". */
 export function stagesTrouble(stages: readonly number[]): string {
-  const isAscending = stages.every((one, i) => one > (stages[i - 1] ?? 0));
-  const isPercent = stages.every((one) => Number.isInteger(one) && one <= 100);
-  const isGood = stages.length > 0 && stages[0]! < 100 && isAscending && isPercent;
-  return isGood ? "" : STAGES_WANTED;
+  const isAscending = stages.every((stage, i) => stage > (stages[i - 1] ?? 0));
+  const isPercent = stages.every((stage) => Number.isInteger(stage) && stage <= 100);
+  const isValid = stages.length > 0 && stages[0]! < 100 && isAscending && isPercent;
+  return isValid ? "" : STAGES_WANTED;
 }

@@ -1,49 +1,57 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a server really serves, and the comparison of that among servers.
+ * The report in which each server of a cluster describes what it serves, with a digest for each
+ * kind of data, and the comparison that finds the servers that differ from the majority.
  *
- * The digest of the table (src/serving/table/digest.ts) would differ between sound servers, because it covers
- * secondary zones and serials. It also lacks what only decides plans, such as weights and TTLs.
+ * The digest of the table (src/serving/table/digest.ts) is not used. It would differ between
+ * healthy servers, because it covers secondary zones and serials. It also lacks inputs that only
+ * affect plans, such as weights and TTLs.
  *
  * Invariants
  *   W1  Only servers with the same revision and the same version are compared. Another version may
  *       lay out the same data differently, or have another built-in database.
  *   W2  A server without a digest is not compared: it is still compiling, or has an older version.
- *   W3  Most servers of the cluster decide what is right. Servers that follow it decide only where no
- *       server of the cluster can be compared with them.
- *   W4  What the store changes is compared only at the same version of it, so changes that are under way
- *       make no difference.
+ *   W3  The majority of the cluster's members decides what is right. Followers decide only where no
+ *       member can be compared with them.
+ *   W4  Data that depends on the store is compared only at the same version of the store, so
+ *       changes that are under way make no difference.
  */
 import type { LocalForced } from "../../steering/planning/forced.ts";
 
-/** What decides an answer and is the same on all servers. Health and load are not among these. */
+/**
+ * The kinds of data that decide an answer and must be equal on all servers. Health and load are not
+ * among them.
+ */
 export const servedParts = ["zones", "steering", "maps", "drains"] as const;
 export type ServedPart = (typeof servedParts)[number];
-/** The store is compared as it is on disk, and health and latencies while they rest. */
+/**
+ * The store is compared as it is on disk. `signals`, which are health and latencies, are compared
+ * while they do not change.
+ */
 export const comparedParts = [...servedParts, "store", "signals"] as const;
 export type ComparedPart = (typeof comparedParts)[number];
 
 /** A digest of each part. */
 export interface ServedDigest extends Readonly<Record<ServedPart, string>> {
-  /** That of the configuration which the digests are of. */
+  /** The revision that the digests describe. */
   readonly revision: number;
-  /** Of the program. */
+  /** The version of the program. */
   readonly version: string;
-  /** Of the store that the digests are of; not given for an empty one. */
+  /** The version of the store that the digests describe; absent for an empty store. */
   readonly storeVersion?: number | undefined;
-  /** Of failed endpoints and latencies; not given while they change. */
+  /** The digest of failed endpoints and latencies; absent while they change. */
   readonly signals?: string | undefined;
 }
 
-/** What each server reports of itself, whether it belongs to the cluster or follows it. */
+/** The report of one member or follower about itself. */
 export interface ServerReport {
   /** Null while it compiles, and without a revision. */
   readonly digest: ServedDigest | null;
-  /** What needs attention on this machine, and is no fault of a revision. */
+  /** Problems of this machine that are not caused by a revision. */
   readonly warnings: readonly string[];
-  /** Forced states that count on this server alone; not given without any. */
+  /** Forced states that apply to this server alone; absent if there are none. */
   readonly localForced?: readonly LocalForced[] | undefined;
-  /** Of a follower: serials from before its upgrade that the cluster has not passed yet. */
+  /** For a follower: serials from before its upgrade that the cluster has not passed yet. */
   readonly serials?: readonly ZoneSerial[] | undefined;
   /** Whether it has the keys of signed zones. Not given by versions that cannot serve such zones. */
   readonly signing?: "signer" | "receiver" | undefined;
@@ -53,13 +61,13 @@ export interface ServerReport {
   readonly cannotAddKeys?: boolean | undefined;
   /** Before the first revision: the first zones of its own files. */
   readonly ownZones?: readonly string[] | undefined;
-  /** What its first revision has ended of those files. */
+  /** What its first revision has removed from those files. */
   readonly ended?: readonly string[] | undefined;
-  /** Of the program. Before 0.4.0 only `digest` has it. */
+  /** The version of the program. Before 0.4.0 only `digest` has it. */
   readonly version?: string | undefined;
-  /** Of the serials of its secondary zones; not given without any. */
+  /** The digest of the serials of its secondary zones; absent if it has none. */
   readonly serialsDigest?: string | undefined;
-  /** Of a voter: the first secondary zones in which it has found that a server stays behind. */
+  /** For a voter: the first secondary zones in which it has found that a server lags. */
   readonly serialDifferences?: readonly SerialDifference[] | undefined;
 }
 
@@ -89,7 +97,10 @@ export interface ZoneSerial {
 
 export const NO_REPORT: ServerReport = { digest: null, warnings: [] };
 
-/** What a server has of the changes that were made at run time (src/state/store). */
+/**
+ * The state of a server's copy of the store, which has the changes made at run time
+ * (src/state/store).
+ */
 export interface StoreStanding {
   readonly version: number;
   readonly digest: string;
@@ -97,7 +108,10 @@ export interface StoreStanding {
   readonly isShared: boolean;
 }
 
-/** How a server stands to the revisions and to the other servers. Earlier versions give none of it. */
+/**
+ * How far a server agrees with the revisions and with the other servers. Earlier releases omit all
+ * of it.
+ */
 export interface Standing {
   /** The revision that it does not serve, or serves only in part, for its `reasons`; 0 for none. */
   readonly refused?: number | undefined;
@@ -110,11 +124,16 @@ export interface Standing {
 export const FEW_COPIES =
   "changes made at run time are not stored durably on a majority of the servers yet, because those of an earlier version keep them only until their Raft log is compacted. Upgrade the next server";
 
-/** Of all servers of a cluster with its own log; undefined for one that cannot be reached. */
+/**
+ * Whether the store has changes, and at least half of the servers run a release without a store.
+ * `servers` are all members of a Raft cluster, with undefined for an unreachable one.
+ */
 export function hasFewCopies(servers: readonly (Pick<Standing, "store"> | undefined)[]): boolean {
-  const earlier = servers.filter((one) => one !== undefined && one.store === undefined);
-  const hasChanges = servers.some((one) => (one?.store?.version ?? 0) > 0);
-  return hasChanges && 2 * earlier.length >= servers.length;
+  const withoutStore = servers.filter(
+    (server) => server !== undefined && server.store === undefined,
+  );
+  const hasChanges = servers.some((server) => (server?.store?.version ?? 0) > 0);
+  return hasChanges && 2 * withoutStore.length >= servers.length;
 }
 
 /** Returns a function that lists the parts in which a server differs. */
@@ -122,38 +141,46 @@ export function compareServers(
   members: readonly Standing[],
   followers: readonly Standing[],
 ): (server: Standing) => readonly ComparedPart[] {
-  // W3: a later entry replaces an earlier one.
-  const usual = new Map([...usualDigests(followers), ...usualDigests(members)]);
+  // The members come last, so that their digests replace those of the followers (W3).
+  const usual = new Map([...findUsualDigests(followers), ...findUsualDigests(members)]);
   return (server) =>
-    digestsOf(server).flatMap(({ part, key, digest }) => (digest === usual.get(key) ? [] : part));
+    listDigests(server).flatMap(({ part, key, digest }) => (digest === usual.get(key) ? [] : part));
 }
 
-/** Digests with the same key have to be equal (W1, W4). */
-function digestsOf({ report, store }: Standing) {
-  const all: { part: ComparedPart; key: string; digest: string }[] = [];
+/**
+ * Lists a server's digests. Each has a key, and only digests with the same key are compared (W1,
+ * W4).
+ */
+function listDigests({ report, store }: Standing) {
+  const digests: { part: ComparedPart; key: string; digest: string }[] = [];
   const served = report?.digest ?? null;
   for (const part of served === null ? [] : servedParts) {
     const { revision, version, storeVersion = 0, [part]: digest } = served!;
     const key = `${revision} ${version} ${part} ${part === "drains" ? "" : storeVersion}`;
-    all.push({ part, key, digest });
+    digests.push({ part, key, digest });
   }
+
   if (served?.signals !== undefined) {
     const key = `${served.revision} ${served.version} signals`;
-    all.push({ part: "signals", key, digest: served.signals });
+    digests.push({ part: "signals", key, digest: served.signals });
   }
-  if (store?.isShared) all.push({ part: "store", key: `${store.version}`, digest: store.digest });
-  return all;
+
+  if (store?.isShared)
+    digests.push({ part: "store", key: `${store.version}`, digest: store.digest });
+  return digests;
 }
 
-/** The most frequent digest for each key; of equally frequent ones, that which got there first. */
-function usualDigests(servers: readonly Standing[]): ReadonlyMap<string, string> {
+/**
+ * Finds the most frequent digest for each key. In a tie, the one that reached the count first wins.
+ */
+function findUsualDigests(servers: readonly Standing[]): ReadonlyMap<string, string> {
   const counts = new Map<string, number>();
   const usual = new Map<string, string>();
-  for (const { key, digest } of servers.flatMap(digestsOf)) {
-    const own = `${key} ${digest}`;
-    const count = (counts.get(own) ?? 0) + 1;
+  for (const { key, digest } of servers.flatMap(listDigests)) {
+    const countKey = `${key} ${digest}`;
+    const count = (counts.get(countKey) ?? 0) + 1;
     if (count > (counts.get(`${key} ${usual.get(key)}`) ?? 0)) usual.set(key, digest);
-    counts.set(own, count);
+    counts.set(countKey, count);
   }
   return usual;
 }
