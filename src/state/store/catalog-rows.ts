@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The records of a produced catalog (RFC 9432 §4) as rows of the store, and the row of its state. */
+/**
+ * Stores a catalog zone that this server produces (RFC 9432 §4): its records as RRset rows of the
+ * store, and one row with its state.
+ */
 import { hash } from "node:crypto";
 import { Type } from "../../dns/protocol/iana.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
@@ -25,8 +28,8 @@ import {
 export const CATALOGS_SCOPE = "catalogs";
 
 /**
- * `filling`: it lacks members, and is not served, since a secondary would remove those zones.
- * `removed`: it has no records, and `serial` was its last.
+ * `filling`: it still lacks members, and is not served, since a secondary would remove those zones.
+ * `removed`: it has no records, and `serial` was its last serial.
  */
 export type CatalogState =
   | { readonly phase: "filling" | "complete" }
@@ -43,20 +46,23 @@ export function putState(apex: string, state: CatalogState): Write {
 }
 
 /**
- * For a store that has replaced `old`: its catalog `apex` gets a newer serial than that one had, now or
- * when it is produced. Its members follow from the zones.
+ * After the store `old` has been replaced, returns the writes that give the catalog `apex` a newer
+ * serial than it had there, at once or when it is next produced. Its members need no writes, since
+ * they follow from the zones.
  */
 export function writesOfLaterSerial(reader: StoreReader, old: StoreReader, apex: string): Write[] {
-  const stateIn = (store: StoreReader) => {
+  const readPhaseAndSerial = (store: StoreReader) => {
     const state = readStates(store).get(apex);
     const serial =
       state?.phase === "removed" ? state.serial : readZoneHead(store, zoneScope(apex)).serial;
     return state && { phase: state.phase, serial };
   };
-  const { serial } = stateIn(old)!;
-  const now = stateIn(reader);
-  if (now !== undefined && serialNewer(now.serial, serial)) return [];
-  const isProduced = now !== undefined && now.phase !== "removed";
+
+  const { serial } = readPhaseAndSerial(old)!;
+  const current = readPhaseAndSerial(reader);
+  if (current !== undefined && serialNewer(current.serial, serial)) return [];
+
+  const isProduced = current !== undefined && current.phase !== "removed";
   return [
     isProduced
       ? putSerial(zoneScope(apex), nextCount(serial))
@@ -67,32 +73,44 @@ export function writesOfLaterSerial(reader: StoreReader, old: StoreReader, apex:
 /** Refresh, retry, expire. A lost NOTIFY costs minutes; an expired catalog would stop all changes. */
 const TIMERS = "300 60 2147483647";
 
-/** §4.1, §4.2.1: TTLs mean nothing, and the NS only makes it a zone. */
+/**
+ * Returns the writes for an empty catalog. Its TTLs mean nothing, and the NS record only makes it a
+ * valid zone (§4.1, §4.2.1).
+ */
 export function writesOfNewCatalog(apex: string, serial: number): Write[] {
-  const set = (name: string, type: number, text: string) => {
+  const createRRset = (name: string, type: number, text: string) => {
     const owner = nameFromText(name, nameFromText(apex)!)!;
     return { owner, type, ttl: 0, rdatas: rdatasFromText(type, [text])! };
   };
   return writesOfNewZone(apex, [
-    set("@", Type.SOA, `invalid. invalid. ${serial} ${TIMERS} 0`),
-    set("@", Type.NS, "invalid."),
-    set("version", Type.TXT, '"2"'),
+    createRRset("@", Type.SOA, `invalid. invalid. ${serial} ${TIMERS} 0`),
+    createRRset("@", Type.NS, "invalid."),
+    createRRset("version", Type.TXT, '"2"'),
   ]);
 }
 
-/** Depends on the name alone: with another label a secondary would drop the zone and fetch it again (§5.4). */
+/**
+ * Returns the label of a member zone. It depends on the name alone, because with another label a
+ * secondary would drop the zone and fetch it again (§5.4).
+ */
 export function memberId(zone: string): string {
   return hash("sha1", nameFromText(zone)!);
 }
 
-/** A forwarded zone has no data, and a secondary would serve a received catalog as a plain zone. */
+/**
+ * Whether the catalog lists the zone. Forwarded zones are left out because they have no data, and
+ * received catalogs because a secondary would serve them as plain zones.
+ */
 function isMember({ zones, exceptZones }: ProducedCatalog, zone: Zone): boolean {
   if (zone.forward !== undefined || zone.transfer.catalog !== null) return false;
   const labels = labelsOf(nameFromText(zone.apex)!);
   return zoneTest(zones)(labels) && !zoneTest(exceptZones)(labels);
 }
 
-/** The rows that differ from what the catalog should say of `name`. `zone` is that zone, if it exists. */
+/**
+ * Returns the writes that bring the catalog's records for the zone `name` up to date. `zone` is
+ * that zone, if it exists.
+ */
 export function writesOfMember(
   reader: StoreReader,
   catalog: ProducedCatalog,
@@ -104,10 +122,12 @@ export function writesOfMember(
   const isListed = zone !== undefined && isMember(catalog, zone);
   const groups = isListed ? (zone.transfer.catalogGroups ?? []) : [];
   const texts = groups.map((group) => Uint8Array.of(group.length, ...Buffer.from(group)));
+
   const wanted = [
     { owner, type: Type.PTR, ttl: 0, rdatas: isListed ? [nameFromText(name)!] : [] },
     { owner: nameFromText("group", owner)!, type: Type.TXT, ttl: 0, rdatas: texts },
   ];
+
   return wanted.flatMap((rrset) => {
     const key = rowKey(rrset);
     const value = reader.get({ scope, key })?.value;
@@ -116,7 +136,10 @@ export function writesOfMember(
   });
 }
 
-/** The zones that a page of rows lists, and the key after which the next page begins; null at the end. */
+/**
+ * Reads one page of a catalog's member zones. `next` is the key after which the next page begins,
+ * or null at the end.
+ */
 export function readMembers(
   reader: StoreReader,
   apex: string,
@@ -124,6 +147,6 @@ export function readMembers(
 ): { readonly zones: readonly string[]; readonly next: string | null } {
   const rows = reader.list(zoneScope(apex), RRSET_KEYS, page);
   const pointers = rows.map(decodeRRset).filter(({ type }) => type === Type.PTR);
-  const zones = pointers.flatMap(({ rdatas }) => rdatas.map((one) => nameToText(one)));
+  const zones = pointers.flatMap(({ rdatas }) => rdatas.map((rdata) => nameToText(rdata)));
   return { zones, next: rows.length < page.limit ? null : rows.at(-1)!.key };
 }

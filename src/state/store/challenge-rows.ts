@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A challenge as a row of the store, and as the records that it adds to its zone. */
+/**
+ * Stores ACME DNS-01 challenges (RFC 8555 §8.4) as rows of the store, and derives the records that
+ * each adds to its zone. Besides its TXT record, a challenge may have copies of wildcard records
+ * (`beside`), because its new name would otherwise hide the wildcard.
+ */
 import * as z from "zod";
 import { Class, Type } from "../../dns/protocol/iana.ts";
 import type { ResourceRecord } from "../../dns/protocol/message.ts";
@@ -10,12 +14,21 @@ import type { StoreReader } from "./reader.ts";
 import type { Write } from "./transaction.ts";
 
 export const CHALLENGE_SCOPE = "acme";
-/** Seconds. Resolvers that have asked for one challenge must soon see the next at the same name. */
+/**
+ * The TTL is short, because resolvers that have fetched one challenge must soon see the next at the
+ * same name.
+ */
 const TTL_SECS = 5;
 
-/** At a time: far more than are under way when every name of a large server is renewed at once. */
+/**
+ * The most challenges at a time. This is far more than are under way when every name of a large
+ * server is renewed at once.
+ */
 const CHALLENGES_MAX = 1000;
-/** A zone can always have so many, whatever the others have: the names of a large certificate. */
+/**
+ * A zone may always have this many, even above CHALLENGES_MAX: enough for the names of a large
+ * certificate.
+ */
 const ZONE_RESERVE = 100;
 
 const recordShape = z.object({
@@ -49,13 +62,16 @@ export const zoneKeys = (zone: string): string => `${zone} `;
 export const keyOf = ({ zone, name, value }: Challenge): string =>
   `${zoneKeys(zone)}${name} ${value}`;
 
-/** Why the zone can have no further challenge; null if it can. */
-export function whyFull(all: readonly Pick<Challenge, "zone">[], zone: string): string | null {
-  if (all.length < CHALLENGES_MAX) return null;
-  const own = all.filter((one) => one.zone === zone).length;
-  return own < ZONE_RESERVE
+/** Returns why the zone can have no further challenge, or null if it can. */
+export function whyFull(
+  challenges: readonly Pick<Challenge, "zone">[],
+  zone: string,
+): string | null {
+  if (challenges.length < CHALLENGES_MAX) return null;
+  const zoneCount = challenges.filter((challenge) => challenge.zone === zone).length;
+  return zoneCount < ZONE_RESERVE
     ? null
-    : `there are ${all.length} challenges already, ${own} of them in this zone: remove some, or wait until they expire`;
+    : `there are ${challenges.length} challenges already, ${zoneCount} of them in this zone: remove some, or wait until they expire`;
 }
 
 export function putChallenge(challenge: Challenge): Write {
@@ -67,7 +83,7 @@ export function deleteChallenge(challenge: Challenge): Write {
   return { kind: "put", scope: CHALLENGE_SCOPE, key: keyOf(challenge), value: null };
 }
 
-/** Null for a row that is no challenge. */
+/** Returns null for a row that is not a valid challenge. */
 export function decodeChallenge(value: Uint8Array): Challenge | null {
   try {
     return challengeShape.parse(JSON.parse(new TextDecoder().decode(value)));
@@ -78,53 +94,64 @@ export function decodeChallenge(value: Uint8Array): Challenge | null {
 
 export function challengeOf(place: ChallengePlace, value: string, until: string): Challenge {
   const { zone, owner, beside } = place;
-  return { name: nameToText(owner), zone, value, until, beside: beside.flatMap(saved) };
+  return { name: nameToText(owner), zone, value, until, beside: beside.flatMap(toSavedRecords) };
 }
 
-/** Its TXT record, and the copies of wildcard records. */
+/** Returns the TXT record of a challenge, and its copies of wildcard records. */
 export function recordsOf({ name, value, beside }: Challenge): ResourceRecord[] {
   const rdata = Uint8Array.from([value.length, ...Buffer.from(value, "latin1")]);
-  const own = { owner: nameFromText(name)!, type: Type.TXT, class: Class.IN, ttl: TTL_SECS, rdata };
-  return [own, ...beside.map(restored)];
+  const txtRecord = {
+    owner: nameFromText(name)!,
+    type: Type.TXT,
+    class: Class.IN,
+    ttl: TTL_SECS,
+    rdata,
+  };
+  return [txtRecord, ...beside.map(fromSavedRecord)];
 }
 
-/** Gives the function that takes the records of the running challenges out of an RRset. */
+/** Returns a function that removes the records of running challenges from an RRset. */
 export function withoutChallenges(reader: StoreReader): (zone: string, rrset: RRset) => RRset {
   const challenges = reader
     .list(CHALLENGE_SCOPE)
     .flatMap(({ value }) => decodeChallenge(value) ?? []);
-  const records = challenges.flatMap((one) =>
-    recordsOf(one).map((record) => ({ ...record, zone: one.zone })),
+  const records = challenges.flatMap((challenge) =>
+    recordsOf(challenge).map((record) => ({ ...record, zone: challenge.zone })),
   );
-  const byKey = Map.groupBy(records, (one) => `${one.zone} ${rrsetKey(one)}`);
+  const byKey = Map.groupBy(records, (record) => `${record.zone} ${rrsetKey(record)}`);
+
   return (zone, rrset) => {
-    const own = byKey.size === 0 ? undefined : byKey.get(`${zone} ${rrsetKey(rrset)}`);
-    if (own === undefined) return rrset;
+    const challengeRecords = byKey.size === 0 ? undefined : byKey.get(`${zone} ${rrsetKey(rrset)}`);
+    if (challengeRecords === undefined) return rrset;
+
     const isLasting = (rdata: Uint8Array) =>
-      !own.some((one) => equalRdata(one.type, one.rdata, rdata));
+      !challengeRecords.some((record) => equalRdata(record.type, record.rdata, rdata));
     return { ...rrset, rdatas: rrset.rdatas.filter(isLasting) };
   };
 }
 
-/** The change that ends a challenge. Copies that one of the `others` needs pass to that one. */
+/**
+ * Returns the deletions and the writes that end a challenge. A wildcard copy that one of the
+ * `others` still needs is handed over to that challenge.
+ */
 export function endingOf(
   challenge: Challenge,
   others: readonly Challenge[],
 ): { readonly records: readonly ResourceRecord[]; readonly writes: readonly Write[] } {
   const byHeir = Map.groupBy(challenge.beside, (record) =>
-    others.find((one) => needs(one, record)),
+    others.find((other) => needsRecord(other, record)),
   );
-  const gone = recordsOf({ ...challenge, beside: byHeir.get(undefined) ?? [] });
+  const removed = recordsOf({ ...challenge, beside: byHeir.get(undefined) ?? [] });
   const heirs = [...byHeir].flatMap(([heir, records]) =>
     heir === undefined ? [] : putChallenge({ ...heir, beside: [...heir.beside, ...records] }),
   );
   return {
-    records: gone.map((one) => ({ ...one, class: Class.NONE, ttl: 0 })),
+    records: removed.map((record) => ({ ...record, class: Class.NONE, ttl: 0 })),
     writes: [deleteChallenge(challenge), ...heirs],
   };
 }
 
-function saved({ owner, type, ttl, rdatas }: RRset): readonly SavedRecord[] {
+function toSavedRecords({ owner, type, ttl, rdatas }: RRset): readonly SavedRecord[] {
   const name = nameToText(owner);
   return rdatas.map((rdata) => ({
     owner: name,
@@ -134,14 +161,14 @@ function saved({ owner, type, ttl, rdatas }: RRset): readonly SavedRecord[] {
   }));
 }
 
-function restored({ owner, type, ttl, rdata }: SavedRecord): ResourceRecord {
+function fromSavedRecord({ owner, type, ttl, rdata }: SavedRecord): ResourceRecord {
   const octets = new Uint8Array(Buffer.from(rdata, "base64"));
   return { owner: nameFromText(owner)!, type, class: Class.IN, ttl, rdata: octets };
 }
 
-/** Whether a challenge lies below the name that a record stands in for. */
-function needs({ name }: Challenge, { owner }: SavedRecord): boolean {
-  const stand = nameFromText(owner)!;
-  const over = owner.startsWith("*.") ? parentName(stand)! : stand;
-  return isSubdomain(nameFromText(name)!, over);
+/** Whether a challenge is at or below the name that a copied record covers. */
+function needsRecord({ name }: Challenge, { owner }: SavedRecord): boolean {
+  const ownerName = nameFromText(owner)!;
+  const coveredName = owner.startsWith("*.") ? parentName(ownerName)! : ownerName;
+  return isSubdomain(nameFromText(name)!, coveredName);
 }

@@ -3,8 +3,8 @@
  * Brings a store up to date from another one, page by page. A server that was away, a follower and a
  * backup all do it this way.
  *
- * The source may change meanwhile. Pages are in the order of versions, so a row that is written again
- * comes again, and the last page completes the version that it names.
+ * The source may change meanwhile. Pages are in the order of versions, so a row that is written
+ * again is sent again, and the last page completes the version that it names.
  *
  * Invariant
  *   C1  The receiver goes from its version to the last one in one step, or stays as it is.
@@ -15,7 +15,7 @@ import { type Head, horizonOf, type Row } from "./transaction.ts";
 
 export interface Page {
   readonly rows: readonly Row[];
-  /** Of the source when the page was read. */
+  /** The head of the source when the page was read. */
   readonly head: LocalHead;
   /** Where the next page begins; null after the last one. */
   readonly next: Cursor | null;
@@ -27,17 +27,20 @@ const PAGE_SIZE = 256 * 1024;
 /** More changes than these are not held in memory, and not merged in one step. */
 const MERGED_ROWS_MAX = 20_000;
 
+/** Reads the next page of changed rows from the source store. */
 export function readPage(reader: StoreReader, after: Cursor): Page {
   return reader.consistently(() => {
-    const found = reader.changes(after, PAGE_ROWS);
+    const candidates = reader.changes(after, PAGE_ROWS);
     let size = 0;
-    const rows = found.filter(({ scope, key, value }) => {
+    const rows = candidates.filter(({ scope, key, value }) => {
       const fits = size < PAGE_SIZE;
       size += scope.length + key.length + (value?.length ?? 0);
       return fits;
     });
+
     const head = reader.head();
-    if (rows.length === found.length && found.length < PAGE_ROWS) return { rows, head, next: null };
+    if (rows.length === candidates.length && candidates.length < PAGE_ROWS)
+      return { rows, head, next: null };
     const { version, scope, key } = rows.at(-1)!;
     return { rows, head, next: { version, scope, key } };
   });
@@ -45,14 +48,14 @@ export function readPage(reader: StoreReader, after: Cursor): Page {
 
 export type PageSource = (after: Cursor) => Promise<Page>;
 
-type Later<T> = T | Promise<T>;
+type MaybePromise<T> = T | Promise<T>;
 
 /** A `StoreWriter`, in this thread or in another one. */
 export interface CopyTarget {
-  merge(rows: readonly Row[], head: Head, position?: number): Later<boolean>;
-  beginCopy(): Later<{
-    add(rows: readonly Row[]): Later<void>;
-    finish(head: Head, position?: number): Later<boolean>;
+  merge(rows: readonly Row[], head: Head, position?: number): MaybePromise<boolean>;
+  beginCopy(): MaybePromise<{
+    add(rows: readonly Row[]): MaybePromise<void>;
+    finish(head: Head, position?: number): MaybePromise<boolean>;
   }>;
 }
 
@@ -68,24 +71,31 @@ export async function copyStore(
   return (await mergeChanges(source, reader.head(), writer)) ?? copyAll(source, writer);
 }
 
-/** Null if the changes are too many, or do not lead from this store to the source. */
+/**
+ * Copies only the rows that have changed since the receiver's version. Returns null if they are too
+ * many, or do not lead from this store to the source.
+ */
 async function mergeChanges(
   source: PageSource,
-  own: LocalHead,
+  receiverHead: LocalHead,
   writer: CopyTarget,
 ): Promise<LocalHead | null> {
   const rows: Row[] = [];
-  for (let after: Cursor = own.version; rows.length <= MERGED_ROWS_MAX; ) {
-    const { head, next, rows: more } = await source(after);
-    if (head.version < own.version || own.version < horizonOf(head.version)) return null;
-    rows.push(...more);
+  for (let after: Cursor = receiverHead.version; rows.length <= MERGED_ROWS_MAX; ) {
+    const { head, next, rows: pageRows } = await source(after);
+    if (head.version < receiverHead.version || receiverHead.version < horizonOf(head.version))
+      return null;
+    rows.push(...pageRows);
     if (next === null) return (await writer.merge(rows, head, head.position)) ? head : null;
     after = next;
   }
   return null;
 }
 
-/** The same without a look at what the store has. The source is asked for its pages in their order. */
+/**
+ * Replaces all rows with those of the source, whatever the store has. The pages are requested in
+ * order.
+ */
 export async function copyAll(source: PageSource, writer: CopyTarget): Promise<LocalHead> {
   const copy = await writer.beginCopy();
   for (let after: Cursor = 0; ; ) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The SQLite file of the store. Each thread has a connection of its own. With the write-ahead log,
- * readers and the writer do not wait for each other.
+ * Opens the SQLite file of the store, which holds the changes made at run time. Each thread has its
+ * own connection. With the write-ahead log, readers and the writer do not wait for each other.
  *
  * No other code of the process may open this file: closing any descriptor of it drops SQLite's locks.
  */
@@ -16,11 +16,14 @@ import type { Head } from "./transaction.ts";
 
 /** Below the state folder. */
 export const STORE_FILE = "store.db";
-/** Exists while the store of a cluster has had changes on this server, so an empty one is a lost one. */
+/**
+ * This file exists once the store of a cluster has had changes on this server. An empty store is
+ * then known to be a lost one.
+ */
 export const STORE_USED_FILE = "cluster/store.used";
 /** `user_version` of the file. */
 const FORMAT = 1;
-/** During an upgrade two processes have the file open. Milliseconds. */
+/** How long to wait for a lock. During an upgrade two processes have the file open. */
 const BUSY_MS = 5000;
 
 export interface LocalHead extends Head {
@@ -33,21 +36,22 @@ export interface LocalHead extends Head {
 export const EMPTY_HEAD: LocalHead = { version: 0, digest: 0, resets: 0, position: 0 };
 
 export interface Connection {
-  /** The statement, prepared once. */
+  /** Returns the prepared statement, which is cached. */
   sql(text: string): StatementSync;
   exec(text: string): void;
   /** Runs `work` in one SQL transaction, or in the one that is open. */
   atomically<T>(mode: "DEFERRED" | "IMMEDIATE", work: () => T): T;
   head(): LocalHead;
   /**
-   * It must not be kept. Either it has no locks and does not see later changes, or the disk is read-only:
-   * while it is open, SQLite lets no connection of this process write, also after a repair.
+   * True if the connection must be closed after each use. Either it has no locks and does not see
+   * later changes, or the disk is read-only. In that case SQLite lets no connection of this process
+   * write while this one is open, even after the disk is repaired.
    */
   readonly isFrozen: boolean;
   close(): void;
 }
 
-/** The names of stores that were kept when that of a cluster replaced them. */
+/** Lists the backups of stores that were replaced by the store of a cluster. */
 export function replacedStores(stateFolder: string): string[] {
   try {
     return readdirSync(stateFolder).filter((name) => /^store\.replaced(\.\d+)?\.db$/.test(name));
@@ -56,10 +60,11 @@ export function replacedStores(stateFolder: string): string[] {
   }
 }
 
-/** Null if nothing was ever stored. */
+/** Returns null if nothing was ever stored. */
 export function openForReading(stateFolder: string, name = STORE_FILE): Connection | null {
   const path = join(stateFolder, name);
-  if (sizeOf(path) === 0) return null;
+  if (readFileSize(path) === 0) return null;
+
   const open = (isImmutable: boolean): Connection | null => {
     const location = isImmutable ? `${pathToFileURL(path)}?immutable=1` : path;
     const isFrozen = isImmutable || !isWritable(path);
@@ -68,11 +73,12 @@ export function openForReading(stateFolder: string, name = STORE_FILE): Connecti
     connection.close();
     return null;
   };
+
   try {
     return open(false);
   } catch (error) {
     // A full or read-only disk has no room for the files of the log. Without a log the file is complete.
-    if (sizeOf(`${path}-wal`) > 0) throw error;
+    if (readFileSize(`${path}-wal`) > 0) throw error;
     return open(true);
   }
 }
@@ -87,7 +93,8 @@ export function openForWriting(stateFolder: string, isDurable: boolean): Connect
     // SQLite keeps the undo log of a large statement in a temporary file, and fails without one.
     if (!hasTemporaryFolder()) connection.exec("PRAGMA temp_store = MEMORY");
     if (format > 0) return connection;
-    // Readers of a lost file must take this one for a reset.
+
+    // If a store was lost, its readers must see the new file as a reset.
     const resets = existsSync(join(stateFolder, STORE_USED_FILE)) ? Date.now() : 0;
     connection.atomically("IMMEDIATE", () => createTables(connection, resets));
     return connection;
@@ -103,7 +110,7 @@ export function openForWriting(stateFolder: string, isDurable: boolean): Connect
  */
 export function checkpointStore(stateFolder: string): void {
   const path = join(stateFolder, STORE_FILE);
-  if (sizeOf(path) === 0 || sizeOf(`${path}-wal`) === 0) return;
+  if (readFileSize(path) === 0 || readFileSize(`${path}-wal`) === 0) return;
   const [connection] = connect(path, { readOnly: false, isFrozen: false });
   try {
     connection.exec("PRAGMA wal_checkpoint(TRUNCATE)");
@@ -121,7 +128,10 @@ function createTables({ sql, exec }: Connection, resets: number): void {
     PRAGMA user_version = ${FORMAT}`);
 }
 
-/** An index keeps its name when its table is renamed, so each reset has names of its own. */
+/**
+ * Returns the SQL that creates a table of rows. An index keeps its name when its table is renamed,
+ * so the name includes the number of resets.
+ */
 export function rowsTable(name: string, resets: number): string {
   return `CREATE TABLE ${name} (
       scope TEXT NOT NULL, key TEXT NOT NULL, value BLOB, version INTEGER NOT NULL,
@@ -129,6 +139,7 @@ export function rowsTable(name: string, resets: number): string {
     CREATE INDEX by_version_${resets} ON ${name} (version)`;
 }
 
+/** Opens the file, and returns the connection with the file's format, which is 0 for a new file. */
 function connect(
   location: string,
   { readOnly, isFrozen }: { readonly readOnly: boolean; readonly isFrozen: boolean },
@@ -138,14 +149,14 @@ function connect(
   try {
     const format = Number(database.prepare("PRAGMA user_version").get()!["user_version"]);
     if (format > FORMAT) throw new Error(`${STORE_FILE} was written by a later version of Azimuth`);
-    return [connectionOf(database, isFrozen), format];
+    return [wrapDatabase(database, isFrozen), format];
   } catch (error) {
     database.close();
     throw error;
   }
 }
 
-function connectionOf(database: DatabaseSync, isFrozen: boolean): Connection {
+function wrapDatabase(database: DatabaseSync, isFrozen: boolean): Connection {
   const statements = new Map<string, StatementSync>();
   const sql = (text: string): StatementSync => {
     const statement = statements.get(text) ?? database.prepare(text);
@@ -181,6 +192,6 @@ function isWritable(path: string): boolean {
   }
 }
 
-function sizeOf(path: string): number {
+function readFileSize(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }

@@ -1,23 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Version 0.3.0 deletes a change by API once the files change the same thing, whether they agree with it or not. So
- * it is unknown whose value such a revision has. These rows name the cases for the review of its rollback.
+ * Records the values of a cluster's revisions whose origin is in doubt. Version 0.3.0 deletes a change by API once
+ * the files change the same thing, whether they agree with it or not. So it is unknown whether such a revision has
+ * the API's value or an edit. These rows list the cases, so that the review of a rollback can warn of them.
  *
  *   <digest of a revision's files>   `Doubts`
- *   revision                         the last one that such a server may have run with. Its steering is checked
+ *   revision                         the last revision that a server of that version may have run with. Its
+ *                                    steering is checked
  */
 import type { StoreReader } from "./reader.ts";
 import { type Put, putText } from "./transaction.ts";
 
 export const DOUBTS_SCOPE = "doubts";
 const REVISION_KEY = "revision";
-/** One more is stored, to tell that there are others. */
+/** The most names in a list. One more is stored, to show that there are others. */
 export const DOUBTS_MAX = 20;
 
 export interface Doubts {
-  /** They came with an export, and count as the API's. */
+  /** The names of changes that came with an export, and count as the API's. */
   readonly kept: string[];
-  /** They count as edits. */
+  /** The names of changes that count as edits of the files. */
   readonly reverted: string[];
 }
 
@@ -28,20 +30,25 @@ export function readDoubts(reader: StoreReader, tree: string): Doubts {
   return value ? JSON.parse(Buffer.from(value).toString()) : { kept: [], reverted: [] };
 }
 
-/** Adds to the stored ones. */
+/**
+ * Returns a collector that adds doubts to the stored ones. `puts` returns the writes for the rows
+ * that have changed.
+ */
 export function collectDoubts(reader: StoreReader): { add: AddDoubt; puts(): Put[] } {
-  const all = new Map<string, Doubts>();
+  const doubtsByTree = new Map<string, Doubts>();
   const changed = new Set<string>();
   return {
     add(tree, kind, name) {
-      if (!all.has(tree)) all.set(tree, readDoubts(reader, tree));
-      const names = all.get(tree)![kind];
+      if (!doubtsByTree.has(tree)) doubtsByTree.set(tree, readDoubts(reader, tree));
+      const names = doubtsByTree.get(tree)![kind];
       if (names.length > DOUBTS_MAX || names.includes(name)) return;
       names.push(name);
       changed.add(tree);
     },
     puts: () =>
-      Array.from(changed, (tree) => putText(DOUBTS_SCOPE, tree, JSON.stringify(all.get(tree)))),
+      Array.from(changed, (tree) =>
+        putText(DOUBTS_SCOPE, tree, JSON.stringify(doubtsByTree.get(tree))),
+      ),
   };
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The history of changes by API, UPDATE and command: what each has replaced, for `azimuth undo`.
+ * Stores the history of changes by API, UPDATE and command. Each entry has the data that its change
+ * has replaced, so that `azimuth undo` can restore it. Entries are kept in ring buffers of rows.
  *
  * Invariants
  *   same-transaction   An entry is written with its change, so all servers have both or neither.
@@ -17,7 +18,10 @@ import type { Write } from "./transaction.ts";
 import { baseOf, nameOfKey, notesScope, rowKey } from "./zone-rows.ts";
 
 export const HISTORY_SCOPE = "history";
-/** SQLite reads a whole row to compare its key, so a long one would slow down the search for others. */
+/**
+ * The scope for the rest of an entry that is longer than PIECE_SIZE. SQLite reads a whole row to
+ * compare its key, so a long one would slow down the search for others.
+ */
 export const PIECES_SCOPE = "history-pieces";
 const PIECE_SIZE = 4096;
 
@@ -27,16 +31,19 @@ export interface Author {
   readonly undoes?: string | undefined;
 }
 
-/** The key of its row, `baseOf` after the change, and TTL and records in base 64 before it. */
+/**
+ * An RRset before a change: the key of its row, its digest (`baseOf`) after the change, and its
+ * former TTL and records, in Base64.
+ */
 export type FormerSet = readonly [key: string, tag: string, ttl: number, ...rdatas: string[]];
 
 export interface FormerResource extends ResourceKey {
   /** Null if it did not exist. */
   readonly value: unknown;
   readonly note?: string | undefined;
-  /** What the files said, if that was something else. */
+  /** The value in the files, if that was different. */
   readonly inFiles?: unknown;
-  /** After the change; null if that has deleted it. */
+  /** The ETag after the change; null if the change has deleted the resource. */
   readonly etag: string | null;
 }
 
@@ -46,7 +53,10 @@ export interface FormerZone {
     readonly settings: ZoneSettings;
     readonly attributes: Readonly<Record<string, string>>;
   } | null;
-  /** These two are of the zone after the change. The tag is null if that has deleted it. */
+  /**
+   * This field and `serial` describe the zone after the change. The tag is null if the change has
+   * deleted the zone.
+   */
   readonly tag: string | null;
   readonly serial: number;
 }
@@ -54,7 +64,7 @@ export interface FormerZone {
 export interface HistoryEntry extends Author {
   /** Changes that share a transaction count from 1. Entries without it are parts of one change. */
   readonly part?: number | undefined;
-  /** Of the files in force, for a change of zones or resources. */
+  /** The export mark of the files in force, for a change of zones or resources. */
   readonly exportNumber?: number;
   readonly exportPoint?: StorePoint | undefined;
   readonly apex?: string;
@@ -63,7 +73,7 @@ export interface HistoryEntry extends Author {
   /** Rows of `notesScope`, before and after, in base 64; null for none. */
   readonly notes?: readonly (readonly [key: string, before: string | null, after: string | null])[];
   readonly resources?: readonly FormerResource[];
-  /** What it has replaced was not kept. */
+  /** The replaced data was too large to be kept. */
   readonly isTooLarge?: true;
 }
 
@@ -73,14 +83,17 @@ export interface PastChange extends HistoryEntry {
   readonly atMs: number;
 }
 
-/** Bytes of a row with its pieces. */
+/**
+ * Each writer has one ring for small entries and one for large ones. `sizeMax` is the bytes of a
+ * row with its pieces.
+ */
 const RINGS = [
   { name: "small", sizeMax: 64 * 1024, rows: 500 },
   { name: "large", sizeMax: 2 * 1024 * 1024, rows: 16 },
 ] as const;
 
-/** By the prefix of a ring: the row that was given out last. */
-const positions = new WeakMap<StoreReader, Map<string, number>>();
+/** The last used position in each ring, by the ring's key prefix. */
+const ringPositions = new WeakMap<StoreReader, Map<string, number>>();
 
 const encode = (entries: readonly HistoryEntry[]): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({ atMs: Date.now(), entries }));
@@ -91,55 +104,69 @@ const decode = (value: Uint8Array): { atMs: number; entries: HistoryEntry[] } =>
 export const canKeep = (entry: HistoryEntry): boolean =>
   !entry.isTooLarge && encode([entry]).length <= RINGS[1].sizeMax;
 
-const outline = ({ sets, notes, resources, ...rest }: HistoryEntry): HistoryEntry => {
+const withoutReplacedData = ({ sets, notes, resources, ...rest }: HistoryEntry): HistoryEntry => {
   return { ...rest, isTooLarge: true };
 };
 
-/** Stands among the writes of a change that is only prepared, until `withHistory` takes it. */
+/**
+ * Returns a placeholder write for a change that is only being prepared. `withHistory` later
+ * replaces it with the real entry.
+ */
 export function pendingEntry(entry: HistoryEntry): Write {
   return { kind: "put", scope: HISTORY_SCOPE, key: "", value: encode([entry]) };
 }
 
-/** The writes of a transaction with its entries, the pending ones too. `writer` names the server and its ring. */
+/**
+ * Returns the writes of a transaction together with those that store its history: `entries` and any
+ * pending ones. `writer` names the server and its ring.
+ */
 export function withHistory(
   reader: StoreReader,
   writer: string,
   writes: readonly Write[],
-  own: readonly HistoryEntry[] = [],
+  ownEntries: readonly HistoryEntry[] = [],
 ): readonly Write[] {
   const pending = writes.flatMap((write) =>
     write.scope === HISTORY_SCOPE && write.kind === "put" ? decode(write.value!).entries : [],
   );
-  const entries = [...own, ...pending];
-  if (entries.length === 0) return writes;
-  const whole = encode(entries);
-  const value = whole.length > RINGS[1].sizeMax ? encode(entries.map(outline)) : whole;
-  const key = nextKey(reader, writer, RINGS[value.length > RINGS[0].sizeMax ? 1 : 0]);
-  const all = writes.filter(({ scope }) => scope !== HISTORY_SCOPE);
-  all.push({ kind: "put", scope: HISTORY_SCOPE, key, value: value.slice(0, PIECE_SIZE) });
-  all.push({ kind: "clear", scope: PIECES_SCOPE, prefix: `${key} ` });
-  for (let at = PIECE_SIZE; at < value.length; at += PIECE_SIZE) {
+  const allEntries = [...ownEntries, ...pending];
+  if (allEntries.length === 0) return writes;
+
+  const encoded = encode(allEntries);
+  const value =
+    encoded.length > RINGS[1].sizeMax ? encode(allEntries.map(withoutReplacedData)) : encoded;
+  const key = takeNextRingKey(reader, writer, RINGS[value.length > RINGS[0].sizeMax ? 1 : 0]);
+
+  const allWrites = writes.filter(({ scope }) => scope !== HISTORY_SCOPE);
+  allWrites.push({ kind: "put", scope: HISTORY_SCOPE, key, value: value.slice(0, PIECE_SIZE) });
+  allWrites.push({ kind: "clear", scope: PIECES_SCOPE, prefix: `${key} ` });
+  for (let offset = PIECE_SIZE; offset < value.length; offset += PIECE_SIZE) {
     const piece = {
-      key: `${key} ${String(at).padStart(7, "0")}`,
-      value: value.slice(at, at + PIECE_SIZE),
+      key: `${key} ${String(offset).padStart(7, "0")}`,
+      value: value.slice(offset, offset + PIECE_SIZE),
     };
-    all.push({ kind: "put", scope: PIECES_SCOPE, ...piece });
+    allWrites.push({ kind: "put", scope: PIECES_SCOPE, ...piece });
   }
-  return all;
+  return allWrites;
 }
 
-function nextKey(reader: StoreReader, writer: string, ring: (typeof RINGS)[number]): string {
+function takeNextRingKey(
+  reader: StoreReader,
+  writer: string,
+  ring: (typeof RINGS)[number],
+): string {
   const prefix = `${writer} ${ring.name} `;
-  const known = positions.get(reader) ?? new Map<string, number>();
+  const positionByRing = ringPositions.get(reader) ?? new Map<string, number>();
   const last =
-    known.get(prefix) ??
+    positionByRing.get(prefix) ??
     Number(reader.newest(HISTORY_SCOPE, prefix)[0]?.key.slice(prefix.length) ?? 0);
+
   const next = (last + 1) % ring.rows;
-  positions.set(reader, known.set(prefix, next));
+  ringPositions.set(reader, positionByRing.set(prefix, next));
   return prefix + next;
 }
 
-/** The latest first. Each is read when it is asked for. */
+/** Yields the changes after a version, latest first. Each is read only when it is needed. */
 export function* readHistory(reader: StoreReader, afterVersion = 0): Generator<PastChange> {
   for (const { scope, key, version } of reader.newest(HISTORY_SCOPE, "")) {
     if (version <= afterVersion) return;
@@ -147,14 +174,19 @@ export function* readHistory(reader: StoreReader, afterVersion = 0): Generator<P
       reader.get({ scope, key }),
       ...reader.list(PIECES_SCOPE, `${key} `),
     ]);
+    // The row may have been overwritten since it was listed.
     if (rows[0]?.version !== version) continue;
+
     const { atMs, entries } = decode(Buffer.concat(rows.map((row) => row!.value!)));
-    for (const [part, all] of [...Map.groupBy(entries, ({ part }) => part)].reverse())
-      yield { ...all.reduce(joined), atMs, id: `${version}${part ? `.${part}` : ""}` };
+    for (const [part, partEntries] of [...Map.groupBy(entries, ({ part }) => part)].reverse())
+      yield { ...partEntries.reduce(joinEntries), atMs, id: `${version}${part ? `.${part}` : ""}` };
   }
 }
 
-/** A version of the store, as an export names it: `12.9f3a01bc`. The rest tells this store from others. */
+/**
+ * A version of the store, as an export names it: `12.9f3a01bc`. The hash after the dot
+ * distinguishes this store from others.
+ */
 export type StorePoint = string;
 
 export const versionAt = (point: StorePoint): number => Number.parseInt(point, 10);
@@ -165,31 +197,40 @@ export function pointAt(reader: StoreReader, version: number): StorePoint {
   return value ? `${version}.${hash("sha256", value).slice(0, 8)}` : String(version);
 }
 
-/** False also if the history no longer reaches back to it. */
+/**
+ * Whether the point belongs to this store. Also false if the history no longer reaches back to it.
+ */
 export function isOwnPoint(reader: StoreReader, point: StorePoint): boolean {
   return point.includes(".") && pointAt(reader, versionAt(point)) === point;
 }
 
-/** Whether changes after this version may be missing: a ring has gone round since, or one was too large. */
+/**
+ * Whether changes after this version may be missing from the history: a ring has wrapped around
+ * since, or an entry was too large.
+ */
 export function hasGapAfter(reader: StoreReader, version: number): boolean {
   const later = reader.keysBetween(HISTORY_SCOPE, "", version);
   const rings = Map.groupBy(later, (key) => key.slice(0, key.lastIndexOf(" ")));
-  const isRound = ([ring, keys]: [string, string[]]): boolean =>
+  const hasWrapped = ([ring, keys]: [string, string[]]): boolean =>
     RINGS.some(({ name, rows }) => ring.endsWith(` ${name}`) && keys.length >= rows);
   return (
-    rings.entries().some(isRound) || readHistory(reader, version).some((one) => one.isTooLarge)
+    rings.entries().some(hasWrapped) ||
+    readHistory(reader, version).some((change) => change.isTooLarge)
   );
 }
 
-function joined(a: HistoryEntry, b: HistoryEntry): HistoryEntry {
-  const all = [...(a.resources ?? []), ...(b.resources ?? [])];
-  const resources = [...new Map(all.map((one) => [keyText(one), one])).values()];
+function joinEntries(a: HistoryEntry, b: HistoryEntry): HistoryEntry {
+  const allResources = [...(a.resources ?? []), ...(b.resources ?? [])];
+  const resources = [
+    ...new Map(allResources.map((resource) => [keyText(resource), resource])).values(),
+  ];
   return { ...a, ...b, by: a.by || b.by, resources };
 }
 
-const textOf = (octets: Uint8Array): string => Buffer.from(octets).toString("base64");
-const octetsOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"));
+const toBase64 = (octets: Uint8Array): string => Buffer.from(octets).toString("base64");
+const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"));
 
+/** Lists the RRsets that a difference replaces, in the form in which the history stores them. */
 export function formerSets({ removed, added }: ZoneDiff): FormerSet[] {
   const sets = new Map<string, FormerSet>();
   for (const set of added) {
@@ -198,16 +239,18 @@ export function formerSets({ removed, added }: ZoneDiff): FormerSet[] {
   }
   for (const set of removed) {
     const key = rowKey(set);
-    sets.set(key, [key, sets.get(key)?.[1] ?? "", set.ttl, ...set.rdatas.map(textOf)]);
+    sets.set(key, [key, sets.get(key)?.[1] ?? "", set.ttl, ...set.rdatas.map(toBase64)]);
   }
   return [...sets.values()];
 }
 
 export function rrsetOf([key, , ttl, ...rdatas]: FormerSet): RRset {
-  return { ...nameOfKey(key), ttl, rdatas: rdatas.map(octetsOf) };
+  return { ...nameOfKey(key), ttl, rdatas: rdatas.map(fromBase64) };
 }
 
-/** Those that `writes` are about to replace. */
+/**
+ * Returns the notes of a zone that `writes` are about to replace, with their old and new values.
+ */
 export function formerNotes(
   reader: StoreReader,
   apex: string,
@@ -215,34 +258,37 @@ export function formerNotes(
 ): Pick<HistoryEntry, "notes"> {
   const scope = notesScope(apex);
   const after = new Map<string, string | null>();
-  for (const write of writes.filter((one) => one.scope === scope)) {
-    if (write.kind === "put") after.set(write.key, write.value && textOf(write.value));
+  for (const write of writes.filter((candidate) => candidate.scope === scope)) {
+    if (write.kind === "put") after.set(write.key, write.value && toBase64(write.value));
     else if (write.kind === "clear")
       for (const { key } of reader.list(scope, write.prefix)) after.set(key, null);
   }
+
   if (after.size === 0) return {};
-  return { notes: [...after].map(([key, text]) => [key, noteAt(reader, apex, key), text]) };
+  return { notes: [...after].map(([key, text]) => [key, readNote(reader, apex, key), text]) };
 }
 
-function noteAt(reader: StoreReader, apex: string, key: string): string | null {
+function readNote(reader: StoreReader, apex: string, key: string): string | null {
   const value = reader.get({ scope: notesScope(apex), key })?.value;
-  return value ? textOf(value) : null;
+  return value ? toBase64(value) : null;
 }
 
+/** Whether any note of this entry has been changed again since. */
 export function hasLaterNotes(
   reader: StoreReader,
   { apex = "", notes = [] }: HistoryEntry,
 ): boolean {
-  return notes.some(([key, , after]) => noteAt(reader, apex, key) !== after);
+  return notes.some(([key, , after]) => readNote(reader, apex, key) !== after);
 }
 
+/** Returns the writes that restore the notes that an entry has replaced. */
 export function writesOfNotes({ apex = "", notes = [] }: HistoryEntry): Write[] {
   return notes.map(([key, text]) => {
     return {
       kind: "put",
       scope: notesScope(apex),
       key,
-      value: text === null ? null : octetsOf(text),
+      value: text === null ? null : fromBase64(text),
     };
   });
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Merges the updates of a released version's journal with a zone's file and rows.
+ * Merges the dynamic updates in the journal of an earlier release with a zone's file and its rows
+ * in the store. The two sides of the merge are the journal and the rows.
  *
- * Records that either side has added are added, and those that either has removed are removed. The sides
- * contradict each other if both have replaced the same record, or if the sum is no valid RRset. Then one
- * keeps its RRset, and that of the other is a loss.
+ * Records that either side has added are added, and those that either has removed are removed. The
+ * sides conflict if both have replaced the same record, or if the sum is not a valid RRset. Then
+ * one side keeps its RRset, and that of the other is reported as lost.
  */
 import { Type } from "../../dns/protocol/iana.ts";
 import { equalName } from "../../dns/protocol/names.ts";
@@ -18,7 +19,7 @@ export interface RRsetChange {
   readonly type: number;
   readonly removed: readonly Uint8Array[];
   readonly added: readonly Uint8Array[];
-  /** Of the added records; null without any. */
+  /** The TTL of the added records; null if there are none. */
   readonly ttl: number | null;
 }
 
@@ -29,84 +30,125 @@ export interface OwnerChanges {
 }
 
 export interface Merged {
-  /** Only those that change. */
+  /** The rows that have to be written. */
   readonly rows: readonly RRsetRow[];
   /** RRsets as the losing side had them; without records if it had deleted them. */
   readonly lost: readonly RRset[];
 }
 
-const SINGLE_TYPES: readonly number[] = [Type.SOA, Type.CNAME, Type.DNAME];
+const SINGLE_RECORD_TYPES: readonly number[] = [Type.SOA, Type.CNAME, Type.DNAME];
 
-const isSingleType = (type: number): boolean => SINGLE_TYPES.includes(type);
+const isSingleType = (type: number): boolean => SINGLE_RECORD_TYPES.includes(type);
 
-/** `stored`: the rows of this owner that count. `journalWins`: over them; a file always wins. */
+/**
+ * Merges the journal's changes of one owner name. `stored` has the rows of this owner that apply. `journalWins`
+ * decides conflicts with them; the file always wins.
+ */
 export function mergeOwner(
   apex: Uint8Array,
   { owner, inFile, changes }: OwnerChanges,
   stored: readonly RRsetRow[],
   journalWins: boolean,
 ): Merged {
-  const before = new Map<number, RRset>([...inFile, ...stored].map((one) => [one.type, one]));
+  const before = new Map<number, RRset>([...inFile, ...stored].map((rrset) => [rrset.type, rrset]));
   const after = new Map(before);
   const lost: RRset[] = [];
-  const fileOf = (type: number): RRset =>
-    inFile.find((one) => one.type === type) ?? { owner, type, ttl: 0, rdatas: [] };
+  const findInFile = (type: number): RRset =>
+    inFile.find((rrset) => rrset.type === type) ?? { owner, type, ttl: 0, rdatas: [] };
+
   for (const change of changes) {
     const { type } = change;
-    const [file, row] = [fileOf(type), stored.find((one) => one.type === type)];
-    const own = patched(file, change);
-    const sum = row === undefined ? own : patched(row, withoutEchoes(change, file));
-    const isNeeded = equalName(owner, apex) && (type === Type.NS || type === Type.SOA);
-    const isValid = ({ rdatas: { length } }: RRset): boolean =>
-      length === 0 ? !isNeeded : length === 1 || !isSingleType(type);
-    if (isValid(sum) && !(row && replacesTwice(change, file, row))) {
-      const isTtlTwice =
-        row && row.ttl !== sum.ttl && row.ttl !== file.ttl && row.rdatas.length > 0;
-      if (isTtlTwice) lost.push(journalWins ? row : own);
-      after.set(type, isTtlTwice && !journalWins ? { ...sum, ttl: row.ttl } : sum);
-    } else if (row !== undefined && journalWins && isValid(own)) {
-      lost.push(row);
-      after.set(type, own);
-    } else lost.push(isSingleType(type) ? { ...own, rdatas: change.added } : own);
+    const row = stored.find((rrset) => rrset.type === type);
+    const isRequired = equalName(owner, apex) && (type === Type.NS || type === Type.SOA);
+    const { merged, loser } = mergeRRsetChange(change, findInFile(type), row, {
+      isRequired,
+      journalWins,
+    });
+    if (loser !== undefined) lost.push(loser);
+    if (merged !== undefined) after.set(type, merged);
   }
+
+  // Each changed RRset gets a row, unless it cannot coexist with another one, as beside a CNAME.
   const rows = changes.flatMap(({ type }) => {
-    const now = after.get(type);
-    if (now === undefined || baseOf(now) === baseOf(before.get(type) ?? null)) return [];
-    const clashes = (one: RRset): boolean => one.rdatas.length > 0 && excludes(one.type, type);
-    if (now.rdatas.length === 0 || ![...after.values()].some(clashes)) {
-      return { ...now, base: baseOf(fileOf(type)) };
+    const merged = after.get(type);
+    if (merged === undefined || baseOf(merged) === baseOf(before.get(type) ?? null)) return [];
+
+    const clashes = (other: RRset): boolean =>
+      other.rdatas.length > 0 && excludes(other.type, type);
+    if (merged.rdatas.length === 0 || ![...after.values()].some(clashes)) {
+      return { ...merged, base: baseOf(findInFile(type)) };
     }
-    lost.push(now);
+    lost.push(merged);
     return [];
   });
   return { rows, lost };
 }
 
-const has = ({ type, rdatas }: Pick<RRset, "type" | "rdatas">, rdata: Uint8Array): boolean =>
-  rdatas.some((one) => equalRdata(type, one, rdata));
+/**
+ * Merges the journal's change of one RRset with its row, if there is one. Without `merged` the RRset stays as it is.
+ * `loser` is the version that has lost a conflict. An RRset that `isRequired` must not become empty.
+ */
+function mergeRRsetChange(
+  change: RRsetChange,
+  file: RRset,
+  row: RRsetRow | undefined,
+  { isRequired, journalWins }: { readonly isRequired: boolean; readonly journalWins: boolean },
+): { readonly merged?: RRset; readonly loser?: RRset } {
+  const { type } = change;
+  const inJournal = applyChange(file, change);
+  const sum = row === undefined ? inJournal : applyChange(row, withoutEchoes(change, file));
+  const isValid = ({ rdatas: { length } }: RRset): boolean =>
+    length === 0 ? !isRequired : length === 1 || !isSingleType(type);
 
-function patched({ owner, type, ...old }: RRset, { removed, added, ttl }: RRsetChange): RRset {
-  const kept = old.rdatas.filter((one) => !has({ type, rdatas: [...removed, ...added] }, one));
+  const canCombine = isValid(sum) && !(row && replacesTwice(change, file, row));
+  if (canCombine) {
+    const hasTtlConflict =
+      row && row.ttl !== sum.ttl && row.ttl !== file.ttl && row.rdatas.length > 0;
+    if (!hasTtlConflict) return { merged: sum };
+    return journalWins
+      ? { merged: sum, loser: row }
+      : { merged: { ...sum, ttl: row.ttl }, loser: inJournal };
+  }
+
+  if (row !== undefined && journalWins && isValid(inJournal))
+    return { merged: inJournal, loser: row };
+  return { loser: isSingleType(type) ? { ...inJournal, rdatas: change.added } : inJournal };
+}
+
+const hasRdata = ({ type, rdatas }: Pick<RRset, "type" | "rdatas">, rdata: Uint8Array): boolean =>
+  rdatas.some((other) => equalRdata(type, other, rdata));
+
+function applyChange({ owner, type, ...old }: RRset, { removed, added, ttl }: RRsetChange): RRset {
+  const kept = old.rdatas.filter(
+    (rdata) => !hasRdata({ type, rdatas: [...removed, ...added] }, rdata),
+  );
   return { owner, type, ttl: ttl ?? old.ttl, rdatas: [...kept, ...added] };
 }
 
-/** A new TTL removes and adds all records, and a new record repeats the TTL. Neither is meant as a change. */
+/**
+ * Removes what only looks like a change. A journal writes a new TTL as the removal and addition of
+ * all records, and a new record repeats the old TTL.
+ */
 function withoutEchoes({ type, removed, added, ttl }: RRsetChange, file: RRset): RRsetChange {
   return {
     type,
-    removed: removed.filter((one) => !has({ type, rdatas: added }, one)),
-    added: added.filter((one) => !has({ type, rdatas: removed }, one)),
+    removed: removed.filter((rdata) => !hasRdata({ type, rdatas: added }, rdata)),
+    added: added.filter((rdata) => !hasRdata({ type, rdatas: removed }, rdata)),
     ttl: file.rdatas.length > 0 && ttl === file.ttl ? null : ttl,
   };
 }
 
-/** The journal has replaced a record that the row has replaced by another one, or deleted with its RRset. */
+/**
+ * Whether the journal has replaced a record that the row has replaced by another one, or has
+ * deleted with its RRset.
+ */
 function replacesTwice(change: RRsetChange, file: RRset, row: RRset): boolean {
   const { type, removed, added } = withoutEchoes(change, file);
-  const isOwn = (one: Uint8Array): boolean => !has(file, one) && !has({ type, rdatas: added }, one);
+  const isOnlyInRow = (rdata: Uint8Array): boolean =>
+    !hasRdata(file, rdata) && !hasRdata({ type, rdatas: added }, rdata);
   return (
-    removed.some((one) => !has(row, one)) &&
-    added.some((one) => !has(row, one)) &&
-    (row.rdatas.length === 0 || row.rdatas.some(isOwn))
+    removed.some((rdata) => !hasRdata(row, rdata)) &&
+    added.some((rdata) => !hasRdata(row, rdata)) &&
+    (row.rdatas.length === 0 || row.rdatas.some(isOnlyInRow))
   );
 }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A journal of a released version on its way into the store: what is left of it, and the marks of what was
- * taken.
+ * Tracks the import of an earlier release's journal of dynamic updates into the store. A "mark" is
+ * a row that records how much of a journal has been imported, and the "rest" is the part that has
+ * not.
  *
- * A mark is written in the same transaction as the records, and stays. It names the beginning of a journal
- * by its digest. So a journal that is put back is not taken twice, and of one that an old version has
- * continued only the new entries are.
+ * A mark is written in the same transaction as the records, and is never deleted. It identifies the
+ * imported beginning of the journal by its digest. So a journal that is put back is not imported
+ * twice, and if an old release has continued it, only the new entries are imported.
  */
 import { hash } from "node:crypto";
 import type { OwnerChanges } from "./journal-merge.ts";
@@ -15,14 +16,14 @@ import type { Key, Write } from "./transaction.ts";
 export const MARK_SCOPE = "journals";
 
 export interface JournalMark {
-  /** Of the first `size` octets. */
+  /** The digest of the first `size` bytes of the journal. */
   readonly digest: string;
   readonly size: number;
   /** The number of entries in them. */
   readonly steps: number;
 }
 
-/** A journal, read beside the file of its zone. */
+/** A journal that has been compared with the store and with the file of its zone. */
 export interface FoundJournal {
   readonly mark: JournalMark;
   /** Null if the store or the file has all of it. */
@@ -32,7 +33,7 @@ export interface FoundJournal {
 export interface JournalRest {
   readonly apex: string;
   readonly file: { readonly digest: string; readonly serial: number; readonly isSigned: boolean };
-  /** With which the old version has served it. */
+  /** The serial with which the old release has served the zone. */
   readonly serial: number;
   readonly owners: readonly OwnerChanges[];
 }
@@ -49,7 +50,7 @@ export function putMark(apex: string, mark: JournalMark): Write {
   return { kind: "put", ...markKey(apex, mark), value: Buffer.from(JSON.stringify(mark)) };
 }
 
-/** How many entries at the beginning of a journal the store has. */
+/** Returns how many entries at the beginning of a journal have been imported. */
 export function stepsTaken(reader: StoreReader, apex: string, octets: Uint8Array): number {
   const marks = reader
     .list(MARK_SCOPE, `${apex} `)

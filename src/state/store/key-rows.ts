@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The rows with the state of each zone's keys, as JSON. They have scopes of their own, so nothing that
- * clears or rolls back a zone touches them.
+ * Stores the DNSSEC key state of each zone as a row of JSON. These rows have their own scopes, so
+ * nothing that clears or rolls back a zone touches them.
  *
  * A row that is damaged or of a later format becomes a fault. It must never be taken for a missing
  * one: the zone would get new keys, which its DS does not match.
@@ -16,7 +16,7 @@ export const KEY_SCOPES = "dnssec/";
 export const keyScope = (apex: string): string => KEY_SCOPES + apex;
 const STATE_KEY = "state";
 
-/** The zone whose state this row is; null for all other rows. */
+/** Returns the zone whose key state this row is, or null for any other row. */
 export function apexOfKeyRow({ scope, key }: Key): string | null {
   return key === STATE_KEY && scope.startsWith(KEY_SCOPES) ? scope.slice(KEY_SCOPES.length) : null;
 }
@@ -32,7 +32,7 @@ export function readKeyRow(reader: Pick<StoreReader, "get">, apex: string): KeyR
   return { state: decodeKeyState(apex, row.value), version: row.version };
 }
 
-/** The row as it is stored. */
+/** Reads the row without decoding it. */
 export function readKeyOctets(reader: Pick<StoreReader, "get">, apex: string): Uint8Array | null {
   return reader.get({ scope: keyScope(apex), key: STATE_KEY })?.value ?? null;
 }
@@ -51,9 +51,10 @@ export function decodeKeyState(apex: string, value: Uint8Array): KeyState | Faul
   try {
     row = JSON.parse(new TextDecoder().decode(value));
   } catch {
-    // It does not pass the test below.
+    // `row` stays null, and is reported as damaged below.
   }
-  if (isState(row)) return row as KeyState;
+
+  if (isValidKeyState(row)) return row as KeyState;
   const isLater = typeof row?.format === "number" && row.format > KEY_STATE_FORMAT;
   return unreadableKeyState(
     isLater
@@ -62,7 +63,8 @@ export function decodeKeyState(apex: string, value: Uint8Array): KeyState | Faul
   );
 }
 
-// Rows are read at the start, before the library of schemas is loaded.
+// The validators are written by hand, because these rows are read at the start, before zod is
+// loaded.
 type Test = (value: unknown) => boolean;
 const count: Test = (value) => Number.isFinite(value) && (value as number) >= 0;
 const text: Test = (value) => typeof value === "string";
@@ -143,8 +145,11 @@ const hasFields = fields({
   obstacles: fields({ servers: listOf(text), parent: text, keys: text }),
 } satisfies Record<keyof KeyState, Test>);
 
-/** A row that has lost its keys must not make the zone unsigned. */
-function isState(row: unknown): boolean {
+/**
+ * A state has keys unless its phase is "off". A row that has lost its keys must not make the zone
+ * unsigned.
+ */
+function isValidKeyState(row: unknown): boolean {
   if (!hasFields(row)) return false;
   const { phase, keys } = row as KeyState;
   return (phase === "off") === (keys.length === 0);

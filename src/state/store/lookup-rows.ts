@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The rows of lookups: a head for each, and one row for each of its targets, all JSON.
+ * Stores the results of lookups, which find the addresses of endpoints by a host name or from a
+ * discovery source. Each lookup has a head row with its state, and one row for each target that it
+ * has found, all in JSON.
  *
- * The rows of targets are numbered, and free numbers are used again. The store remembers deleted rows
- * for long, so keys made of ids would pile up where targets come and go.
+ * The rows of targets are numbered by "slots", and free slots are reused. The store remembers
+ * deleted rows for a long time, so keys made of ids would pile up where targets come and go.
  *
  * Invariant
  *   L1  Each change of a lookup puts its head, so two writers conflict and never mix their rows.
@@ -24,10 +26,11 @@ const FORMAT = 1;
 const SLOT_MARK = "\t";
 const PAGE_ROWS = 4096;
 
+/** The server that has written a lookup. */
 export interface Writer {
   /** Name of the server. */
   readonly by: string;
-  /** It looks up in the place of the leader, which cannot. */
+  /** The server does the lookup instead of the leader, which cannot. */
   readonly isStandIn?: true | undefined;
   /** UNIX time in milliseconds. */
   readonly atMs: number;
@@ -36,10 +39,10 @@ export interface Writer {
 export interface StoredLookup {
   state: LookupState;
   writer: Writer;
-  /** A later version has written it: it is neither read nor changed. */
+  /** A later release has written it, so it is neither read nor changed. */
   isForeign: boolean;
   readonly targets: Map<string, Target>;
-  /** Numbers of rows by id, and the other way. */
+  /** The slot of each target by its id. `ids` is the reverse. */
   readonly slots: Map<string, number>;
   readonly ids: Map<number, string>;
 }
@@ -47,11 +50,17 @@ export interface StoredLookup {
 /** A copy of the rows in memory. */
 export interface LookupBook {
   readonly lookups: ReadonlyMap<string, Readonly<StoredLookup>>;
-  /** Returns the ids of changed targets, by the keys of the changed lookups. */
+  /** Applies changed rows. Returns the ids of the changed targets, by the key of their lookup. */
   take(rows: Iterable<Omit<Row, "version">>): Map<string, string[]>;
-  /** The lookup if it has an answer. A source that was edited has the targets of its earlier form until then. */
+  /**
+   * Returns the lookup if it has a result. Until an edited source has one, the result of its latest
+   * earlier definition is used.
+   */
   answered(key: string): Readonly<StoredLookup> | null;
-  /** Another form of its source has been written after it, as before a rollback. */
+  /**
+   * Whether another definition of the lookup's source has been written after it, as happens before
+   * a rollback.
+   */
   isOutdated(key: string): boolean;
   readonly find: FindLookup;
 }
@@ -68,81 +77,91 @@ export function readLookups(reader: StoreReader): LookupBook {
 
 export function createLookupBook(): LookupBook {
   const lookups = new Map<string, StoredLookup>();
-  const bySource = new Map<string | null, Set<string>>();
-  const founds = new Map<StoredLookup, Found | null>();
-  const entryOf = (key: string): StoredLookup => {
+  const keysBySource = new Map<string | null, Set<string>>();
+  const resultCache = new Map<StoredLookup, Found | null>();
+
+  const getOrCreate = (key: string): StoredLookup => {
     const source = sourceOfKey(key);
-    if (source !== null) bySource.set(source, (bySource.get(source) ?? new Set<string>()).add(key));
+    if (source !== null)
+      keysBySource.set(source, (keysBySource.get(source) ?? new Set<string>()).add(key));
     if (!lookups.has(key)) lookups.set(key, emptyLookup());
     return lookups.get(key)!;
   };
-  const isUsable = (one?: StoredLookup): one is StoredLookup =>
-    one?.state.isAnswered === true && !one.isForeign;
-  const latestForm = (key: string): StoredLookup | null => {
-    const forms = [...(bySource.get(sourceOfKey(key)) ?? [])].sort().map((k) => lookups.get(k));
-    return forms.filter(isUsable).sort((a, b) => b.writer.atMs - a.writer.atMs)[0] ?? null;
+
+  const isUsable = (lookup?: StoredLookup): lookup is StoredLookup =>
+    lookup?.state.isAnswered === true && !lookup.isForeign;
+  const findLatestOfSource = (key: string): StoredLookup | null => {
+    const sourceLookups = [...(keysBySource.get(sourceOfKey(key)) ?? [])]
+      .sort()
+      .map((otherKey) => lookups.get(otherKey));
+    return sourceLookups.filter(isUsable).sort((a, b) => b.writer.atMs - a.writer.atMs)[0] ?? null;
   };
-  const answered = (key: string): StoredLookup | null => {
-    const own = lookups.get(key);
-    return isUsable(own) ? own : latestForm(key);
+  const findAnswered = (key: string): StoredLookup | null => {
+    const exact = lookups.get(key);
+    return isUsable(exact) ? exact : findLatestOfSource(key);
   };
+
   return {
     lookups,
-    answered,
-    isOutdated: (key) => sourceOfKey(key) !== null && answered(key) !== latestForm(key),
+    answered: findAnswered,
+    isOutdated: (key) => sourceOfKey(key) !== null && findAnswered(key) !== findLatestOfSource(key),
     take(rows) {
       const changed = new Map<string, string[]>();
       for (const row of rows) {
         const [key, slot] = row.key.split(SLOT_MARK) as [string, string?];
-        const entry = entryOf(key);
+        const entry = getOrCreate(key);
         if (!changed.has(key)) changed.set(key, []);
-        if (slot === undefined) takeHead(entry, row.value);
-        else changed.get(key)!.push(...takeTarget(entry, Number(slot), row.value));
+        if (slot === undefined) applyHeadRow(entry, row.value);
+        else changed.get(key)!.push(...applyTargetRow(entry, Number(slot), row.value));
       }
+
+      // Drop cached results, and lookups that have no rows left.
       for (const key of changed.keys()) {
         const entry = lookups.get(key)!;
-        founds.delete(entry);
-        if (entry.writer !== NOBODY || entry.isForeign || entry.ids.size > 0) continue;
+        resultCache.delete(entry);
+        if (entry.writer !== NO_WRITER || entry.isForeign || entry.ids.size > 0) continue;
         lookups.delete(key);
-        bySource.get(sourceOfKey(key))?.delete(key);
+        keysBySource.get(sourceOfKey(key))?.delete(key);
       }
       return changed;
     },
     find(lookup) {
-      const entry = answered(lookupKey(lookup));
-      if (entry !== null && !founds.has(entry)) founds.set(entry, foundOf(entry));
-      return entry && founds.get(entry)!;
+      const entry = findAnswered(lookupKey(lookup));
+      if (entry !== null && !resultCache.has(entry)) resultCache.set(entry, foundOf(entry));
+      return entry && resultCache.get(entry)!;
     },
   };
 }
 
-const NOBODY: Writer = { by: "", atMs: 0 };
+const NO_WRITER: Writer = { by: "", atMs: 0 };
 
 function emptyLookup(): StoredLookup {
-  const head = { state: { isAnswered: false, facts: {} }, writer: NOBODY, isForeign: false };
+  const head = { state: { isAnswered: false, facts: {} }, writer: NO_WRITER, isForeign: false };
   return { ...head, targets: new Map(), slots: new Map(), ids: new Map() };
 }
 
 type Head = Pick<StoredLookup, "state" | "writer"> & { readonly format: number };
 
-function takeHead(entry: StoredLookup, value: Uint8Array | null): void {
-  const head = parse(value) as Partial<Head> | null;
+function applyHeadRow(entry: StoredLookup, value: Uint8Array | null): void {
+  const head = parseJsonOrNull(value) as Partial<Head> | null;
   const { state, writer } = head?.format === FORMAT ? (head as Head) : emptyLookup();
   Object.assign(entry, { state, writer, isForeign: value !== null && head?.format !== FORMAT });
 }
 
-/** Returns the ids that have changed. */
-function takeTarget(entry: StoredLookup, slot: number, value: Uint8Array | null): string[] {
+/** Applies the row of one slot, and returns the ids of the targets that have changed. */
+function applyTargetRow(entry: StoredLookup, slot: number, value: Uint8Array | null): string[] {
   const { targets, slots, ids } = entry;
-  const target = parse(value) as Target | null;
-  const old = ids.get(slot);
+  const target = parseJsonOrNull(value) as Target | null;
+
+  const oldId = ids.get(slot);
   ids.delete(slot);
-  // It may have got another row in the same series of changes.
-  if (old !== undefined && slots.get(old) === slot) {
-    targets.delete(old);
-    slots.delete(old);
+  // The old target may have moved to another slot in the same series of changes.
+  if (oldId !== undefined && slots.get(oldId) === slot) {
+    targets.delete(oldId);
+    slots.delete(oldId);
   }
-  const changed = old === undefined ? [] : [old];
+
+  const changed = oldId === undefined ? [] : [oldId];
   if (typeof target?.id !== "string") return changed;
   targets.set(target.id, target);
   slots.set(target.id, slot);
@@ -153,7 +172,7 @@ function takeTarget(entry: StoredLookup, slot: number, value: Uint8Array | null)
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
-function parse(value: Uint8Array | null): unknown {
+function parseJsonOrNull(value: Uint8Array | null): unknown {
   try {
     return value && JSON.parse(decoder.decode(value));
   } catch {
@@ -161,18 +180,19 @@ function parse(value: Uint8Array | null): unknown {
   }
 }
 
-function put(key: string, value: unknown): Write {
+function putJson(key: string, value: unknown): Write {
   const octets = value === null ? null : encoder.encode(JSON.stringify(value));
   return { kind: "put", scope: LOOKUP_SCOPE, key, value: octets };
 }
 
 export function headWrite(key: string, state: LookupState, writer: Writer): Write {
-  return put(key, { format: FORMAT, state, writer } satisfies Head);
+  return putJson(key, { format: FORMAT, state, writer } satisfies Head);
 }
 
 /**
- * At most `limit` writes that bring the rows of targets nearer to `targets`. Removes from `changed` the
- * ids that need none. New targets come first, so the list is never shorter than both versions.
+ * Returns at most `limit` writes that bring the rows of targets closer to `targets`. Ids that need
+ * no write are removed from `changed`. New targets are written first, so the stored list is never
+ * shorter than both versions.
  */
 export function targetWrites(
   key: string,
@@ -181,26 +201,33 @@ export function targetWrites(
   limit: number,
 ): Write[] {
   const puts: Target[] = [];
-  const freed: number[] = [];
+  const freedSlots: number[] = [];
   for (const id of changed) {
     const target = targets.get(id);
     if (sameValue(target, stored.targets.get(id))) changed.delete(id);
-    else if (target === undefined) freed.push(stored.slots.get(id)!);
+    else if (target === undefined) freedSlots.push(stored.slots.get(id)!);
     else puts.push(target);
   }
-  let next = -1;
-  const unused = (): number => {
-    do next += 1;
-    while (stored.ids.has(next));
-    return next;
+
+  let lastSlot = -1;
+  const takeUnusedSlot = (): number => {
+    do lastSlot += 1;
+    while (stored.ids.has(lastSlot));
+    return lastSlot;
   };
-  const row = (slot: number, target: Target | null) => put(key + SLOT_MARK + slot, target);
+
+  const putSlot = (slot: number, target: Target | null) => putJson(key + SLOT_MARK + slot, target);
   const writes = puts
     .slice(0, limit)
-    .map((target) => row(stored.slots.get(target.id) ?? freed.pop() ?? unused(), target));
-  return [...writes, ...freed.slice(0, limit - writes.length).map((slot) => row(slot, null))];
+    .map((target) =>
+      putSlot(stored.slots.get(target.id) ?? freedSlots.pop() ?? takeUnusedSlot(), target),
+    );
+  return [
+    ...writes,
+    ...freedSlots.slice(0, limit - writes.length).map((slot) => putSlot(slot, null)),
+  ];
 }
 
 export function removalWrites(key: string): Write[] {
-  return [put(key, null), { kind: "clear", scope: LOOKUP_SCOPE, prefix: key + SLOT_MARK }];
+  return [putJson(key, null), { kind: "clear", scope: LOOKUP_SCOPE, prefix: key + SLOT_MARK }];
 }

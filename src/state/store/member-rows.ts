@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rows of a cluster that issues its own certificates (src/cluster/identity). */
+/**
+ * The rows of the store that list the members and the invitations (join tokens) of a cluster that
+ * issues its own certificates (src/cluster/identity).
+ */
 
 /** The key of a row is the name of a server. */
 export const MEMBERS_SCOPE = "members";
@@ -18,10 +21,10 @@ export interface Member {
   readonly address: string;
   /** Rises with each change of this name, so that copies of any age can be merged. */
   readonly generation: number;
-  /** The row of the token that it has joined with. After a removal it needs another. */
+  /** The key of the invitation that it has joined with. After a removal it needs another. */
   readonly invitation?: string;
   readonly isRemoved?: true;
-  /** A voter that has its certificate, and has not called yet. */
+  /** Set for a voter that has its certificate, but has not connected yet. */
   readonly isPending?: true;
   /** The time of the `fleet remove` that came before it joined again. */
   readonly afterMs?: number;
@@ -43,7 +46,7 @@ export interface Invitation {
 export const findExpiry = (invitation: Invitation): number =>
   (invitation.singleUse ?? invitation).expiresMs;
 
-/** Whether a new server can join with it. */
+/** Whether a new server can join with this invitation. */
 export const isUsable = (invitation: Invitation, nowMs: number): boolean =>
   findExpiry(invitation) > nowMs && invitation.singleUse?.usedBy === undefined;
 

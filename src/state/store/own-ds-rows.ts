@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Who has added the DS records of a zone whose parent is on the same server. The records themselves do not show it.
- * There is one row for each such zone, in a scope that releases before 0.5.0 ignore.
+ * Records whether Azimuth or the operator has added each DS record of a zone whose parent is on the
+ * same server. The records themselves do not show it. There is one row for each such zone, in a
+ * scope that releases before 0.5.0 ignore.
  */
 import { isKeyState } from "../../serving/sign/key-state.ts";
 import { readKeyRow } from "./key-rows.ts";
@@ -13,7 +14,7 @@ export const OWN_DS_SCOPE = "own-ds";
 /** The lists have RDATA in hexadecimal, of the zone's own keys only. */
 export interface DsOrigins {
   readonly byAzimuth: readonly string[];
-  /** Also those of unknown origin. */
+  /** Includes the records of unknown origin. */
   readonly byOperator: readonly string[];
   /** Azimuth has removed its records together with the zone. */
   readonly isWithdrawn?: true;
@@ -28,7 +29,7 @@ export function putDsOrigins(apex: string, origins: DsOrigins): Write {
   return putText(OWN_DS_SCOPE, apex, JSON.stringify(origins));
 }
 
-/** What the removal of a zone does to its DS. */
+/** Returns the warnings about what the removal of a zone does to its DS. */
 export function describeDsOnRemoval(reader: StoreReader, apex: string): string[] {
   const origins = readDsOrigins(reader, apex);
   const warnings = warnOfRemainingDs(apex, origins);
@@ -41,7 +42,7 @@ export function describeDsOnRemoval(reader: StoreReader, apex: string): string[]
   return [...warnings, `${apex}: the DS that Azimuth added to the parent zone is removed too`];
 }
 
-/** For a zone that is removed. */
+/** Returns a warning if a DS of the operator stays in the parent after the zone is removed. */
 export function warnOfRemainingDs(apex: string, { byOperator }: DsOrigins): string[] {
   if (byOperator.length === 0) return [];
   return [

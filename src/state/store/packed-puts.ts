@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Rows of one scope as a few compressed texts. As objects, a million would stall each thread that passes them on. */
+/**
+ * Packs many writes of one scope into a few compressed strings, to send them to another thread. As
+ * objects, a million would stall each thread that passes them on.
+ */
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
 import type { Put } from "./transaction.ts";
@@ -9,9 +12,13 @@ export type PackedPuts = readonly string[];
 type Field = string | Uint8Array | null;
 type PackedPut = [key: string, value: Put["value"]];
 
-/** Octets before compression. */
+/** The bytes of a page before compression. */
 const PAGE_SIZE = 256 * 1024;
 
+/**
+ * Returns a packer for rows of any fields. `finish` packs the pending rows and returns all pages;
+ * more rows may follow.
+ */
 export function createPacker<Row extends readonly (Field | undefined)[] = PackedPut>() {
   const pages: string[] = [];
   let page: Row[] = [];

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How much of the store a server serves. It is reported by scope, so that a zone that takes long to
- * compile delays no change of another one.
+ * Tracks how far a server has got in serving the changes in the store, so that the API can wait
+ * until a change is served. Delays are reported by scope, so that a zone that takes long to compile
+ * delays no change of another one.
  */
 
 import { STEERING_SCOPE } from "./steering-rows.ts";
@@ -15,15 +16,15 @@ export interface Progress {
 /** Changes of a scope that are stored and not served. */
 export interface Lag {
   readonly scope: string;
-  /** The first of these changes. */
+  /** The version of the first of these changes. */
   readonly since: number;
-  /** Why they cannot be served; not given while they are only late. */
+  /** Why they cannot be served; absent if they are only late. */
   readonly reason?: string;
   /** The reason is the disk of that server, not the change. */
   readonly isOfDisk?: boolean;
 }
 
-/** A change that was made. */
+/** A change that has been stored. */
 export interface Made {
   readonly version: number;
   /** The scopes that it has written. */
@@ -33,62 +34,76 @@ export interface Made {
 export const NO_PROGRESS: Progress = { version: 0, lagging: [] };
 
 /**
- * How long a server gets for a change of the steering. It may bring a map, which takes seconds of processor time at
- * the lowest priority, and many times as long on a machine that is busy. Milliseconds.
+ * How long a server gets for a change of the steering. The change may need a new map, which takes
+ * seconds of processor time at the lowest priority, and many times as long on a busy machine.
  */
 export const STEERING_WAIT_MS = 120_000;
 
-/** How long a server gets to compile a change. Milliseconds. */
+/** Returns how long a server gets to compile a change. */
 export const compileMsOf = ({ scopes }: Made): number =>
   scopes.includes(STEERING_SCOPE) ? STEERING_WAIT_MS : 30_000;
 
-/** No scope of a row begins so. */
+/** The prefix of the scope in a lag of a single change. No scope of a row begins with it. */
 const ONE_CHANGE = "@";
 
 const scopeOfOneChange = (scope: string, version: number): string =>
   `${ONE_CHANGE}${version} ${scope}`;
 
 /**
- * A lag that holds for this change, and for no later one. It has a scope of its own instead of a last version, because
- * 0.4.0 would drop that field and blame all later changes. An unknown scope is relayed, and otherwise ignored.
+ * Returns a lag that applies to this change, and to no later one. It has a special scope instead of
+ * a field with the last version, because 0.4.0 would drop that field and blame all later changes.
+ * An unknown scope is relayed, and otherwise ignored.
  */
 export function failureOfOneChange(scope: string, version: number, reason: string): Lag {
   return { scope: scopeOfOneChange(scope, version), since: version, reason };
 }
 
-/** True if the change is served, false if it is not yet, or the reason why it will not be. */
+/**
+ * Returns true if the change is served, false if it is not yet, or the reason why it will not be.
+ */
 export function servingOf(progress: Progress, change: Made): boolean | string {
   if (progress.version < change.version) return false;
-  const lags = lagsOf(progress, change);
+  const lags = listLagsOfChange(progress, change);
   return lags.find(({ reason }) => reason !== undefined)?.reason ?? lags.length === 0;
 }
 
-/** The last version that is served whole, apart from failed changes that later ones have overtaken. */
+/**
+ * Returns the last version that is served completely, apart from failed changes that later ones
+ * have superseded.
+ */
 export function servedUpTo({ version, lagging }: Progress): number {
   return lagging
     .filter(({ scope }) => !scope.startsWith(ONE_CHANGE))
     .reduce((least, { since }) => Math.min(least, since - 1), version);
 }
 
-/** A change that is not served fails only because of the disk, so that server counts as absent. */
+/**
+ * Whether the server's disk is the only reason why the change fails. Such a server counts as
+ * absent.
+ */
 export function failsOfDisk(progress: Progress, change: Made): boolean {
-  return lagsOf(progress, change).every(({ reason, isOfDisk }) => reason === undefined || isOfDisk);
-}
-
-function lagsOf({ lagging }: Progress, { version, scopes }: Made): readonly Lag[] {
-  const ownScopes = scopes.map((scope) => scopeOfOneChange(scope, version));
-  return lagging.filter(
-    ({ scope, since }) => ownScopes.includes(scope) || (since <= version && scopes.includes(scope)),
+  return listLagsOfChange(progress, change).every(
+    ({ reason, isOfDisk }) => reason === undefined || isOfDisk,
   );
 }
 
-/** Where a change is not served, after all servers and followers that can be reached were awaited. */
+function listLagsOfChange({ lagging }: Progress, { version, scopes }: Made): readonly Lag[] {
+  const singleChangeScopes = scopes.map((scope) => scopeOfOneChange(scope, version));
+  return lagging.filter(
+    ({ scope, since }) =>
+      singleChangeScopes.includes(scope) || (since <= version && scopes.includes(scope)),
+  );
+}
+
+/** A server or follower that does not serve a change, after the wait for all reachable ones. */
 export interface Unserved {
-  /** Of the server or follower. */
   readonly name: string;
   readonly reason: string;
-  /** It cannot be reached, cannot use its disk, or runs a version without the store. That is no failure of the change. */
+  /**
+   * It cannot be reached, cannot use its disk, or runs a release without the store. That is not a
+   * failure of the change.
+   */
   readonly isAbsent: boolean;
-  /** An absent one that is connected, and only slow. */
+  /** Set for an absent server that is connected, and only slow. */
   readonly isLate?: true;
 }

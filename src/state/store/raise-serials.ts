@@ -7,7 +7,7 @@ import { type FileRow, putFile, putSerial, readZoneHead, zoneScope } from "./zon
 
 export interface RaisedSerial {
   readonly apex: string;
-  /** The zone is served with this one, unless it has a later one by now. */
+  /** The zone is served with this serial, unless it already has a later one. */
   readonly serial: number;
   /** Used if the zone has no rows yet. */
   readonly file: FileRow;

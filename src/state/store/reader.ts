@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the store, from any thread. A store that was never written is empty, and has no file. */
+/**
+ * Reads the store, the SQLite file with the changes made at run time, from any thread. A store that
+ * was never written is empty, and has no file.
+ */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { SQLInputValue } from "node:sqlite";
@@ -26,15 +29,15 @@ export type TextPage = readonly (readonly [key: string, value: string])[];
 /** All methods block the thread, and throw errors of SQLite. */
 export interface StoreReader {
   head(): LocalHead;
-  /** Also a deleted row, as long as it is remembered. */
+  /** Returns a deleted row too, as long as the store remembers it. */
   get(key: Key): Row | null;
   /** The rows of a scope whose keys begin with `prefix`, by key. `after`: the last key of the page before. */
   list(scope: string, prefix?: string, page?: { after: string; limit: number }): LiveRow[];
-  /** The same without pages, and with the deleted rows. */
+  /** Like `list`, without pages, and with the deleted rows. */
   range(scope: string, prefix: string): Row[];
   /** The keys of `range` whose version is above `after`, and at most `upTo`. */
   keysBetween(scope: string, prefix: string, after: number, upTo?: number): string[];
-  /** Whether one of those is deleted. */
+  /** Whether one of the rows of `keysBetween` is deleted. */
   hasDeleted(scope: string, prefix: string, after: number, upTo?: number): boolean;
   /** The keys that were written last, the latest first. */
   latest(limit: number): Omit<Row, "value">[];
@@ -46,7 +49,10 @@ export interface StoreReader {
   scopes(prefix: string): string[];
   /** For each of these scopes, the last version that has written one of two keys; 0 for none. */
   versions(prefix: string, keys: readonly [string, string]): Map<string, number>;
-  /** A page of `list` for a scope whose values are text. Many times quicker, since no row becomes an object. */
+  /**
+   * A page of `list` for a scope whose values are text. It is many times faster, since no row
+   * becomes an object.
+   */
   texts(scope: string, page: { after: string; limit: number }): TextPage;
   /** For each scope the row with this key, a deleted one too: "<version> <value in hexadecimal>", or null. */
   across(scopes: readonly string[], key: string): (string | null)[];
@@ -55,12 +61,12 @@ export interface StoreReader {
    * scope without rows, and for one that reaches a limit.
    */
   dumps(scopes: readonly string[], limits: { rows: number; size: number }): (string | null)[];
-  /** All that `read` reads is of one version. */
+  /** Runs `read` in one transaction, so that it sees a single version of the store. */
   consistently<T>(read: () => T): T;
   close(): void;
 }
 
-/** Greater than every text that begins with `prefix`. */
+/** Returns a string that is greater than every string that begins with `prefix`. */
 export const endOf = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 const COLUMNS = "SELECT scope, key, value, version FROM rows";
@@ -74,50 +80,54 @@ const DELETED = `${KEYS_BETWEEN} AND value IS NULL LIMIT 1`;
 const NEWEST = `SELECT scope, key, version FROM rows
   WHERE scope = ? AND key >= ? AND key < ? AND value IS NOT NULL ORDER BY +version DESC`;
 
-/** How often the file is compared with the one that is open. Milliseconds. */
+/** How often to check whether the open file has been replaced. */
 const REPLACED_CHECK_MS = 100;
 /** Added to `resets` for each new file that does not show a reset by itself. */
 const RESETS_OF_FILE = 2 ** 20;
 
 /**
- * A cluster fetches a damaged or removed file again. Returns the function that gives a connection to the
- * new one, once that has its rows; until then the old one is read.
+ * Watches for a new store file, which a cluster fetches if the old one is damaged or removed. The
+ * returned function gives a connection to the new file once that has its rows, and null until then.
  */
 function watchReplacement(stateFolder: string, name = STORE_FILE): () => Connection | null {
   const path = join(stateFolder, name);
-  const inodeNow = (): number => statSync(path, { throwIfNoEntry: false })?.ino ?? 0;
-  const inode = inodeNow();
+  const readInode = (): number => statSync(path, { throwIfNoEntry: false })?.ino ?? 0;
+  const inode = readInode();
   let checkAt = 0;
+
   return () => {
     if (performance.now() < checkAt) return null;
     checkAt = performance.now() + REPLACED_CHECK_MS;
-    const next = inodeNow() === inode ? null : openForReading(stateFolder, name);
+
+    const next = readInode() === inode ? null : openForReading(stateFolder, name);
     if (next === null || next.head().version > 0) return next;
     next.close();
     return null;
   };
 }
 
-/** `name`: of another file than the store in use. */
+/** Opens a reader. `name` selects another file than the store in use. */
 export function openStoreReader(stateFolder: string, name?: string): StoreReader {
   return createReader(stateFolder, name, () => openForReading(stateFolder, name));
 }
 
 /**
- * For all that is served. A lost store cannot be read until the cluster has sent it again: as an empty
- * one it would take back acknowledged changes, and serials.
+ * Opens a reader for data that is served. If the store was lost, reads throw until the cluster has
+ * sent it again, because an empty store would take back acknowledged changes and serials.
  */
 export function openServedStore(stateFolder: string): StoreReader {
   return createReader(stateFolder, STORE_FILE, () => {
-    // In this order, because the mark is made after the first change.
+    // The marker file is tested first, because it is created after the first change.
     const wasUsed = existsSync(join(stateFolder, STORE_USED_FILE));
     const connection = openForReading(stateFolder);
+
     let isLost = true;
     try {
       isLost = wasUsed && !connection?.head().version;
     } finally {
       if (isLost) connection?.close();
     }
+
     if (isLost)
       throw new Error(`${STORE_FILE} was lost, and the cluster has not sent it again yet`);
     return connection;
@@ -129,50 +139,68 @@ function createReader(
   name: string | undefined,
   open: () => Connection | null,
 ): StoreReader {
-  let kept: Connection | null = null;
+  let current: Connection | null = null;
   let isReading = false;
-  let replacement = (): Connection | null => null;
-  let files = 0;
+  let findReplacement = (): Connection | null => null;
+  // The replacements of the file that did not raise `resets` by themselves.
+  let hiddenResets = 0;
   let resets = 0;
+
   const connect = (): void => {
-    const next = kept === null ? open() : replacement();
+    const next = current === null ? open() : findReplacement();
     if (next === null) return;
-    if (kept !== null && next.head().resets <= resets) files += 1;
+    if (current !== null && next.head().resets <= resets) hiddenResets += 1;
     close();
-    [kept, replacement] = [next, watchReplacement(stateFolder, name)];
+    [current, findReplacement] = [next, watchReplacement(stateFolder, name)];
   };
-  const use = <T>(read: (connection: Connection | null) => T): T => {
-    if (isReading) return read(kept);
+
+  const withConnection = <T>(read: (connection: Connection | null) => T): T => {
+    if (isReading) return read(current);
     connect();
     isReading = true;
     try {
-      return read(kept);
+      return read(current);
     } finally {
       isReading = false;
-      if (kept?.isFrozen) close();
+      if (current?.isFrozen) close();
     }
   };
+
   const close = (): void => {
-    kept?.close();
-    kept = null;
+    current?.close();
+    current = null;
   };
+
   const select = <T>(text: string, ...values: Bindings): T[] =>
-    use((connection) => (connection?.sql(text).all(...(values as SQLInputValue[])) ?? []) as T[]);
+    withConnection(
+      (connection) => (connection?.sql(text).all(...(values as SQLInputValue[])) ?? []) as T[],
+    );
   const consistently: StoreReader["consistently"] = (read) =>
-    use((connection) => (connection === null ? read() : connection.atomically("DEFERRED", read)));
+    withConnection((connection) =>
+      connection === null ? read() : connection.atomically("DEFERRED", read),
+    );
+
   return {
     head() {
-      const head = use((connection) => connection?.head() ?? EMPTY_HEAD);
+      const head = withConnection((connection) => connection?.head() ?? EMPTY_HEAD);
       ({ resets } = head);
-      return files === 0 ? head : { ...head, resets: head.resets + files * RESETS_OF_FILE };
+      return hiddenResets === 0
+        ? head
+        : { ...head, resets: head.resets + hiddenResets * RESETS_OF_FILE };
     },
     get: ({ scope, key }) =>
       select<Row>(`${COLUMNS} WHERE scope = ? AND key = ?`, scope, key)[0] ?? null,
     list(scope, prefix = "", page = undefined) {
-      const isLater = page !== undefined && page.after !== "" && page.after >= prefix;
-      const text = `${COLUMNS} WHERE scope = ? AND key ${isLater ? ">" : ">="} ? AND key < ?
+      const isLaterPage = page !== undefined && page.after !== "" && page.after >= prefix;
+      const text = `${COLUMNS} WHERE scope = ? AND key ${isLaterPage ? ">" : ">="} ? AND key < ?
         AND value IS NOT NULL ORDER BY key LIMIT ?`;
-      return select(text, scope, isLater ? page.after : prefix, endOf(prefix), page?.limit ?? -1);
+      return select(
+        text,
+        scope,
+        isLaterPage ? page.after : prefix,
+        endOf(prefix),
+        page?.limit ?? -1,
+      );
     },
     range: (scope, prefix) =>
       select(`${COLUMNS} WHERE scope = ? AND key >= ? AND key < ?`, scope, prefix, endOf(prefix)),
@@ -188,7 +216,7 @@ function createReader(
         typeof after === "number" ? { version: after, scope: endOf(""), key: "" } : after;
       return select(CHANGES, version, scope, key, limit);
     },
-    ...scopeQueries(select),
+    ...createScopeQueries(select),
     consistently,
     close,
   };
@@ -198,10 +226,10 @@ function createReader(
 type Bindings = SQLInputValue[] | [Readonly<Record<string, SQLInputValue>>];
 
 /** The methods that read many scopes or rows at once. */
-function scopeQueries(
+function createScopeQueries(
   select: <T>(text: string, ...values: Bindings) => T[],
 ): Pick<StoreReader, "scopes" | "versions" | "texts" | "across" | "dumps"> {
-  const listOf = <T>(text: string, ...values: Bindings): T[] =>
+  const selectJsonList = <T>(text: string, ...values: Bindings): T[] =>
     JSON.parse(select<{ list: string }>(text, ...values)[0]?.list ?? "[]");
   return {
     scopes: (prefix) =>
@@ -210,23 +238,23 @@ function scopeQueries(
       ),
     versions(prefix, [first, second]) {
       const values = { prefix, end: endOf(prefix), first, second };
-      const found = select<Omit<Row, "key" | "value">>(VERSIONS, values);
-      return new Map(found.map(({ scope, version }) => [scope, version]));
+      const rows = select<Omit<Row, "key" | "value">>(VERSIONS, values);
+      return new Map(rows.map(({ scope, version }) => [scope, version]));
     },
-    texts: (scope, { after, limit }) => listOf(TEXTS, scope, after, limit),
+    texts: (scope, { after, limit }) => selectJsonList(TEXTS, scope, after, limit),
     across(scopes, key) {
-      const found = listOf<string | null>(ACROSS, { scopes: JSON.stringify(scopes), key });
-      return scopes.map((_, i) => found[i] ?? null);
+      const rows = selectJsonList<string | null>(ACROSS, { scopes: JSON.stringify(scopes), key });
+      return scopes.map((_, i) => rows[i] ?? null);
     },
     dumps(scopes, { rows, size }) {
       const values = { scopes: JSON.stringify(scopes), rows, size };
-      const found = select<{ text: string | null }>(DUMPS, values);
-      return scopes.map((_, i) => found[i]?.text ?? null);
+      const dumps = select<{ text: string | null }>(DUMPS, values);
+      return scopes.map((_, i) => dumps[i]?.text ?? null);
     },
   };
 }
 
-/** Jumps from scope to scope, so that the size of each does not count. */
+/** Jumps from scope to scope, so that the number of rows in each does not matter. */
 const NEXT_SCOPES = `WITH RECURSIVE found (scope) AS (
     SELECT min(scope) FROM rows WHERE scope >= :prefix
     UNION ALL
@@ -239,7 +267,7 @@ const TEXTS = `SELECT json_group_array(json_array(key, CAST(value AS TEXT))) AS 
 const ACROSS = `SELECT json_group_array((
     SELECT version || ' ' || hex(rows.value) FROM rows WHERE scope = listed.value AND rows.key = :key
   )) AS list FROM json_each(:scopes) AS listed`;
-/** A value that is cut makes the text reach its limit. */
+/** A value that is truncated makes the text reach its size limit, so the result is null. */
 const DUMPS = `SELECT (
     SELECT iif(count(*) < :rows AND sum(length(line)) < :size, group_concat(line, ''), NULL) FROM (
       SELECT rows.key || ' ' || version || ' ' || hex(substr(rows.value, 1, :size)) || char(10) AS line

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The rows of steering resources: JSON under the key of each resource. They share one scope, which each
- * change reads as a whole. So two changes that are valid by themselves never add up to an invalid state.
+ * Stores the changes by API of steering resources (overrides), as JSON under the key of each
+ * resource. They share one scope, which each change reads as a whole. So two changes that are valid
+ * alone never add up to an invalid state.
  */
 
 import {
@@ -17,54 +18,64 @@ import type { StoreReader } from "./reader.ts";
 import type { Put, Row } from "./transaction.ts";
 
 export const STEERING_SCOPE = "steering";
-const COPY = "copy ";
+/** The prefix of the rows with copies of resources of the files that overrides depend on. */
+const COPY_PREFIX = "copy ";
 
 export function readOverrides(reader: StoreReader): Overrides {
   return withRows(NO_OVERRIDES, steeringRows(reader));
 }
 
-/** Rows that are read, and added to the overrides, at a time: there may be a million. */
-const PART_ROWS = 4096;
+/**
+ * There may be a million rows, so they are read, and added to the overrides, in batches of this
+ * size.
+ */
+const BATCH_ROWS = 4096;
 
 export function* steeringRows(reader: StoreReader): Generator<Row> {
   for (let after = ""; ; ) {
-    const rows = reader.list(STEERING_SCOPE, "", { after, limit: PART_ROWS });
+    const rows = reader.list(STEERING_SCOPE, "", { after, limit: BATCH_ROWS });
     yield* rows;
-    if (rows.length < PART_ROWS) return;
+    if (rows.length < BATCH_ROWS) return;
     after = rows.at(-1)!.key;
   }
 }
 
-/** Rows that this version cannot read are left out. */
+/** Applies changed rows to the overrides. Rows that this release cannot read are left out. */
 export function withRows(before: Overrides, changed: Iterable<Omit<Row, "version">>): Overrides {
   let rows = RowMap.from(before.rows);
-  const part = new Map<string, Override | undefined>();
+  const batch = new Map<string, Override | undefined>();
   const parse = createParser();
   const copies = new Map(before.copies);
+
   for (const { key, value } of changed) {
-    const isCopy = key.startsWith(COPY);
-    const text = isCopy ? key.slice(COPY.length) : key;
+    const isCopy = key.startsWith(COPY_PREFIX);
+    const resourceKey = isCopy ? key.slice(COPY_PREFIX.length) : key;
     const kinds: readonly string[] = isCopy ? writtenSections : resourceKinds;
-    const found = value === null || !kinds.includes(keyOf(text).kind) ? null : parse(value);
-    if (!isCopy) part.set(text, isMapping(found) ? (found as unknown as Override) : undefined);
-    else if (isMapping(found)) copies.set(text, found);
-    else copies.delete(text);
-    if (part.size < PART_ROWS) continue;
-    rows = rows.with(part);
-    part.clear();
+    const parsed = value === null || !kinds.includes(keyOf(resourceKey).kind) ? null : parse(value);
+
+    if (!isCopy)
+      batch.set(resourceKey, isMapping(parsed) ? (parsed as unknown as Override) : undefined);
+    else if (isMapping(parsed)) copies.set(resourceKey, parsed);
+    else copies.delete(resourceKey);
+
+    if (batch.size < BATCH_ROWS) continue;
+    rows = rows.with(batch);
+    batch.clear();
   }
-  return { rows: rows.with(part), copies };
+  return { rows: rows.with(batch), copies };
 }
 
-/** Most steered names have the same row as many others. */
+/**
+ * Returns a JSON parser with a cache, because most steered names have the same row as many others.
+ */
 function createParser(): (value: Uint8Array) => unknown {
   const decoder = new TextDecoder();
-  const known = new Map<string, unknown>();
+  const cache = new Map<string, unknown>();
   return (value) => {
     const text = decoder.decode(value);
     try {
-      if (!known.has(text)) known.set(text, JSON.parse(text));
-      return known.get(text);
+      if (!cache.has(text)) cache.set(text, JSON.parse(text));
+      return cache.get(text);
     } catch {
       return null;
     }
@@ -73,7 +84,10 @@ function createParser(): (value: Uint8Array) => unknown {
 
 export type { Put };
 
-/** Puts `rows`, and makes the copies equal to `copies`. Leaves out what the store has already. */
+/**
+ * Returns the writes that store `rows`, and make the copies equal to `copies`. Values that the
+ * store already has are left out.
+ */
 export function steeringWrites(
   before: Overrides,
   rows: ReadonlyMap<string, Override | null>,
@@ -85,9 +99,10 @@ export function steeringWrites(
     const value = next === null ? null : new TextEncoder().encode(JSON.stringify(next));
     writes.push({ kind: "put", scope: STEERING_SCOPE, key, value });
   };
+
   for (const [key, row] of rows) put(key, before.rows.get(key), row);
   for (const key of new Set([...before.copies.keys(), ...copies.keys()])) {
-    put(COPY + key, before.copies.get(key), copies.get(key) ?? null);
+    put(COPY_PREFIX + key, before.copies.get(key), copies.get(key) ?? null);
   }
   return writes;
 }

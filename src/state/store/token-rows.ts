@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The rows of tokens: JSON under the SHA-256 of each token. The token itself is kept nowhere.
+ * Stores the tokens of the API, as JSON under the SHA-256 of each token. The token itself is kept
+ * nowhere.
  *
  * A revoked token keeps its row. The store forgets deleted rows after a while, and a server that
  * joins with an old copy would then add the token again.
@@ -58,7 +59,10 @@ export const revoked = (row: TokenRow): TokenRow => ({
   ...row,
 });
 
-/** It reads all rows, so two servers cannot give one name to two tokens. */
+/**
+ * Returns a transaction that writes these tokens. It counts as reading all tokens, so two servers
+ * cannot give one name to two tokens.
+ */
 export function tokenChange(
   rows: Iterable<readonly [hash: string, row: TokenRow]>,
 ): Pick<Transaction, "reads" | "writes"> {
@@ -69,10 +73,13 @@ export function tokenChange(
   return { reads: [{ scope: TOKEN_SCOPE, prefix: "" }], writes };
 }
 
-/** The rows of a joining server that its cluster lacks. A token whose name is taken there ends. */
+/**
+ * Returns the tokens of a joining server that its cluster lacks. A token whose name is taken in the
+ * cluster is revoked.
+ */
 export function joiningTokens(cluster: TokenRows, own: TokenRows): TokenRows {
-  const fresh = [...own].filter(([hash]) => !cluster.has(hash));
+  const missing = [...own].filter(([hash]) => !cluster.has(hash));
   return new Map(
-    fresh.map(([hash, row]) => [hash, hasName(cluster, row.name) ? revoked(row) : row]),
+    missing.map(([hash, row]) => [hash, hasName(cluster, row.name) ? revoked(row) : row]),
   );
 }

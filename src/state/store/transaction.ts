@@ -2,9 +2,10 @@
 /**
  * The rows of the store, and the transactions that change them.
  *
- * A change is prepared against one version of the store, on any server. It names what it has read, and
- * counts only if none of that has changed since. So servers need to agree only on the order of
- * transactions, and each one reaches the same result without knowing what the rows mean.
+ * A change is prepared against one version of the store, on any server. It names what it has read,
+ * and is applied only if none of that has changed since (optimistic concurrency). So servers need
+ * to agree only on the order of transactions, and each one reaches the same result without knowing
+ * what the rows mean.
  *
  * Invariant
  *   T1  A transaction counts as having read every row that it puts. So one that is sent twice is
@@ -20,7 +21,7 @@ export interface Key {
 export interface Row extends Key {
   /** Null for a row that was deleted. */
   readonly value: Uint8Array | null;
-  /** Of the transaction that has written it. */
+  /** The version of the transaction that has written it. */
   readonly version: number;
 }
 
@@ -45,9 +46,9 @@ export interface Transaction {
   readonly base: number;
   readonly reads: readonly Range[];
   readonly writes: readonly Write[];
-  /** In a cluster it counts only while this revision of the configuration is in force. */
+  /** In a cluster, it is applied only while this revision of the configuration is in force. */
   readonly revision?: number;
-  /** No user could split it, so a cluster takes it at any size. */
+  /** The user cannot split it, so a cluster accepts it at any size. */
   readonly isIndivisible?: true;
 }
 
@@ -61,15 +62,22 @@ export type Result =
 export interface Head {
   /** The number of transactions that were made. */
   readonly version: number;
-  /** Sum of the hashes of all rows that are not deleted. It finds accidents, not forgeries. */
+  /**
+   * The sum of the hashes of all rows that are not deleted. It detects accidents, not forgeries.
+   */
   readonly digest: number;
 }
 
-/** Deleted rows are kept for so many versions at least, and are removed in steps. */
+/**
+ * Deleted rows are kept for at least this many versions, and are purged every PURGE_STEP versions.
+ */
 const KEPT_VERSIONS = 100_000;
 export const PURGE_STEP = 1000;
 
-/** Deletions up to this version are forgotten: an older base conflicts, and an older copy is replaced. */
+/**
+ * Returns the horizon: the version up to which deletions are forgotten. A transaction with an older
+ * base conflicts, and an older copy of the store is replaced whole.
+ */
 export function horizonOf(version: number): number {
   return Math.max(0, version - (version % PURGE_STEP) - KEPT_VERSIONS);
 }

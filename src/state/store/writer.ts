@@ -28,9 +28,12 @@ import {
 
 /** All methods block the thread, and throw errors of SQLite. `position`: see `LocalHead`. */
 export interface StoreWriter {
-  /** Makes those that have no conflict, one after the other. */
+  /** Applies the transactions in order, and skips those that have a conflict. */
   apply(transactions: readonly Transaction[], position?: number): Result[];
-  /** Takes all rows that a store with this head has written since the version here. False: W3. */
+  /**
+   * Applies all rows that the store with this head has written since our version. Returns false,
+   * and changes nothing, if the digests then differ (W3).
+   */
   merge(rows: readonly Row[], head: Head, position?: number): boolean;
   /** Begins to replace all rows. Readers see the old ones until it is finished. */
   beginCopy(): Copy;
@@ -42,7 +45,10 @@ export interface StoreWriter {
 export interface Copy {
   /** A later row replaces an earlier one with the same key. */
   add(rows: readonly Row[]): void;
-  /** False: W3. */
+  /**
+   * Replaces the old rows with the added ones. Returns false if their digest differs from that of
+   * `head` (W3).
+   */
   finish(head: Head, position?: number): boolean;
 }
 
@@ -52,19 +58,20 @@ const DIGEST_RANGE = 2 ** (8 * DIGEST_SIZE);
 /** The head while it is changed. */
 type Draft = { -readonly [K in keyof LocalHead]: LocalHead[K] };
 
-/** Thrown to roll back. */
-class Mismatch extends Error {}
+/** Thrown to roll back a merge whose digest is wrong. */
+class DigestMismatch extends Error {}
 
 /** The file is created by the first change. `isDurable`: each change is on disk when its method returns. */
 export function openStoreWriter(stateFolder: string, isDurable: boolean): StoreWriter {
-  let kept: Connection | null = null;
+  let current: Connection | null = null;
   const close = (): void => {
-    kept?.close();
-    kept = null;
+    current?.close();
+    current = null;
   };
-  const change = <T>(work: (connection: Connection, head: Draft) => T): T => {
-    kept ??= openForWriting(stateFolder, isDurable);
-    const connection = kept;
+
+  const inTransaction = <T>(work: (connection: Connection, head: Draft) => T): T => {
+    current ??= openForWriting(stateFolder, isDurable);
+    const connection = current;
     try {
       return connection.atomically("IMMEDIATE", () => {
         const head = connection.head();
@@ -75,93 +82,107 @@ export function openStoreWriter(stateFolder: string, isDurable: boolean): StoreW
         return result;
       });
     } catch (error) {
-      // A file that was opened on a read-only disk would stay read-only.
-      if (!(error instanceof Mismatch)) close();
+      // The file is closed after an error, because one that was opened on a read-only disk would
+      // stay read-only.
+      if (!(error instanceof DigestMismatch)) close();
       throw error;
     }
   };
+
   return {
     apply: (transactions, position) =>
-      change((connection, head) => {
+      inTransaction((connection, head) => {
         head.position = position ?? head.position;
-        return transactions.map((one) => applyOne(connection, head, one));
+        return transactions.map((transaction) => applyTransaction(connection, head, transaction));
       }),
     merge: (rows, wanted, position) =>
       unlessMismatch(() =>
-        change((connection, head) => {
-          for (const row of rows) head.digest = put(connection, "rows", head.digest, row);
-          if (head.digest !== wanted.digest) throw new Mismatch();
-          purge(connection, head.version, wanted.version);
+        inTransaction((connection, head) => {
+          for (const row of rows) head.digest = putRow(connection, "rows", head.digest, row);
+          if (head.digest !== wanted.digest) throw new DigestMismatch();
+          purgeDeletedRows(connection, head.version, wanted.version);
           Object.assign(head, { version: wanted.version, position: position ?? head.position });
         }),
       ),
-    beginCopy: () => beginCopy(change),
+    beginCopy: () => beginCopy(inTransaction),
     sync() {
-      const result = kept?.sql("PRAGMA wal_checkpoint(PASSIVE)").get();
+      const result = current?.sql("PRAGMA wal_checkpoint(PASSIVE)").get();
       return result === undefined || result["log"] === result["checkpointed"];
     },
     close,
   };
 }
 
-function applyOne(connection: Connection, head: Draft, transaction: Transaction): Result {
+function applyTransaction(connection: Connection, head: Draft, transaction: Transaction): Result {
   if (hasConflict(connection, head, transaction)) return { kind: "conflict" };
+
   const version = head.version + 1;
   const counters: number[] = [];
   const { writes } = transaction;
   for (const [i, write] of writes.entries()) {
     if (write.kind === "clear") {
-      head.digest = clear(connection, head.digest, write, version);
+      head.digest = clearRows(connection, head.digest, write, version);
       continue;
     }
+
     const { scope, key } = write;
     if (write.kind === "increment") {
       // Changes that share a transaction each raise the serial. The row is read and written once.
-      const isSame = (other: Write | undefined): boolean =>
+      const isSameIncrement = (other: Write | undefined): boolean =>
         other?.kind === "increment" && other.scope === scope && other.key === key;
-      const last = isSame(writes[i - 1]) ? counters.at(-1) : counterOf(connection, write);
-      counters.push(nextCount(last ?? 0));
-      if (isSame(writes[i + 1])) continue;
+      const lastCount = isSameIncrement(writes[i - 1])
+        ? counters.at(-1)
+        : readCounter(connection, write);
+      counters.push(nextCount(lastCount ?? 0));
+      if (isSameIncrement(writes[i + 1])) continue;
     }
+
     const value = write.kind === "put" ? write.value : encodeCounter(counters.at(-1)!);
-    head.digest = put(connection, "rows", head.digest, { scope, key, value, version });
+    head.digest = putRow(connection, "rows", head.digest, { scope, key, value, version });
   }
-  purge(connection, head.version, version);
+
+  purgeDeletedRows(connection, head.version, version);
   head.version = version;
   return { kind: "done", version, counters };
 }
 
+/**
+ * Whether the transaction's base is unusable, a row that it reads or puts has changed since, or a
+ * counter is missing.
+ */
 function hasConflict(connection: Connection, { version }: Head, transaction: Transaction): boolean {
   const { base, reads, writes } = transaction;
   if (base < horizonOf(version) || base > version) return true;
+
   const isChanged = (range: Range): boolean => {
     const [from, to] =
       "key" in range ? [range.key, range.key] : [range.prefix, endOf(range.prefix)];
     const text = "SELECT 1 FROM rows WHERE scope = ? AND key BETWEEN ? AND ? AND +version > ?";
     return base < version && connection.sql(text).get(range.scope, from, to, base) !== undefined;
   };
+
   return (
     reads.some(isChanged) ||
     writes.some((write) =>
       write.kind === "increment"
-        ? counterOf(connection, write) === null
+        ? readCounter(connection, write) === null
         : write.kind === "put" && isChanged(write),
     )
   );
 }
 
-function counterOf({ sql }: Connection, { scope, key }: Key): number | null {
+function readCounter({ sql }: Connection, { scope, key }: Key): number | null {
   const value = sql("SELECT value FROM rows WHERE scope = ? AND key = ?").get(scope, key)?.[
     "value"
   ];
   return value instanceof Uint8Array && value.length === 4 ? decodeCounter(value) : null;
 }
 
-/** Returns the digest with this row. */
-function put({ sql }: Connection, table: "rows" | "copy", digest: number, row: Row): number {
+/** Writes a row, and returns the new digest of the table. */
+function putRow({ sql }: Connection, table: "rows" | "copy", digest: number, row: Row): number {
   const { scope, key, value, version } = row;
   const old = sql(`SELECT hash FROM ${table} WHERE scope = ? AND key = ?`).get(scope, key);
-  const hash = hashOf(row);
+  const hash = hashRow(row);
   // An empty value may be bound as NULL, which means deleted.
   sql(`INSERT OR REPLACE INTO ${table} VALUES (?, ?, iif(?, NULL, ifnull(?, x'')), ?, ?)`).run(
     scope,
@@ -174,7 +195,8 @@ function put({ sql }: Connection, table: "rows" | "copy", digest: number, row: R
   return (digest + hash + DIGEST_RANGE - Number(old?.["hash"] ?? 0)) % DIGEST_RANGE;
 }
 
-function clear(
+/** Marks the rows of a range as deleted, and returns the new digest. */
+function clearRows(
   { sql }: Connection,
   digest: number,
   { scope, prefix = "" }: { readonly scope: string; readonly prefix?: string },
@@ -182,25 +204,27 @@ function clear(
 ): number {
   const where = "WHERE scope = ? AND key BETWEEN ? AND ? AND value IS NOT NULL";
   const range = [scope, prefix, endOf(prefix)];
-  let left = digest;
+
+  let newDigest = digest;
   let count = 0;
   for (const { hash } of sql(`SELECT hash FROM rows ${where}`).iterate(...range)) {
     count += 1;
-    left = (left + DIGEST_RANGE - Number(hash)) % DIGEST_RANGE;
+    newDigest = (newDigest + DIGEST_RANGE - Number(hash)) % DIGEST_RANGE;
   }
+
   if (count > 0)
     sql(`UPDATE rows SET value = NULL, hash = 0, version = ? ${where}`).run(version, ...range);
-  return left;
+  return newDigest;
 }
 
-function hashOf({ scope, key, value }: Row): number {
+function hashRow({ scope, key, value }: Row): number {
   if (value === null) return 0;
   const octets = Buffer.concat([Buffer.from(`${scope}\0${key}\0`), value]);
   return Number.parseInt(hashOnce("sha256", octets).slice(0, 2 * DIGEST_SIZE), 16);
 }
 
 /** Removes the deleted rows that the horizon passes between two versions. */
-function purge({ sql }: Connection, before: number, after: number): void {
+function purgeDeletedRows({ sql }: Connection, before: number, after: number): void {
   if (Math.floor(before / PURGE_STEP) === Math.floor(after / PURGE_STEP)) return;
   sql("DELETE FROM rows WHERE version > ? AND version <= ? AND value IS NULL").run(
     horizonOf(before),
@@ -208,20 +232,23 @@ function purge({ sql }: Connection, before: number, after: number): void {
   );
 }
 
-function beginCopy(change: <T>(work: (connection: Connection, head: Draft) => T) => T): Copy {
+/** Collects the rows in the table `copy`, which replaces the table `rows` at the end. */
+function beginCopy(
+  inTransaction: <T>(work: (connection: Connection, head: Draft) => T) => T,
+): Copy {
   let digest = 0;
-  change(({ exec }, { resets }) =>
+  inTransaction(({ exec }, { resets }) =>
     exec(`DROP TABLE IF EXISTS copy; ${rowsTable("copy", resets + 1)}`),
   );
   return {
     add(rows) {
-      digest = change((connection) =>
-        rows.reduce((sum, row) => put(connection, "copy", sum, row), digest),
+      digest = inTransaction((connection) =>
+        rows.reduce((sum, row) => putRow(connection, "copy", sum, row), digest),
       );
     },
     finish(wanted, position) {
       if (digest !== wanted.digest) return false;
-      change(({ exec }, head) => {
+      inTransaction(({ exec }, head) => {
         exec("DROP TABLE rows; ALTER TABLE copy RENAME TO rows");
         const { version } = wanted;
         const resets = head.resets + 1;
@@ -237,7 +264,7 @@ function unlessMismatch(work: () => void): boolean {
     work();
     return true;
   } catch (error) {
-    if (error instanceof Mismatch) return false;
+    if (error instanceof DigestMismatch) return false;
     throw error;
   }
 }

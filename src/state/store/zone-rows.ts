@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The rows of one zone: what was changed at run time, on top of its file.
+ * Encodes the rows of the store for one zone, which hold its changes made at run time on top of its
+ * file.
  *
  *   file                the file that the other rows belong to
  *   serial              a counter: the serial that is served
- *   r <owner> <type>    an RRset, and the digest of what the file said for it (its base)
+ *   r <owner> <type>    an RRset, and the digest of its version in the file (its base)
  *
  * src/state/merge/records/past.ts has further rows, which matter only when the file changes.
  *
  * Invariants
  *   R1  A zone has both `file` and `serial`, or no rows at all.
- *   R2  A transaction that writes an RRset writes `serial` too. So reading that row is reading the zone.
- *   R3  An RRset row that is deleted after `file` was written stands for an RRset that does not exist,
- *       neither in the file. One that is deleted together with `file` gives way to the file.
+ *   R2  A transaction that writes an RRset writes `serial` too. So a transaction that reads that
+ *       row conflicts with any change of the zone.
+ *   R3  An RRset row that is deleted after `file` was written means that the RRset does not exist,
+ *       not even in the file. If it is deleted together with a write of `file`, the file's RRset
+ *       applies.
  *   R4  The serial in a row of the SOA is zero.
  */
 import { hash } from "node:crypto";
@@ -32,15 +35,21 @@ export const RRSET_KEYS = "r ";
 /** By apex: the last serial of a zone whose records were removed. */
 export const LAST_SERIALS_SCOPE = "last-serials";
 
-/** `apex`: absolute, lower case. The text of a name has no blank, so a view can follow it. */
+/**
+ * Returns the scope of a zone's rows. `apex` is absolute and in lower case. The text of a name has
+ * no space, so the name of a view can follow it.
+ */
 export function zoneScope(apex: string, view = ""): string {
   return `${ZONE_SCOPES}${apex}${view === "" ? "" : ` ${view}`}`;
 }
 
-/** For what clients attach to the records of a zone, such as comments. It goes with the zone. */
+/**
+ * The scope for data that clients attach to the records of a zone, such as comments. It is removed
+ * with the zone.
+ */
 export const notesScope = (apex: string): string => `notes/${apex}`;
 
-/** Null for the scope of anything else, and of a view. */
+/** Returns null for a scope that is not that of a zone, or is that of a view. */
 export function apexOfScope(scope: string): string | null {
   const isZone = scope.startsWith(ZONE_SCOPES) && !scope.includes(" ");
   return isZone ? scope.slice(ZONE_SCOPES.length) : null;
@@ -66,35 +75,49 @@ export interface RRsetRow extends RRset {
 }
 
 const BASE_SIZE = 12;
-/** A merge asks many times in a row for the same records. */
-let last = { text: "", base: "" };
+/** Caches the last digest, because a merge asks for the same records many times in a row. */
+let lastDigest = { text: "", base: "" };
 
-/** Equal for RRsets with the same TTL and records, whatever the serial of a SOA; "" for none. */
+/**
+ * Returns the digest of an RRset, as it is used for a base. It covers the TTL and the records, but
+ * not the serial of a SOA. It is "" for a missing or empty RRset.
+ */
 export function baseOf(rrset: RRset | null): string {
   if (rrset === null || rrset.rdatas.length === 0) return "";
-  const texts = withoutSerial(rrset).map((one) =>
-    Buffer.from(canonicalRdata(rrset.type, one)).toString("hex"),
+
+  const texts = withoutSerial(rrset).map((rdata) =>
+    Buffer.from(canonicalRdata(rrset.type, rdata)).toString("hex"),
   );
   const text = `${rrset.ttl} ${texts.length === 1 ? texts[0] : [...new Set(texts)].sort()}`;
-  if (text !== last.text) last = { text, base: hash("sha256", text).slice(0, 2 * BASE_SIZE) };
-  return last.base;
+
+  if (text !== lastDigest.text)
+    lastDigest = { text, base: hash("sha256", text).slice(0, 2 * BASE_SIZE) };
+  return lastDigest.base;
 }
 
 function withoutSerial({ type, rdatas }: RRset): readonly Uint8Array[] {
-  return type === Type.SOA ? rdatas.map((one) => soaWithSerial(Uint8Array.from(one), 0)) : rdatas;
+  return type === Type.SOA
+    ? rdatas.map((rdata) => soaWithSerial(Uint8Array.from(rdata), 0))
+    : rdatas;
 }
 
-/** size of the base 1 │ base │ TTL 4 │ for each record: size 2, RDATA */
+/**
+ * The layout, with sizes in bytes: size of the base 1 │ base │ TTL 4 │ for each record: size 2,
+ * RDATA
+ */
 export function encodeRRset(row: RRsetRow): Uint8Array {
   const base = Buffer.from(row.base, "hex");
   const rdatas = withoutSerial(row);
-  const value = Buffer.alloc(rdatas.reduce((sum, one) => sum + 2 + one.length, 5 + base.length));
+  const value = Buffer.alloc(
+    rdatas.reduce((sum, rdata) => sum + 2 + rdata.length, 5 + base.length),
+  );
+
   value[0] = base.length;
   value.set(base, 1);
-  let at = value.writeUInt32BE(row.ttl, 1 + base.length);
+  let offset = value.writeUInt32BE(row.ttl, 1 + base.length);
   for (const rdata of rdatas) {
-    value.set(rdata, value.writeUInt16BE(rdata.length, at));
-    at += 2 + rdata.length;
+    value.set(rdata, value.writeUInt16BE(rdata.length, offset));
+    offset += 2 + rdata.length;
   }
   return new Uint8Array(value.buffer, value.byteOffset, value.length);
 }
@@ -104,24 +127,32 @@ export function decodeRRset(row: { readonly key: string; readonly value: Uint8Ar
   const { key, value } = row;
   const { owner, type } = nameOfKey(key);
   const ttlAt = 1 + value[0]!;
+
   const rdatas: Uint8Array[] = [];
-  let at = ttlAt + 4;
-  for (; at + 2 <= value.length; at += 2 + get16(value, at)) {
-    rdatas.push(value.subarray(at + 2, at + 2 + get16(value, at)));
+  let offset = ttlAt + 4;
+  for (; offset + 2 <= value.length; offset += 2 + get16(value, offset)) {
+    rdatas.push(value.subarray(offset + 2, offset + 2 + get16(value, offset)));
   }
-  if (at !== value.length || owner === null) throw new Error(`the row "${key}" is damaged`);
+
+  if (offset !== value.length || owner === null) throw new Error(`the row "${key}" is damaged`);
   const base = ttlAt === 1 ? "" : Buffer.from(value.subarray(1, ttlAt)).toString("hex");
   return { owner, type, ttl: get32(value, ttlAt), rdatas, base };
 }
 
-/** R3: an RRset that neither the file nor the row has needs no row. */
+/**
+ * Returns the write for an RRset. If neither the file nor the change has it, the row is deleted
+ * (R3).
+ */
 export function putRRset(scope: string, row: RRsetRow): Put {
   const isNothing = row.base === "" && row.rdatas.length === 0;
   return { kind: "put", scope, key: rowKey(row), value: isNothing ? null : encodeRRset(row) };
 }
 
 export interface FileRow {
-  /** Of the file with all that it includes, hexadecimal; NO_FILE for a zone without one. */
+  /**
+   * The digest of the file with all that it includes, in hexadecimal; NO_FILE for a zone without a
+   * file.
+   */
   readonly digest: string;
   /** The serial that is written in the file. */
   readonly serial: number;
@@ -151,7 +182,7 @@ export function putSerial(scope: string, serial: number): Write {
 export interface ZoneHead {
   /** Null if the zone has no rows. */
   readonly file: FileRow | null;
-  /** The counter; 0 without rows. */
+  /** The serial that is served; 0 if the zone has no rows. */
   readonly serial: number;
   /** The versions of the store that have last written the row `file`, and any row of the zone. */
   readonly fileVersion: number;
@@ -171,23 +202,25 @@ export function readZoneHead(reader: StoreReader, scope: string): ZoneHead {
   });
 }
 
-/** The same for many zones, with two queries. */
+/** Like `readZoneHead` for many zones, with two queries. */
 export function readZoneHeads(reader: StoreReader, scopes: readonly string[]): ZoneHead[] {
   const [files, serials] = reader.consistently(() => [
     reader.across(scopes, FILE_KEY),
     reader.across(scopes, SERIAL_KEY),
   ]);
-  const digitsOf = (row: string | null): string => row?.slice(row.indexOf(" ") + 1) ?? "";
+
+  const hexValueOf = (row: string | null): string => row?.slice(row.indexOf(" ") + 1) ?? "";
   const versionOf = (row: string | null): number => (row === null ? 0 : Number.parseInt(row, 10));
+
   // Zones without a file have equal rows.
   const decoded = new Map<string, FileRow | null>([["", null]]);
   return files.map((row, i) => {
-    const digits = digitsOf(row);
-    if (!decoded.has(digits)) decoded.set(digits, decodeFile(Buffer.from(digits, "hex")));
+    const hexValue = hexValueOf(row);
+    if (!decoded.has(hexValue)) decoded.set(hexValue, decodeFile(Buffer.from(hexValue, "hex")));
     const counter = row === null ? null : serials[i]!;
     return {
-      file: decoded.get(digits)!,
-      serial: Number.parseInt(digitsOf(counter) || "0", 16),
+      file: decoded.get(hexValue)!,
+      serial: Number.parseInt(hexValueOf(counter) || "0", 16),
       fileVersion: versionOf(row),
       version: Math.max(versionOf(row), versionOf(counter)),
     };
@@ -198,10 +231,15 @@ export const hasRRsetRows = (reader: StoreReader, apex: string): boolean =>
   reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
 
 const PAGE_ROWS = 1000;
-/** A few long RRsets take as long as many short ones. Bytes. */
+/**
+ * A page with more bytes counts as large, since a few long RRsets take as long as many short ones.
+ */
 const PAGE_SIZE_MAX = 128 * 1024;
 
-/** `onMany` is called after the first page, or before a large one. */
+/**
+ * Yields the rows whose keys begin with `prefix`. `onMany` is called when there is much to read:
+ * between pages, and before a large one.
+ */
 export function* readInPages(
   reader: StoreReader,
   scope: string,
@@ -217,7 +255,7 @@ export function* readInPages(
   }
 }
 
-/** All RRset rows, those of one owner next to each other. */
+/** Yields all RRset rows. Those of one owner are adjacent. */
 export function* readRRsetRows(
   reader: StoreReader,
   scope: string,
@@ -226,7 +264,10 @@ export function* readRRsetRows(
   for (const row of readInPages(reader, scope, RRSET_KEYS, onMany)) yield decodeRRset(row);
 }
 
-/** The rows of a zone without a file. `rrsets` were checked, have a SOA, and owners in lower case. */
+/**
+ * Returns the writes that create a zone without a file. `rrsets` must be checked, include a SOA,
+ * and have owners in lower case.
+ */
 export function writesOfNewZone(apex: string, rrsets: readonly RRset[]): Write[] {
   const scope = zoneScope(apex);
   const serial = soaSerial(rrsets.find(({ type }) => type === Type.SOA)!.rdatas[0]!);
@@ -239,7 +280,10 @@ export function writesOfNewZone(apex: string, rrsets: readonly RRset[]): Write[]
   ];
 }
 
-/** From now on the zone is served with a serial that is newer than this one, whatever its file is. */
+/**
+ * Returns the writes after which the zone is served with a serial that is newer than this one,
+ * whatever its file is.
+ */
 export function writesOfSerialAbove(apex: string, serial: number): Write[] {
   const scope = zoneScope(apex);
   return [putFile(scope, { digest: "unknown", serial }), putSerial(scope, serial)];
@@ -249,8 +293,11 @@ export function writesOfRemovedZone(apex: string): Write[] {
   return [zoneScope(apex), notesScope(apex)].map((scope) => ({ kind: "clear", scope }));
 }
 
-/** Other features may keep rows in the scope of a zone. */
+/**
+ * Returns the zone of a row that this file defines, or else null. Other features may keep rows in
+ * the scope of a zone too.
+ */
 export function apexOfRow({ scope, key }: Key): string | null {
-  const isOwn = key === SERIAL_KEY || key === FILE_KEY || key.startsWith(RRSET_KEYS);
-  return isOwn ? apexOfScope(scope) : null;
+  const isZoneRow = key === SERIAL_KEY || key === FILE_KEY || key.startsWith(RRSET_KEYS);
+  return isZoneRow ? apexOfScope(scope) : null;
 }
