@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The reconciler as one function: `step` takes an event, updates the core, and returns the effects to carry out.
- * It passes events of health and plans on to src/steering/planning/core.ts.
+ * The state machine of the reconciler, which brings the table that answers queries in line with the
+ * configuration. `step` takes an event, updates the state (`ControlCore`), and returns the effects
+ * to carry out. Events about health and plans go on to src/steering/planning/core.ts. "Steering"
+ * means the maps, pools and policies. A publication switches the server to a new table, whose
+ * contents are then "in force". An outcome is the result of a health probe.
  *
  * Example: an edited zone file takes four steps.
  *   files-changed     -> compile-zones   The zone counts as compiling.
@@ -138,13 +141,13 @@ export function step(
       core.heldBack = event.states;
       return [];
     case "publication-done":
-      return [...endPrepared(core, event, steer), ...onPublicationDone(core, event, steer)];
+      return [...commitOrAbortPlans(core, event, steer), ...onPublicationDone(core, event, steer)];
     case "turn-ended":
       return onTurnEnded(core, event.now, steer);
     case "tick":
-      return [...steer(event), ...publishWhatWaited(core, event.now, steer)];
+      return [...steer(event), ...publishDelayedChanges(core, event.now, steer)];
     case "publication-tick":
-      return publishWhatWaited(core, event.now, steer);
+      return publishDelayedChanges(core, event.now, steer);
     default:
       return steer(event);
   }
@@ -156,18 +159,19 @@ function onConfigured(
   steer: Steer,
 ): readonly ControlEffect[] {
   const { state, now, ends = new Map(), saved = null, earlier = [], recalled = null } = event;
-  const before = core.desired;
+  const previous = core.desired;
   const isFirst = !core.isConfigured;
 
   // A change that only retimes policies needs new plans, but no publication.
-  const steeringDiffers = isFirst || (before !== state && !isSameSteering(before, state));
+  const steeringDiffers = isFirst || (previous !== state && !isSameSteering(previous, state));
   const mayBeRetimed = steeringDiffers && !isFirst && !core.steeringDirty;
   const retimed = mayBeRetimed ? retimedPolicies(core, state) : null;
   const hasNewSteering = steeringDiffers && retimed === null;
 
   const effects: ControlEffect[] = [];
-  // Zones come and go by the thousand, and the failover thread need not hear of them.
-  if (!isFirst && differsInZonesOnly(before, state) && ends.size + core.ends.size === 0) {
+  // A change of zones alone is not sent to the failover thread, because zones come and go by the
+  // thousand.
+  if (!isFirst && differsInZonesOnly(previous, state) && ends.size + core.ends.size === 0) {
     core.desired = state;
   } else {
     const change = hasNewSteering ? "structure" : (retimed ?? []);
@@ -186,14 +190,14 @@ function onConfigured(
   core.steeringRefusal = [];
 
   effects.push(...wantMaps(core));
-  if (!isFirst) effects.push(...noteEffect(noteRemovals(before, state)));
+  if (!isFirst) effects.push(...noteEffect(noteRemovals(previous, state)));
   const isWithSteering = hasNewSteering && !isFirst;
-  const changes = zoneChanges(before, state);
+  const changes = zoneChanges(previous, state);
   if (!isFirst) noteChangedAccess(core, changes.put);
   effects.push(...wantZones(core, changes, event.zonesInForce, isWithSteering));
 
   if (isFirst) {
-    core.hasStarted = continuesSavedTable(core, before, event);
+    core.hasStarted = continuesSavedTable(core, previous, event);
     if (!core.hasStarted && hasServedZones(core)) joinSteering(core);
     for (const apex of event.findOtherAccess?.() ?? []) core.changedAccess.add(apex);
   }
@@ -202,8 +206,8 @@ function onConfigured(
 }
 
 /**
- * whole-changes at a start: true if the zones may replace those of the saved table one by one. `saved` has the rules
- * of that table.
+ * Whether, at a start, the zones may replace those of the saved table one by one (whole-changes).
+ * `saved` is the desired state that holds the steering of that table.
  *
  * Example: sub.example.org was split off from example.org while the server was stopped. If the parent were published
  * first, it would deny the names that have moved. So the result is false, and both zones are published together.
@@ -232,7 +236,11 @@ function differsInZonesOnly(before: DesiredState, state: DesiredState): boolean 
  * Publishes what has waited for outcomes, sources or a handover. A refused publication is tried again only after a
  * change, but steering that came after it must still get its first attempt.
  */
-function publishWhatWaited(core: ControlCore, now: number, steer: Steer): readonly ControlEffect[] {
+function publishDelayedChanges(
+  core: ControlCore,
+  now: number,
+  steer: Steer,
+): readonly ControlEffect[] {
   if (core.refusal.length === 0) return publishIfReady(core, now, steer);
 
   const hasDelayEnded = core.isSteeringDelayed && !mustDelaySteering(core, now);
@@ -243,14 +251,14 @@ function publishWhatWaited(core: ControlCore, now: number, steer: Steer): readon
  * Commits or aborts the plans that were prepared for a publication. A running server has committed them already,
  * before it switched to the new table (src/runtime/failover/README.md).
  */
-function endPrepared(core: ControlCore, { faults, now }: PublicationDone, steer: Steer) {
+function commitOrAbortPlans(core: ControlCore, { faults, now }: PublicationDone, steer: Steer) {
   if (core.prepared === null) return [];
   return steer({ kind: faults.length > 0 ? "abort" : "commit", now });
 }
 
 function onFilesChanged(core: ControlCore, event: FilesChanged): readonly ControlEffect[] {
-  const known = event.zones.flatMap((apex) => core.zones.get(apex)?.zone ?? []);
-  const zones = known.filter(({ forward }) => forward === undefined);
+  const configured = event.zones.flatMap((apex) => core.zones.get(apex)?.zone ?? []);
+  const zones = configured.filter(({ forward }) => forward === undefined);
   const maps = core.desired.maps.filter((map) => event.maps.includes(map.id));
 
   const effects = compileZones(core, zones);
@@ -269,7 +277,7 @@ function onPublicationDone(
   const wasRefused = core.refusal.length > 0;
 
   core.publishing = null;
-  if (hadSteering) core.steeringRefusal = withShortage(core.steeringRefusal, faults);
+  if (hadSteering) core.steeringRefusal = keepShortageFaults(core.steeringRefusal, faults);
   // refusal-visible: a publication of zones alone does not hide refused steering.
   core.refusal = core.steeringRefusal.length > 0 ? core.steeringRefusal : faults;
   // The table did not change, so the next publication uses this revision number.
@@ -299,8 +307,11 @@ function onPublicationDone(
   return hasLeftOutZones ? callAgain(core) : [];
 }
 
-/** refusal-visible: if steering cannot be served without a zone that was left out, the cause is still the lack of room. */
-function withShortage(earlier: readonly Fault[], faults: readonly Fault[]): readonly Fault[] {
+/**
+ * Keeps an earlier TABLE_FULL fault in front of the new faults. If steering fails without a zone
+ * that was left out, the cause is still the lack of room (refusal-visible).
+ */
+function keepShortageFaults(earlier: readonly Fault[], faults: readonly Fault[]): readonly Fault[] {
   const isShortage = ({ key }: Fault): boolean => key === "TABLE_FULL";
   if (faults.length === 0 || faults.some(isShortage)) return faults;
   return [...earlier.filter(isShortage), ...faults];
@@ -333,7 +344,7 @@ function markPlaceholders(core: ControlCore, apexes: readonly string[]): void {
 }
 
 function markSteeringInForce(core: ControlCore): void {
-  // Other policies come with another map, so its keys stay as they are.
+  // No copy is needed: a change of policies replaces `core.policies` instead of changing its keys.
   core.policiesInForce = core.policies;
   forgetShortages(core);
   core.steeringDirty = false;

@@ -11,7 +11,7 @@ import type { PlansChange, SteeringEffect } from "../../steering/planning/effect
 import type { SteeringEvent } from "../../steering/planning/event.ts";
 import type { DesiredState, GeoMap, Pop, Zone } from "../../steering/resource/types.ts";
 
-/** Steering that is to be in force: all maps, and all policies with their plans. */
+/** The steering to publish: all maps, and all policies with their plans. */
 export interface SteeringChange extends PlansChange {
   readonly state: Pick<DesiredState, "pops" | "pools" | "policies">;
   readonly maps: readonly BuiltMap[];
@@ -19,13 +19,16 @@ export interface SteeringChange extends PlansChange {
 
 export interface PublishEffect {
   readonly kind: "publish";
-  /** Apexes of zones without data: a placeholder keeps a zone around them from answering. */
+  /**
+   * Apexes of zones without data. Each gets a placeholder, so that an enclosing zone does not
+   * answer for it.
+   */
   readonly hold: readonly string[];
   readonly revision: number;
   readonly put: readonly ReadyZone[];
-  /** Apexes in text form of zones that are to be gone. */
+  /** Apexes of the zones to remove, in text form. */
   readonly remove: readonly string[];
-  /** Unless it is null, so is every zone that is not listed here. */
+  /** If this is not null, every zone that it does not list is removed too. */
   readonly keep: readonly string[] | null;
   readonly steering: SteeringChange | null;
   /** The private zones among `put` and `hold`, and all zones whose `allowQuery` has changed. */
@@ -36,7 +39,10 @@ export type ControlEffect =
   | { readonly kind: "compile-zones"; readonly zones: readonly Zone[] }
   | { readonly kind: "compile-map"; readonly map: GeoMap; readonly pops: readonly Pop[] }
   | PublishEffect
-  /** An event `turn-ended` is wanted: after all events that are at hand, or so much later. */
+  /**
+   * Requests a `turn-ended` event after `afterMs`. With 0, it follows the events that are already
+   * queued.
+   */
   | { readonly kind: "call-again"; readonly afterMs: number }
   | SteeringEffect;
 

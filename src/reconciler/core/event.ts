@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What can happen to the control plane. Every event carries the time; the core has no clock. */
+/**
+ * The events that `step` in core.ts handles. Every event carries the time, because the core has no
+ * clock.
+ */
 
 import type { Fault } from "../../base/common/faults.ts";
 import type { BuiltMap } from "../../serving/table/build/build-map.ts";
@@ -15,9 +18,11 @@ export interface Configured extends Restored {
   readonly kind: "configured";
   readonly now: number;
   readonly state: DesiredState;
-  /** A table that can serve is in force already: a restart, or the saved table. */
+  /** A usable table is already in force, after a restart of the thread or from the saved table. */
   readonly tableInForce: boolean;
-  /** Serials of the zones in that table by apex; a zone among them serves though its file is bad. */
+  /**
+   * Serials of the zones in that table, by apex. Such a zone is served even if its file has errors.
+   */
   readonly zonesInForce?: Pick<ReadonlyMap<string, number>, "get">;
   /** All zones in that table, with its placeholders. */
   readonly apexesInForce?: Pick<ReadonlySet<string>, "size" | "has">;
@@ -25,7 +30,7 @@ export interface Configured extends Restored {
   readonly findOtherAccess?: () => Iterable<string>;
   /** Ids of the policies in that table: zones may name them before the new steering is published. */
   readonly policiesInForce?: Iterable<string>;
-  /** As in `Wanted`. */
+  /** By endpoint: the time at which its schedule takes it out of service. */
   readonly ends?: ReadonlyMap<string, number>;
   /** Revision of that table: the next one follows it. */
   readonly revisionInForce?: number;
@@ -38,15 +43,22 @@ export interface ZoneCompiled {
   readonly apex: string;
   readonly built: ReadyZone | null;
   readonly faults: readonly Fault[];
-  /** It is what was served, with updates on top: its file is as good or bad as before. */
+  /**
+   * The version is the served one plus record updates. The file was not read, so its faults still
+   * apply.
+   */
   readonly updated?: boolean;
   /** It was made with earlier settings, so the zone is still being compiled. */
   readonly isSuperseded?: boolean;
-  /** The saved table has the same records and steered names, so it is no part of what has changed. */
+  /**
+   * The saved table has the same records and steered names, so the zone does not count as changed.
+   */
   readonly isAsSaved?: boolean;
 }
 
-/** These zones need no compiling: what serves was compiled from their files as they are. */
+/**
+ * These zones need no compiling, because the served versions were built from their current files.
+ */
 export interface ZonesKnown {
   readonly kind: "zones-known";
   readonly now: number;
@@ -75,7 +87,7 @@ export interface FilesChanged {
   readonly maps: readonly string[];
 }
 
-/** A secondary's data may be served no longer, or may be again (RFC 1035 §3.3.13). */
+/** A secondary zone has expired, or has become valid again (RFC 1035 §3.3.13). */
 export interface ZoneExpired {
   readonly kind: "zone-expired";
   readonly now: number;
@@ -83,18 +95,18 @@ export interface ZoneExpired {
   readonly expired: boolean;
 }
 
-/** The publisher carried out or refused what it was asked for. */
+/** The publisher has carried out a `publish` effect, or has refused it with `faults`. */
 export interface PublicationDone {
   readonly kind: "publication-done";
   readonly now: number;
   readonly faults: readonly Fault[];
   /** The table was the same already: its revision stays. */
   readonly unchanged?: boolean;
-  /** After a refusal of steering. */
+  /** The maps that did not fit into the table, if steering was refused. */
   readonly unfitMaps?: readonly UnfitMap[];
 }
 
-/** What an effect `call-again` asked for. */
+/** The event that a `call-again` effect has requested. */
 export interface TurnEnded {
   readonly kind: "turn-ended";
   readonly now: number;
@@ -105,20 +117,26 @@ export interface ZoneSigned {
   readonly kind: "zone-signed";
   readonly now: number;
   readonly apex: string;
-  /** Null: nothing new is to be published. */
+  /** Null if there is no new version to publish. */
   readonly built: ReadyZone | null;
-  /** Why it is not signed for all that is wanted. */
+  /** The reason why the zone could not be signed for the whole desired state. */
   readonly fault: Fault | null;
 }
 
-/** States that would be wanted if signed zones covered them, the latest first. */
+/**
+ * Desired states that are held back until the signatures of all signed zones cover them, the latest
+ * first.
+ */
 export interface HeldBack {
   readonly kind: "held-back";
   readonly now: number;
   readonly states: readonly DesiredState[];
 }
 
-/** The rest of a tick, where the failover thread has the ticks of steering. */
+/**
+ * A tick for publications only. It replaces `tick` when the failover thread runs the ticks of
+ * steering.
+ */
 export interface PublicationTick {
   readonly kind: "publication-tick";
   readonly now: number;

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses the next job of a zone from its outstanding work (zone-work.ts). The queue of src/reconciler/jobs/queue.ts asks
- * whenever work is added or a job ends. The order is: signatures, changed files, received texts, rows of the store.
+ * Chooses the next job of a zone from its outstanding work (zone-work.ts).
+ * src/reconciler/jobs/queue.ts calls it whenever work is added or a job ends. The order is:
+ * signing, changed files, checks of zone texts received by transfer, and rows. Rows are the record
+ * changes that the API and UPDATE have written to the store. A draft is a new version of a zone
+ * that has not been signed yet.
  *
  * Example: the API changes three records while the zone is being built. No second job begins. When the new version
  * is published, one `edit-rows` job adds the rows that it lacks.
@@ -26,7 +29,10 @@ export type Job =
   | { readonly kind: "build" | "edit-files" | "edit-rows" | "check" }
   | SigningJob;
 
-/** What the choice depends on outside the core. None of these starts any work. */
+/**
+ * The facts from outside the core that the choice depends on. None of these methods starts any
+ * work.
+ */
 export interface ZoneFacts extends SigningFacts, RowFacts {
   /** Another server signs the zone, and sends whole versions with their rows. */
   isReceived(apex: string): boolean;
@@ -35,11 +41,17 @@ export interface ZoneFacts extends SigningFacts, RowFacts {
 }
 
 export interface RowFacts {
-  /** That version of the zone has all rows up to this version of the store. */
+  /**
+   * Whether the served or waiting version of the zone includes all rows up to this version of the
+   * store.
+   */
   hasRows(apex: string, which: "served" | "waiting", version: number): boolean;
   /** The served version is known to come from its file and rows alone. */
   canEditRows(apex: string): boolean;
-  /** file-before-rows */
+  /**
+   * Whether the rows belong to a zone file that this server has not received yet
+   * (file-before-rows).
+   */
   awaitsFile(apex: string): boolean;
 }
 
@@ -57,7 +69,10 @@ export function nextJob(core: ControlCore, work: ZoneWork, facts: ZoneFacts): Jo
   return job;
 }
 
-/** Called at each tick: requests the retries that are due, and returns whether `nextJob` is worth asking again. */
+/**
+ * Called at each tick. Requests the retries that are due, and returns whether `nextJob` should be
+ * called again.
+ */
 export function isDue(work: ZoneWork, now: number): boolean {
   const { signing, blocked } = work;
   if (signing !== null && signing.retryAt <= now) retrySigning(work);
@@ -76,7 +91,7 @@ function chooseJob(
 ): Job | null {
   const { apex, blocked, rows } = work;
 
-  // drafts-first
+  // A draft is signed before any other job begins (drafts-first).
   if (work.needsReview) return chooseSigningJob(core, work, record, facts);
   if (work.draft !== null) return null;
 
@@ -113,7 +128,8 @@ function areRowsDone(
   record: ZoneRecord | undefined,
   facts: RowFacts,
 ): boolean {
-  // rows-of-primaries. A deletion is served when the zone has left the table.
+  // Only primaries have rows (rows-of-primaries). A deleted zone is done when it has left the
+  // table.
   if (record === undefined || !isPrimary(record.zone)) return !core.removed.has(apex);
   return facts.hasRows(apex, "served", rows!.version);
 }
@@ -124,7 +140,7 @@ function chooseJobForRows(
   rows: WantedRows,
   facts: RowFacts,
 ): Job | null {
-  // fail-once
+  // The zone is built only once for each version of the rows (fail-once).
   if (rows.attempted === rows.version) return null;
 
   if (core.zones.waiting.has(apex)) {

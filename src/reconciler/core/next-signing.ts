@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The part of next-job.ts that reviews the signatures of a zone: each draft is signed, and the served version
- * again when its time has come, or keys or policies have changed. src/features/dnssec gives the orders.
+ * Chooses the next signing job of a zone, for next-job.ts. Each draft (a new, unsigned version) is
+ * signed. The served version is signed again when its signatures are due for renewal, or keys or
+ * policies have changed. src/features/dnssec supplies a `SigningOrder`, which specifies whether and
+ * how the zone is signed.
  *
  * Invariants
  *   always-renewed   The served version is renewed whatever becomes of later ones, and of later steering.
@@ -31,14 +33,14 @@ import type { ControlCore, ZoneRecord } from "./state.ts";
 import type { ZoneWork } from "./zone-work.ts";
 
 export type SigningOrder =
-  /** It is not signed, and never was. */
+  /** The zone is not signed, and never was. */
   | { readonly kind: "plain" }
-  /** Its first keys are being made: its draft is held back. */
+  /** The zone's first keys are being generated, and its draft is held back. */
   | { readonly kind: "wait" }
-  /** The last good version stays. */
+  /** The zone cannot be signed. Its last good version stays in service. */
   | { readonly kind: "blocked"; readonly fault: Fault }
   | SignOrder
-  /** This server has no keys. */
+  /** This server has no keys, and receives the signed zone from another. */
   | { readonly kind: "receive" };
 
 interface SignOrder {
@@ -49,25 +51,34 @@ interface SignOrder {
   readonly variantsMax: number;
 }
 
+/** A job that signs one version of the zone. */
 export interface Sign extends SignOrder {
   readonly of: "draft" | "waiting" | "served";
   readonly inForce: ZoneInTable | null;
   /** Null for the served version. */
   readonly source: BuiltZone | null;
+  /** The desired states whose steered answers must be signed. */
   readonly states: readonly DesiredState[];
   readonly isFlattened: boolean;
   readonly wantsZonemd: boolean;
+  /**
+   * The forced states of endpoints, pools and POPs that zone transfers follow. They are unrelated
+   * to `SigningOrder`.
+   */
   readonly orders: Orders;
 }
 
 type Step =
   | Sign
   | Exclude<SigningOrder, { readonly kind: "plain" | "sign" }>
-  /** It needs no signatures. */
+  /** The zone needs no signatures. */
   | { readonly kind: "pass" }
-  /** It is signed as wanted. */
+  /** The zone is already signed as wanted. */
   | { readonly kind: "confirm" }
-  /** A renewal waits. The table may have room now, and nothing else repeats a refused publication. */
+  /**
+   * Publish a waiting renewal again. The table may have room by now, and nothing else retries a
+   * refused publication.
+   */
   | { readonly kind: "offer" }
   | { readonly kind: "defer"; readonly to: "publication" | "tick" };
 
@@ -76,13 +87,16 @@ export type SigningJob = Step & { readonly renewAfterSecs?: number };
 export interface SigningFacts {
   now(): number;
   orderOf(zone: Zone): SigningOrder;
-  /** The forced states that transfers follow. Not given: none. */
+  /** The forced states that zone transfers follow. There are none if the method is absent. */
   followedStates?(): readonly ForcedState[];
-  /** As it is served, with its signatures. Also a placeholder. */
+  /** The zone as it is served, with its signatures. It may be a placeholder. */
   zoneOf(apex: string): ZoneInTable | null;
 }
 
-/** A ZONEMD is added where signatures are: after each change, and with the source kept beside the result. */
+/**
+ * The order for an unsigned zone with a ZONEMD. Like signatures, the digest is added after each
+ * change, and the source is kept beside the result.
+ */
 const DIGEST_ONLY: SignOrder = {
   kind: "sign",
   spec: DIGEST_ONLY_SPEC,
@@ -95,89 +109,120 @@ export function nextSigning(
   core: ControlCore,
   work: ZoneWork,
   record: ZoneRecord,
-  given: SigningOrder,
+  requestedOrder: SigningOrder,
   facts: SigningFacts,
 ): SigningJob {
-  const order = given.kind === "plain" && generatesZonemd(record.zone) ? DIGEST_ONLY : given;
+  const order =
+    requestedOrder.kind === "plain" && generatesZonemd(record.zone) ? DIGEST_ONLY : requestedOrder;
   if (order.kind !== "sign") return order.kind === "plain" ? { kind: "pass" } : order;
+
   const inForce = facts.zoneOf(work.apex);
   const waiting = record.waiting && unpackZone(record.waiting);
   const isPaused = facts.now() < (work.signing?.notBefore ?? 0);
   const orders = listOrders(core.desired.pops, facts.followedStates?.());
-  const step = review(core, work, { record, order, orders, inForce, waiting, isPaused });
+  const step = reviewSignatures(core, work, { record, order, orders, inForce, waiting, isPaused });
+
   const latest = waiting ?? inForce?.header;
   if (latest === undefined) return step;
+
   const { spec, nowSecs } = order;
   const renewAfterSecs = nextRenewal(spec, latest.apex, latest.ownerCount, nowSecs) - nowSecs;
-  // The result of a job would be made from the table before. A version that stays behind is awaited only once.
+
+  // A job would start from the table that is about to be replaced, so it waits for the scheduled
+  // publication. It waits only once, since the version may be left out of that publication.
   const isEarly = waiting !== null && core.isPublishScheduled && work.deferredTo !== "publication";
   if (isEarly && step.kind !== "confirm")
     return { kind: "defer", to: "publication", renewAfterSecs };
   return { ...step, renewAfterSecs };
 }
 
-interface Reviewed {
+interface SigningSituation {
   readonly record: ZoneRecord;
   readonly order: SignOrder;
   readonly orders: Orders;
   readonly inForce: ZoneInTable | null;
   readonly waiting: BuiltZone | null;
+  /** After a failure or a refusal, signing pauses until `notBefore`. */
   readonly isPaused: boolean;
 }
 
 const AT_TICK: Step = { kind: "defer", to: "tick" };
 
-function review(core: ControlCore, work: ZoneWork, reviewed: Reviewed): Step {
-  const { record, order, orders, inForce, waiting, isPaused } = reviewed;
-  const sign = (of: Sign["of"], source: BuiltZone | null): Sign => {
+/** Decides which version of the zone, if any, has to be signed now. */
+function reviewSignatures(core: ControlCore, work: ZoneWork, situation: SigningSituation): Step {
+  const { record, order, orders, inForce, waiting, isPaused } = situation;
+  const createSignJob = (of: Sign["of"], source: BuiltZone | null): Sign => {
     const { policies } = source ?? inForce!;
     const isFlattened = sendsFlattened(record.zone, policies);
-    const states = statesOf(core, work, policies);
+    const states = listStatesToSignFor(core, work, policies);
     const wantsZonemd = generatesZonemd(record.zone);
     return { ...order, of, inForce, source, states, isFlattened, wantsZonemd, orders };
   };
   const needsRenewal = ({ signing, apex, ownerCount }: BuiltZone | ZoneInTable["header"]) =>
     signing !== undefined && isDue(signing.facts, order.spec, apex, ownerCount, order.nowSecs);
+
+  // A placeholder has no SOA, and nothing to sign.
   const header = inForce !== null && inForce.header.negativeSoa.length > 0 ? inForce.header : null;
-  const isOld = header !== null && needsRenewal(header);
+  const isServedDue = header !== null && needsRenewal(header);
   const source = waiting && (waiting.signing?.source ?? waiting);
-  // always-renewed: what waits may wait for long.
-  if (source !== null && isOld && !isPaused && !isSourceOf(inForce!, source))
-    return sign("served", null);
-  if (work.draft !== null) return sign("draft", unpackZone(work.draft.built));
+
+  // The served version is renewed first, because the waiting one may wait for a long time
+  // (always-renewed).
+  if (source !== null && isServedDue && !isPaused && !isSourceOf(inForce!, source))
+    return createSignJob("served", null);
+  if (work.draft !== null) return createSignJob("draft", unpackZone(work.draft.built));
+
   const latest = waiting ?? header;
   if (latest === null) return { kind: "wait" };
-  const again = sign(waiting === null ? "served" : "waiting", source);
-  const isLate = needsRenewal(latest);
+
+  const resignJob = createSignJob(waiting === null ? "served" : "waiting", source);
+  const isLatestDue = needsRenewal(latest);
   const { policies } = waiting ?? inForce!;
-  if (isLate || !latest.signing || !hasVersions(latest.signing.facts, policies, again))
-    return isPaused || (record.compiling && !isLate) ? AT_TICK : again;
-  if (!isOld) return { kind: "confirm" };
+  const needsSigning =
+    isLatestDue ||
+    !latest.signing ||
+    !isSignedForVersions(latest.signing.facts, policies, resignJob);
+  if (needsSigning) {
+    // A version that is being compiled will be signed anyway, so only a renewal cannot wait for it.
+    const mustWait = isPaused || (record.compiling && !isLatestDue);
+    return mustWait ? AT_TICK : resignJob;
+  }
+
+  if (!isServedDue) return { kind: "confirm" };
   return isPaused ? AT_TICK : { kind: "offer" };
 }
 
+/** Whether the zone in the table was signed from this unsigned version. */
 export function isSourceOf({ header, policies }: ZoneInTable, source: BuiltZone): boolean {
   const isSame = sameOctets(sourceOf(header).shardDigests, source.shards.digests);
   return isSame && `${policies}` === `${source.policies}`;
 }
 
-/** both-steerings. One that the zone cannot be served with is left out, and so is a refused one. */
-function statesOf(core: ControlCore, work: ZoneWork, policies: readonly string[]): DesiredState[] {
+/**
+ * The states to sign for: the served one and the wanted ones (both-steerings). It leaves out states
+ * that lack a policy of the zone, and a state whose signing was refused, with those after it.
+ */
+function listStatesToSignFor(
+  core: ControlCore,
+  work: ZoneWork,
+  policies: readonly string[],
+): DesiredState[] {
   const wanted = [core.desired, ...core.heldBack.slice(0, 1)];
   const refused = work.signing?.refused;
   if (refused && wanted.includes(refused)) wanted.length = wanted.indexOf(refused);
+
   const states = [...new Set([served(core).desired, ...wanted])];
   const fitting = states.filter((state) => policies.every((id) => hasPolicy(state, id)));
   return fitting.length > 0 ? fitting : [core.desired];
 }
 
-/** What the signer needs of the states of a job. */
+/** The parts of the job's states that the signer needs. */
 export function listSteerings({ states, orders }: Sign): PoolsAndPolicies[] {
   return states.map(({ pools, policies }) => ({ pools, policies, orders }));
 }
 
-/** Whether it is signed for these versions of its policies, and for no others. */
-function hasVersions(
+/** Whether the zone is signed for exactly the policy versions that the job wants. */
+function isSignedForVersions(
   { versions, windows, flattened }: SignedFacts,
   policies: readonly string[],
   job: Sign,
@@ -192,6 +237,6 @@ function hasVersions(
   return policies.every((id) => {
     const wanted = new Set(states.map((state) => policyVersion(state, id)));
     const signed = versions[id] ?? [];
-    return signed.length === wanted.size && signed.every((one) => wanted.has(one));
+    return signed.length === wanted.size && signed.every((version) => wanted.has(version));
   });
 }

@@ -8,7 +8,10 @@ import type { Zone } from "../../steering/resource/types.ts";
 import type { PublishEffect } from "./effect.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 
-/** Notes the zones of the table whose list is another one in `wanted`. Must be called before their records are replaced. */
+/**
+ * Records the zones whose `allowQuery` differs in `wanted`. It must be called before their records
+ * are replaced.
+ */
 export function noteChangedAccess(core: ControlCore, wanted: Iterable<Zone>): void {
   for (const { apex, transfer } of wanted) {
     const old = core.zones.get(apex);
@@ -21,6 +24,10 @@ export function noteChangedAccess(core: ControlCore, wanted: Iterable<Zone>): vo
   }
 }
 
+/**
+ * The zones whose `allowQuery` a publication must carry: its private zones, and those whose list
+ * has changed.
+ */
 export function listAccess(
   core: ControlCore,
   put: readonly ZoneRecord[],

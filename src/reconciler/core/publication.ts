@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when to publish, and what. Names such as whole-changes refer to the invariants of core.ts.
- * `publishIfReady` is the entry, and requests one of three kinds of publication:
+ * Decides when to publish a new table, and with which changes. Labels such as whole-changes refer
+ * to the invariants of core.ts. `publishIfReady` is the entry, and requests one of three kinds of
+ * publication:
  *
  *   steering   New maps and policies, with the zones that wait.
  *   zones      Zones, removals and placeholders, under the steering in force.
@@ -79,7 +80,10 @@ export function mapsCompiling(core: CoreView): boolean {
   return false;
 }
 
-/** Requests a publication of all that is ready and need not wait (whole-changes, unsteered-goes-on). */
+/**
+ * Requests a publication of all changes that are ready and need not wait (whole-changes,
+ * unsteered-goes-on).
+ */
 export function publishIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
   core.isSteeringDelayed = false;
   if (!core.steeringDirty) return publishZones(core, now);
@@ -89,13 +93,15 @@ export function publishIfReady(core: ControlCore, now: number, steer: Steer): Co
   if (isFirstTable && isCompiling(core)) return [];
 
   if (isSteeringHeldBack(core) || mapsCompiling(core)) {
-    const able = core.zones.independent.values().filter((zone) => isSteeringInForce(core, zone));
-    return publishAhead(core, now, able.toArray());
+    const publishable = core.zones.independent
+      .values()
+      .filter((zone) => isSteeringInForce(core, zone));
+    return publishAhead(core, now, publishable.toArray());
   }
   return publishSteeringIfReady(core, now, steer);
 }
 
-/** For when no new steering is wanted. */
+/** Publishes the waiting zones when no new steering is wanted. */
 function publishZones(core: ControlCore, now: number): ControlEffect[] {
   if (core.zones.waiting.size === 0 && !hasZoneListChanged(core)) return [];
 
@@ -107,7 +113,10 @@ function publishZones(core: ControlCore, now: number): ControlEffect[] {
   return allFit ? [requestPublication(core, now, waiting, null)] : publishUnsteered(core, now);
 }
 
-/** For when the maps and zones of the new steering are compiled. If it waits or is refused, other zones go on. */
+/**
+ * Publishes new steering whose maps and zones are compiled. If it must wait or is refused, the
+ * zones that do not need it are published.
+ */
 function publishSteeringIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
   const waiting = [...core.zones.waiting.values()];
   const unsigned = unsignedSteering(core);
@@ -139,7 +148,10 @@ function mayBeLeftOut(core: ControlCore, { waiting, zone, isWithSteering }: Zone
   return zone.steered.length + waiting!.policies.length === 0;
 }
 
-/** sources-first, outcomes-first, make-before-break. Also begins and ends these waits. */
+/**
+ * Whether new steering must wait for discovery (sources-first), probe results (outcomes-first) or a
+ * handover (make-before-break). It also starts and ends these waits.
+ */
 export function mustDelaySteering(core: ControlCore, now: number): boolean {
   return awaitsSources(core, now) || awaitsOutcomes(core, now) || awaitsHandover(core, now);
 }
@@ -149,7 +161,10 @@ export function isUnknownPool({ isPending, endpoints }: Pool): boolean {
   return isPending === true && endpoints.every(({ v4, v6 }) => v4 === null && v6 === null);
 }
 
-/** sources-first */
+/**
+ * Whether a policy in force would get a pool whose source or host name has not answered yet
+ * (sources-first).
+ */
 function awaitsSources(core: ControlCore, now: number): boolean {
   const { pools, policies } = core.desired;
   const wasKnown = ({ id, isPending }: Policy): boolean => {
@@ -162,13 +177,19 @@ function awaitsSources(core: ControlCore, now: number): boolean {
   return core.sourcesBy !== null && now < core.sourcesBy;
 }
 
-/** make-before-break of src/steering/planning/handover.ts */
+/**
+ * Whether a handover is under way, for at most HANDOVER_MS_MAX (make-before-break of
+ * src/steering/planning/handover.ts).
+ */
 function awaitsHandover(core: ControlCore, now: number): boolean {
   core.handoverBy = isHandingOver(core) ? (core.handoverBy ?? now + HANDOVER_MS_MAX) : null;
   return core.handoverBy !== null && now < core.handoverBy;
 }
 
-/** alias-needs-policy */
+/**
+ * Whether the desired state has the hidden policies of the zone's ALIAS records
+ * (alias-needs-policy).
+ */
 function hasAliasPolicies({ desired }: ControlCore, { waiting }: ZoneRecord): boolean {
   return waiting!.policies.every((id) => !isHidden(id) || hasPolicy(desired, id));
 }
@@ -186,8 +207,8 @@ export function mapsComplete(core: ControlCore): boolean {
 }
 
 /**
- * Why there is no room for the plans of all policies; null if there is. The plans are only counted, because
- * making a hundred times too many would keep the thread busy for minutes.
+ * Returns a fault if the plans of all policies exceed the limits of the table. The plans are only
+ * counted, because making a hundred times too many would keep the thread busy for minutes.
  */
 export function refusePlans({ desired, maps }: ControlCore): Fault | null {
   const policies = withBranches(desired.policies);
@@ -230,15 +251,18 @@ export function publishSteering(
 
 /** unsteered-goes-on: publishes the zones that can be served without new steering. */
 export function publishUnsteered(core: ControlCore, now: number): ControlEffect[] {
-  const able = [...core.zones.waiting.values()].filter((zone) => isSteeringInForce(core, zone));
-  const hasNoZones = able.length === 0 && listPlaceholders(core, able).length === 0;
+  const publishable = [...core.zones.waiting.values()].filter((zone) =>
+    isSteeringInForce(core, zone),
+  );
+  const hasNoZones = publishable.length === 0 && listPlaceholders(core, publishable).length === 0;
   if (hasNoZones && !hasZoneListChanged(core)) return [];
-  return [requestPublication(core, now, able, null)];
+  return [requestPublication(core, now, publishable, null)];
 }
 
 /** whole-changes: publishes only these zones. Removals and placeholders belong to the steering that still waits. */
 function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]): ControlEffect[] {
   if (put.length + core.changedAccess.size === 0) return [];
+
   core.revision += 1;
   core.publishing = { kind: "ahead", put, hold: [] };
   core.publishedAt = now;
@@ -292,7 +316,10 @@ function listPlaceholders(core: ControlCore, put: readonly ZoneRecord[]): string
     .toArray();
 }
 
-/** Each publication visits the zones that are left to their parents, so more than these get placeholders. */
+/**
+ * With more absent zones than this, all of them get placeholders, because each publication has to
+ * visit every zone that is left to its parent.
+ */
 const LEFT_ZONES_MAX = 100;
 
 /** placeholders: a new zone is still being compiled, and the zone above answers for its names as it did before. */
@@ -321,7 +348,7 @@ function requestPublication(
   core.publishing = { kind: steering === null ? "zones" : "steering", put, hold };
   core.publishedAt = now;
 
-  const isSwept = core.mayHaveUnwanted && (core.zonesDirty || steering !== null);
+  const removesUnlisted = core.mayHaveUnwanted && (core.zonesDirty || steering !== null);
   return {
     kind: "publish",
     revision: core.revision,
@@ -329,7 +356,7 @@ function requestPublication(
     hold,
     access: listAccess(core, put, hold),
     remove: [...core.removed],
-    keep: isSwept ? listZonesToKeep(core) : null,
+    keep: removesUnlisted ? listZonesToKeep(core) : null,
     steering,
   };
 }
@@ -340,7 +367,10 @@ function listZonesToKeep(core: ControlCore): string[] {
   return zones.map(({ zone }) => zone.apex).toArray();
 }
 
-/** outcomes-first. Once the wait has ended, it does not begin again. */
+/**
+ * Whether new steering still waits for the first probe results (outcomes-first). Once ended, the
+ * wait does not begin again.
+ */
 function awaitsOutcomes(core: ControlCore, now: number): boolean {
   const { settleBy, firstRoundBy } = core;
   if (settleBy === null) return false;
@@ -352,7 +382,7 @@ function awaitsOutcomes(core: ControlCore, now: number): boolean {
   return false;
 }
 
-/** Between two publications while results keep coming. Milliseconds. */
+/** The shortest time between two publications while more results are expected. */
 const PUBLISH_INTERVAL_MS = 50;
 
 /** one-publication: requests one `turn-ended` event for all results of a turn. */

@@ -38,7 +38,7 @@ export type Serving =
   /** An earlier version or a placeholder is served. `faults` has only the causes, and may be empty. */
   | { readonly kind: "failed"; readonly faults: readonly Fault[] };
 
-/** Something that other servers send. The zone is tried again when it has come. */
+/** Something that a zone needs from another server. The zone is tried again when it has arrived. */
 type Lack = "revision" | "store" | "keys" | "signatures";
 
 /** The work that runs outside the core. Without an apex, each method answers for any zone. */
@@ -55,7 +55,7 @@ export interface ServingView extends Jobs {
   ofZone(apex: string): Serving;
   /** POPs, pools, maps and policies. */
   ofSteering(): Serving;
-  /** Only its compilation. `ofSteering` tells when it is in the table. */
+  /** Covers only the compilation of the map. `ofSteering` shows whether it is in the table. */
   ofMap(id: string): Serving;
   /** `steering` is the result of `ofSteering`, which is too slow to be repeated for each name. */
   ofSteeredName(apex: string, owner: string, steering: Serving): Serving;
@@ -73,11 +73,11 @@ export interface ServingView extends Jobs {
   awaitsVersion(apex: string): boolean;
   /** Secondaries of the API that the table still lacks, and `leaving`. Empty if more than `max` zones come or go. */
   listAddedOrLeaving(max: number): string[];
-  /** For a server that has a table. */
+  /** Decides whether a server that has a table is ready. */
   judgeReadiness(facts: ReadinessFacts): Readiness;
 }
 
-/** What the core does not know. */
+/** The facts from outside the core that readiness depends on. */
 interface ReadinessFacts {
   /** The server has served no zone yet. A zone that is added later must not take its address out of service. */
   readonly isStarting: boolean;
@@ -184,7 +184,7 @@ export function phaseOf(
   return inForce ? "stale" : "failed";
 }
 
-/** What the zone still needs from other servers, going by its faults. */
+/** The thing that the zone still needs from other servers, according to its faults. */
 export function lackOf({ faults }: Pick<ZoneRecord, "faults">): Lack | undefined {
   return faults.map(({ key }) => LACKS[key]).find((lack) => lack !== undefined);
 }
@@ -210,11 +210,11 @@ function judgeZone(core: ControlCore, jobs: Jobs, apex: string): Serving {
   return record.phase === "loaded" ? SERVED : failWith(record.faults);
 }
 
-/** For a version or a removal that is ready, and not in the table yet. */
+/** Judges a version or a removal that is ready, but not in the table yet. */
 function judgeUnpublished(core: ControlCore, jobs: Jobs, isSteered: boolean): Serving {
   if (core.isPublishScheduled) return AWAITS_PUBLICATION;
 
-  // The publication of new steering takes the zone along.
+  // If new steering is wanted, the zone is published together with it.
   const steering = core.steeringDirty ? judgeSteering(core, jobs) : SERVED;
   if (steering.kind === "pending") return AWAITS_PUBLICATION;
   if (steering.kind === "failed" && isSteered) return steering;
@@ -256,7 +256,8 @@ function judgeSteeredName(core: ControlCore, jobs: Jobs, apex: string, owner: st
   if (zone.kind === "failed" && zone.faults[0]?.isLate) return AWAITS_JOB;
   if (zone.kind !== "served") return zone;
 
-  // For the zone this is only a warning.
+  // A steered name that was left out is only a warning for its zone, but a failure for the name
+  // itself.
   const leftOut = findLeftOut(core.zones.get(apex)?.faults ?? [], owner);
   return leftOut === undefined ? SERVED : { kind: "failed", faults: [leftOut] };
 }
@@ -328,6 +329,10 @@ function hasOnlyExpired({ zones }: CoreView, { received, hasExpired }: Readiness
     .every(({ zone: { apex }, inForce }) => !inForce || (received.has(apex) && hasExpired(apex)));
 }
 
+/**
+ * The things that a starting server waits for, in the order of reporting. Each function counts the
+ * zones that wait.
+ */
 const START_WAITS = [
   ["awaits-store", countWithoutStore],
   ["awaits-signatures", countWithoutSignatures],
@@ -343,7 +348,7 @@ function findStartWait(core: ControlCore, facts: ReadinessFacts): Readiness | nu
   return facts.isFirstTable && facts.awaitsFirstRows() ? { kind: "awaits-rows" } : null;
 }
 
-/** Zones that the saved table lacks, until they have been compiled with the store. */
+/** Counts the zones that the saved table lacks and that have yet to be compiled with the store. */
 function countWithoutStore({ zones }: CoreView, { store }: ReadinessFacts): number {
   if (store === "kept") return 0;
 
@@ -373,7 +378,10 @@ function countWithoutKeys({ zones }: CoreView): number {
   return [...zones.faulty.values()].filter(isAwaited).length;
 }
 
-/** Zones that will be served for the first time. Others that are published ahead of them do not make a server ready. */
+/**
+ * Counts the zones that are about to be served for the first time. A server is not ready just
+ * because other zones were published ahead of them.
+ */
 function countUnpublished(core: ControlCore, { isFirstTable, received }: ReadinessFacts): number {
   // If the core is idle, a compiled zone was refused, and may wait for ever.
   const compiled = isBusy(core)

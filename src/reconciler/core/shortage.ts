@@ -17,7 +17,7 @@ import { coversWanted, fewerZones } from "./signed-zones.ts";
 import type { ControlCore, Publishing, ZoneRecord } from "./state.ts";
 import { compileBare, hasDatabase } from "./wanted-maps.ts";
 
-/** What follows a refused publication of steering. */
+/** Retries a refused publication of steering without the zones or maps that did not fit. */
 export function retrySteering(
   core: ControlCore,
   { put }: Publishing,
@@ -43,7 +43,10 @@ function isSeparable(core: ControlCore, { zone, isWithSteering }: ZoneRecord): b
   return (!isWithSteering || core.hasSeveralChanges) && coversWanted(core, zone.apex);
 }
 
-/** The version in force stays. A new map is served without its database, so all its clients are of unknown location. */
+/**
+ * Leaves out a map that does not fit. Its version in force stays. A new map is served without its
+ * database, so all its clients have an unknown location.
+ */
 function setMapAside(core: ControlCore, { id, reason, served }: UnfitMap): ControlEffect[] {
   const record = core.maps.get(id)!;
   if (!core.hasSeveralChanges && !record.isSetAside) return [];
@@ -60,18 +63,22 @@ function setMapAside(core: ControlCore, { id, reason, served }: UnfitMap): Contr
   return compileBare(core, id, { ...record, faults, isSetAside: true }) ?? [];
 }
 
-/** A policy that is served with a database now is to move to this map. Its clients must not all get the default rule. */
+/**
+ * Whether a policy that is served with a location database would move to this map. Without a
+ * database, all its clients would get the default rule.
+ */
 function wouldLoseLocations(core: ControlCore, mapId: string): boolean {
   const { policies, maps } = readServed(core).desired;
   return core.desired.policies.some(({ id, map }) => {
     if (map !== mapId || !core.policiesInForce.has(id)) return false;
 
     const former = resourceOf(maps, resourceOf(policies, id)?.map ?? "");
+
     return former === undefined || hasDatabase(former);
   });
 }
 
-/** After a publication of steering. */
+/** Clears the marks of earlier shortages after steering has been published. */
 export function forgetShortages(core: ControlCore): void {
   core.hasSeveralChanges = false;
   for (const [id, record] of core.maps) {

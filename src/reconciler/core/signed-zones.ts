@@ -25,7 +25,10 @@ import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
 
 type Versions = SignedFacts["versions"];
 
-/** By policy: the versions that the zone is signed for. Null if it has no signed answers of policies. */
+/**
+ * Returns, by policy id, the policy versions that the zone is signed for. Null if the zone has no
+ * signed steered answers.
+ */
 function readSignedVersions(zone: ReadyZone | null): Versions | null {
   const versions = zone?.signing?.facts.versions;
   return versions === undefined || Object.keys(versions).length === 0 ? null : versions;
@@ -47,7 +50,7 @@ export function hasPolicy({ policies }: Pick<DesiredState, "policies">, id: stri
   return ids.has(id);
 }
 
-/** covers-served: whether the waiting version of the zone covers the steering in force. */
+/** Whether the waiting version of the zone covers the steering in force (covers-served). */
 export function coversServed(core: CoreView, { zone, waiting }: ZoneRecord): boolean {
   const versions = readSignedVersions(waiting);
   if (versions === null) return true;
@@ -72,29 +75,34 @@ export function canBeServed(
   versions: Versions,
 ): boolean {
   // The zone's own ALIAS records may create the hidden policies. So it is accepted without them, and waits.
-  const own = policies.filter((id) => !isHidden(id));
+  const visiblePolicies = policies.filter((id) => !isHidden(id));
   const signed = Object.fromEntries(Object.entries(versions).filter(([id]) => !isHidden(id)));
 
   return [core.desired, served(core).desired, ...core.heldBack].some(
-    (state) => own.every((id) => hasPolicy(state, id)) && covers(signed, state),
+    (state) => visiblePolicies.every((id) => hasPolicy(state, id)) && covers(signed, state),
   );
 }
 
-/** covers-new, unsignable-refuses: the fault that refuses new steering, "signing" if it must wait, or null. */
+/**
+ * Returns the fault that refuses new steering (unsignable-refuses), "signing" if the steering must
+ * wait for signatures (covers-new), or null if it can be published.
+ */
 export function unsignedSteering(core: CoreView): Fault | "signing" | null {
-  let found: "signing" | null = null;
+  let obstacle: "signing" | null = null;
   for (const apex of uncoveredZones(core)) {
     const fault = core.signingFaults.get(apex);
     if (fault !== undefined) return fault;
-    found = "signing";
+    obstacle = "signing";
   }
-  return found;
+  return obstacle;
 }
 
 /**
- * room-for-renewals: chooses the zones to try after these were refused together. It takes the longest run of smallest
- * zones that the next zone outweighs. Failing that, it takes the signed zones, or their smaller half if all are signed.
- * Simply halving would fill the table with a part of a large change, and leave no room for renewals.
+ * Chooses the zones to try again after `refused` did not fit into the table together
+ * (room-for-renewals). It takes the longest run of smallest zones whose total size is less than
+ * that of the next zone. Failing that, it takes the signed zones, or their smaller half if all are
+ * signed. Simply halving would fill the table with a part of a large change, and leave no room for
+ * renewals.
  *
  * Example: of zones with 1, 1, 50 and 60 MiB it takes the first three, since 60 > 52. If these are refused too, it takes
  * the first two. Of four unsigned zones of equal size it takes none.
@@ -145,7 +153,10 @@ export function uncoveredPolicies(core: CoreView, apex: string, state: DesiredSt
 const readLatestVersions = (core: CoreView, { zone, waiting }: ZoneRecord) =>
   waiting ? readSignedVersions(waiting) : core.signedVersions.get(zone.apex);
 
-/** Records what a published zone covers. `zone` is null if it has left the table. */
+/**
+ * Records the policy versions that a published zone is signed for. `zone` is null if it has left
+ * the table.
+ */
 export function noteSigned(core: ControlCore, apex: string, zone: ReadyZone | null): void {
   const versions = readSignedVersions(zone);
   if (versions !== null) core.signedVersions.set(apex, versions);

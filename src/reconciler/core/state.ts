@@ -69,7 +69,10 @@ export interface ZoneList {
   values(): IteratorObject<ZoneRecord>;
 }
 
-/** All zones, with an index for each question that is asked often. Only zone-table.ts changes it. */
+/**
+ * All configured zones, with a sublist for each state that is looked up often. Only zone-table.ts
+ * changes it.
+ */
 export interface ZoneTable extends ZoneList {
   readonly compiling: ZoneList;
   /** Compiled and not yet published. */
@@ -86,7 +89,7 @@ export interface ZoneTable extends ZoneList {
   readonly absent: ZoneList;
   /** Zones that are not served in their latest version, and forwarded zones. */
   readonly unsettled: ZoneList;
-  /** Zones with a new record since `takeTouched`. */
+  /** Zones whose record was replaced since the last call of `takeTouched`. */
   readonly touched: ZoneList;
 }
 
@@ -114,9 +117,14 @@ export interface ControlCore extends SteeringCore {
 
   /** Maps, POPs, pools or policies differ from what was published. */
   steeringDirty: boolean;
-  /** A configuration has been taken. Before that `desired` may have the rules of a saved table. */
+  /**
+   * The first `configured` event has been handled. Before that, `desired` may hold the steering of
+   * a saved table.
+   */
   isConfigured: boolean;
-  /** The first configuration has been published with its steering, or the saved table has that. */
+  /**
+   * The steering of the first configuration has been published, or the saved table already had it.
+   */
   hasStarted: boolean;
 
   /** Since the last publication a zone has lost its data, or was added without any. It needs a placeholder. */
@@ -128,9 +136,14 @@ export interface ControlCore extends SteeringCore {
   /** Apexes whose `allowQuery` has changed since the last publication. */
   readonly changedAccess: Set<string>;
 
-  /** outcomes-first: the end of the wait for the first results of probes; null without one. */
+  /**
+   * The deadline for the first probe results (outcomes-first), or null if nothing waits for them.
+   */
   settleBy: number | null;
-  /** sources-first: the end of the wait; null without one. */
+  /**
+   * The deadline for discovery sources and host names to answer (sources-first), or null if nothing
+   * waits for them.
+   */
   sourcesBy: number | null;
   /** The end of the wait for verdicts on endpoints that replace others (src/steering/planning/handover.ts). */
   handoverBy: number | null;
@@ -152,7 +165,10 @@ export interface ControlCore extends SteeringCore {
   isPublishScheduled: boolean;
   /** Versions that were left out of the retry after a refusal. New steering is published without them if it can be. */
   readonly unfit: WeakSet<ReadyZone>;
-  /** The unpublished steering has a change that came after a refusal, or those from before the start. */
+  /**
+   * The unpublished steering combines several changes: one came after a refusal, or they were made
+   * before the start. A zone or map that does not fit may then be left out (shortage.ts).
+   */
   hasSeveralChanges: boolean;
   /** Why the last publication was refused; empty if it was not. It is tried again after the next change. */
   refusal: readonly Fault[];
@@ -160,7 +176,10 @@ export interface ControlCore extends SteeringCore {
   steeringRefusal: readonly Fault[];
 }
 
-/** The read-only part of the core that features see. serving.ts tells how far a change has come. */
+/**
+ * The read-only part of the core that features see. serving.ts reports whether a change is served
+ * yet.
+ */
 export interface CoreView
   extends Readonly<SteeringCore>,
     Readonly<

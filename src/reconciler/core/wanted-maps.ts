@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The maps of the configuration: which must be compiled, and what the results do to their records. */
+/**
+ * Decides which of the configured location maps must be compiled, and applies the results to their
+ * records in the core.
+ */
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import { mainFault } from "../../base/common/faults.ts";
@@ -12,22 +15,28 @@ import type { MapCompiled } from "./event.ts";
 import { callAgain } from "./publication.ts";
 import type { ControlCore, MapRecord } from "./state.ts";
 
-/** Maps that are new, or made of other things than before. */
+/**
+ * Requests the compilation of each map that is new or whose inputs have changed. Forgets maps that
+ * were removed.
+ */
 export function wantMaps(core: ControlCore): ControlEffect[] {
   const { desired, maps } = core;
   const effects: ControlEffect[] = [];
   const ids = new Set(desired.maps.map((map) => map.id));
   for (const id of [...maps.keys()]) if (!ids.has(id)) maps.delete(id);
+
   for (const map of desired.maps) {
-    if (!sameValue(maps.get(map.id)?.source, sourceOf(core, map))) effects.push(wantMap(core, map));
+    if (!sameValue(maps.get(map.id)?.source, collectMapInputs(core, map)))
+      effects.push(wantMap(core, map));
   }
   return effects;
 }
 
 export function wantMap(core: ControlCore, map: GeoMap): ControlEffect {
   const old = core.maps.get(map.id);
-  const source = sourceOf(core, map);
+  const source = collectMapInputs(core, map);
   const isSame = old !== undefined && sameValue(old.source, source);
+
   core.maps.set(map.id, {
     source,
     built: old?.built ?? null,
@@ -39,16 +48,19 @@ export function wantMap(core: ControlCore, map: GeoMap): ControlEffect {
     bare: false,
     isSetAside: old?.isSetAside ?? false,
   });
-  return { kind: "compile-map", map, pops: placedPops(core) };
+  return { kind: "compile-map", map, pops: listVisiblePops(core) };
 }
 
-/** The first ALIAS must not have all maps compiled again. */
-function placedPops({ desired }: ControlCore): readonly Pop[] {
+/**
+ * Leaves out the hidden POPs of ALIAS records, so that adding the first ALIAS does not recompile
+ * every map.
+ */
+function listVisiblePops({ desired }: ControlCore): readonly Pop[] {
   return desired.pops.filter(({ id }) => !isHidden(id));
 }
 
-function sourceOf(core: ControlCore, map: GeoMap): MapRecord["source"] {
-  const pops = placedPops(core).map(({ id, latitude, longitude, country }) => {
+function collectMapInputs(core: ControlCore, map: GeoMap): MapRecord["source"] {
+  const pops = listVisiblePops(core).map(({ id, latitude, longitude, country }) => {
     return { id, latitude, longitude, country };
   });
   return [map, pops];
@@ -57,15 +69,17 @@ function sourceOf(core: ControlCore, map: GeoMap): MapRecord["source"] {
 export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly ControlEffect[] {
   const old = core.maps.get(event.id);
   if (old === undefined) return [];
+
   const { built, faults } = event;
   if (built === null) {
-    // The last good map serves on.
+    // The last good map stays in service. If there is none, the map is compiled without its
+    // databases.
     core.maps.set(event.id, { ...old, faults, compiling: false });
-    const serves = old.built !== null || isMapInForce(core, event.id);
-    const effects = serves ? null : compileBare(core, event.id, { ...old, faults });
+    const hasGoodVersion = old.built !== null || isMapInForce(core, event.id);
+    const effects = hasGoodVersion ? null : compileBare(core, event.id, { ...old, faults });
     if (effects !== null) return effects;
   } else {
-    const kept = old.bare ? [...old.faults, ...faults] : faults;
+    const allFaults = old.bare ? [...old.faults, ...faults] : faults;
     core.maps.set(event.id, {
       ...old,
       built,
@@ -76,23 +90,30 @@ export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly C
           ms,
         ]),
       ),
-      faults: kept,
+      faults: allFaults,
       compiling: false,
     });
     core.steeringDirty = true;
   }
+
   const to = built === null ? "refused" : "compiled";
   const reason = mainFault(faults)?.detail ?? `${event.regions.length} regions`;
   const note: TransitionNote = { subject: "map", name: event.id, from: "", to, reason };
   return [...noteEffect([note]), ...callAgain(core)];
 }
 
-/** A policy of the saved table has it: as it was when its databases were good. */
+/**
+ * Whether a policy of the saved table uses the map. That table then has a version from when the
+ * databases were good.
+ */
 function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): boolean {
-  return desired.policies.some((one) => one.map === id && policiesInForce.has(one.id));
+  return desired.policies.some((policy) => policy.map === id && policiesInForce.has(policy.id));
 }
 
-/** Null, and nothing changes, if that has been tried or would make no difference. */
+/**
+ * Requests a compilation of the map without its databases. Returns null and changes nothing if that
+ * has been tried, or if the map has no database.
+ */
 export function compileBare(
   core: ControlCore,
   id: string,
@@ -102,18 +123,21 @@ export function compileBare(
   if (map === null) return null;
 
   core.maps.set(id, { ...record, compiling: true, bare: true });
-  return [{ kind: "compile-map", map, pops: placedPops(core) }];
+  return [{ kind: "compile-map", map, pops: listVisiblePops(core) }];
 }
 
 /**
- * The map from its rules alone: for a start with a broken database, when there is no good map to
- * keep. Every client is then in the default region or in a network of the operator, and is served.
+ * Returns the map with its rules alone. This is for a start with a broken database, when there is
+ * no good map to keep. Every client is then in the default region or in a network of the operator,
+ * and is still served.
  */
 function withoutDatabases(core: ControlCore, id: string): GeoMap | null {
-  const map = core.desired.maps.find((one) => one.id === id);
+  const map = core.desired.maps.find((candidate) => candidate.id === id);
   if (map === undefined) return null;
+
   const { isBuiltin, ...rest } = map;
   if (!hasDatabase(map)) return null;
+
   const record = core.maps.get(id);
   // A second refusal means that the rules are at fault, too.
   if (record === undefined || record.bare) return null;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The zones of the configuration: which must be compiled, and what results and expiry do to their
- * records. The invariants are those of core.ts.
+ * Decides which of the configured zones must be compiled, and applies results and expiry to their
+ * records in the core. Labels such as whole-changes refer to the invariants of core.ts.
  */
 
 import { mainFault } from "../../base/common/faults.ts";
@@ -17,8 +17,9 @@ import type { ControlCore, ZoneRecord } from "./state.ts";
 import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 
 /**
- * Compiles zones that are new or steered differently. The caller watches their files.
- * `hasOtherSteering`: the same change has brought new steering.
+ * Drops removed zones, and requests the compilation of those that are new or have other settings.
+ * The caller watches their files. `hasOtherSteering` is true if the same change has brought new
+ * steering.
  */
 export function wantZones(
   core: ControlCore,
@@ -32,20 +33,25 @@ export function wantZones(
     core.signingFaults.delete(apex);
   }
   for (const { apex } of put) core.removed.delete(apex);
-  const wanted = put.filter((zone) => {
+
+  const changed = put.filter((zone) => {
     const old = core.zones.get(zone.apex);
     if (old === undefined || !isSameZone(old.zone, zone)) return true;
     if (old.zone !== zone) putZone(core.zones, zone.apex, { ...old, zone });
     return false;
   });
-  const own = wanted.filter((zone) => !putForwarded(core, zone));
+
+  const toCompile = changed.filter((zone) => !putForwarded(core, zone));
   // whole-changes: the version in force may name a policy that a later change removes.
   const isWithSteering = (old?: ZoneRecord): boolean =>
     hasOtherSteering || (old !== undefined && old.zone.steered.length > 0);
-  return compileZones(core, own, inForce, isWithSteering);
+  return compileZones(core, toCompile, inForce, isWithSteering);
 }
 
-/** whole-changes: all that is being compiled waits for the new steering. A zone that proves unchanged is free again. */
+/**
+ * Ties all zones that are being compiled to the new steering (whole-changes). A zone that turns out
+ * to be unchanged is released again.
+ */
 export function joinSteering({ zones }: ControlCore): void {
   for (const record of zones.compiling.values())
     putZone(zones, record.zone.apex, { ...record, isWithSteering: true });
@@ -58,21 +64,22 @@ export function compileZones(
   isWithSteering: (old?: ZoneRecord) => boolean = () => false,
 ): ControlEffect[] {
   if (zones.length === 0) return [];
+
   for (const zone of zones) {
     const old = core.zones.get(zone.apex);
-    const served = old === undefined ? inForce?.get(zone.apex) : undefined;
-    // expired-has-no-data
+    const servedSerial = old === undefined ? inForce?.get(zone.apex) : undefined;
+    // An expired secondary stays expired when it is compiled again (expired-has-no-data).
     const expired = old?.expired === true && isSecondary(zone);
     putZone(core.zones, zone.apex, {
       zone,
       phase: old === undefined || old.expired !== expired ? "loading" : old.phase,
-      serial: old?.serial ?? served ?? 0,
+      serial: old?.serial ?? servedSerial ?? 0,
       owners: old?.owners ?? 0,
       faults: old?.faults ?? [],
       waiting: old?.waiting ?? null,
       compiling: true,
       isWithSteering: old?.isWithSteering === true || isWithSteering(old),
-      inForce: old?.inForce ?? served !== undefined,
+      inForce: old?.inForce ?? servedSerial !== undefined,
       held: old?.held ?? false,
       expired,
       loadedAt: old?.loadedAt ?? null,
@@ -84,18 +91,21 @@ export function compileZones(
 export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly ControlEffect[] {
   const old = core.zones.get(event.apex);
   if (old === undefined || old.zone.forward !== undefined) return [];
+
   const { built, now, updated = false } = event;
   const faults = updated ? old.faults : event.faults;
-  // expired-has-no-data
+  // The result for an expired zone is not published (expired-has-no-data).
   if (old.expired) {
     putZone(core.zones, event.apex, { ...old, faults, compiling: false });
     return callAgain(core);
   }
-  // An edit is not the answer to a later change of the files.
+
+  // A record update or a superseded result does not end a compilation that a later change has
+  // requested.
   const compiling = old.compiling && (updated || event.isSuperseded === true);
   const next: ZoneRecord =
     built === null
-      ? { ...old, phase: servesOld(old) ? "stale" : "failed", faults, compiling }
+      ? { ...old, phase: hasOlderVersion(old) ? "stale" : "failed", faults, compiling }
       : {
           ...old,
           phase: updated && old.phase === "stale" ? "stale" : "loaded",
@@ -106,21 +116,31 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
           loadedAt: now,
         };
   putZone(core.zones, event.apex, next);
-  // One that came without data is news for the table as well (placeholders).
+
+  // A failed zone without data needs a placeholder, so the table must change too (placeholders).
   if (next.phase === "failed" && !next.held) core.zonesDirty = true;
-  const notes: TransitionNote[] =
-    old.phase === next.phase && compiledSerial(old) === compiledSerial(next)
-      ? []
-      : [
-          {
-            subject: "zone",
-            name: event.apex,
-            from: `${old.phase} ${compiledSerial(old)}`,
-            to: `${next.phase} ${compiledSerial(next)}`,
-            reason: mainFault(event.faults)?.detail ?? (updated ? "updated" : "compiled"),
-          },
-        ];
+
+  const notes = describeZoneTransition(old, next, event);
   return [...noteEffect(notes), ...callAgain(core)];
+}
+
+/** Returns a note for the log if the phase or the serial of the zone has changed. */
+function describeZoneTransition(
+  old: ZoneRecord,
+  next: ZoneRecord,
+  { apex, faults, updated }: ZoneCompiled,
+): TransitionNote[] {
+  if (old.phase === next.phase && compiledSerial(old) === compiledSerial(next)) return [];
+
+  return [
+    {
+      subject: "zone",
+      name: apex,
+      from: `${old.phase} ${compiledSerial(old)}`,
+      to: `${next.phase} ${compiledSerial(next)}`,
+      reason: mainFault(faults)?.detail ?? (updated ? "updated" : "compiled"),
+    },
+  ];
 }
 
 export function onZoneSigned(core: ControlCore, event: ZoneSigned): readonly ControlEffect[] {
@@ -128,6 +148,7 @@ export function onZoneSigned(core: ControlCore, event: ZoneSigned): readonly Con
   const old = core.zones.get(apex);
   if (fault === null || old === undefined) core.signingFaults.delete(apex);
   else core.signingFaults.set(apex, fault);
+
   if (old !== undefined && !old.expired && built !== null) {
     putZone(core.zones, apex, { ...old, waiting: built });
   }
@@ -141,28 +162,32 @@ export function onZonesKnown(
   for (const { apex, owners, faults } of zones) {
     const old = core.zones.get(apex);
     if (old === undefined || !old.compiling) continue;
-    const found = { ...old, owners, faults, compiling: false };
-    // expired-has-no-data
-    putZone(core.zones, apex, old.expired ? found : { ...found, phase: "loaded", loadedAt: now });
+    const record = { ...old, owners, faults, compiling: false };
+    // An expired zone keeps its phase (expired-has-no-data).
+    putZone(core.zones, apex, old.expired ? record : { ...record, phase: "loaded", loadedAt: now });
   }
   return callAgain(core);
 }
 
-/** Of the version that waits, else of the one that serves. */
+/** The serial of the waiting version, or else of the served one. */
 function compiledSerial(zone: ZoneRecord): number {
   return zone.waiting?.serial ?? zone.serial;
 }
 
-/** An older version serves, or will as soon as it is published. */
-function servesOld(zone: ZoneRecord): boolean {
+/** Whether an older version is served, or will be as soon as it is published. */
+function hasOlderVersion(zone: ZoneRecord): boolean {
   return zone.inForce || zone.waiting !== null;
 }
 
-/** expired-has-no-data. */
+/**
+ * Replaces an expired secondary with a placeholder, or compiles it again when it has become valid
+ * (expired-has-no-data).
+ */
 export function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly ControlEffect[] {
   const { apex, expired } = event;
   const old = core.zones.get(apex);
   if (old === undefined || old.expired === expired || !isSecondary(old.zone)) return [];
+
   const phase = expired ? "expired" : "loading";
   const reason = expired
     ? "no primary has confirmed the zone before its expire time"
@@ -172,6 +197,7 @@ export function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly C
     putZone(core.zones, apex, { ...old, expired, phase });
     return [...noteEffect([note]), ...compileZones(core, [old.zone])];
   }
+
   putZone(core.zones, apex, { ...old, expired, phase, waiting: null, inForce: false, held: false });
   core.zonesDirty = true;
   core.mayHaveUnwanted = true;

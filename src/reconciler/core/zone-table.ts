@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The zones of the configuration, with separate lists of the few that matter for the next
- * publication.
+ * Stores the `ZoneRecord` of every configured zone, with sublists such as `compiling` and `waiting`
+ * for the few zones that matter for the next publication.
  *
- * There may be a million, and a tick comes four times a second. So the records are kept in columns, where
- * a zone has a row number and no object of its own, and each list is a bit of the row.
+ * There may be a million zones, and a tick comes four times a second. So the records are kept in
+ * typed arrays (columns). A zone has a row number instead of an object, and one bit of its row
+ * marks its membership of each sublist.
  *
  * Invariant
  *   exact-lists          Each list contains exactly the zones in the state that `ZoneTable` describes for it.
@@ -18,7 +19,7 @@ import { sameNames } from "../../steering/resource/steered-names.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 import type { ControlCore, ZoneList, ZonePhase, ZoneRecord, ZoneTable } from "./state.ts";
 
-/** Bits of a row. The first LIST_COUNT are the lists. */
+/** The flag bits of a row. The first LIST_COUNT of them mark membership of the lists. */
 const USED = 1;
 const COMPILING = 2;
 const WAITING = 4;
@@ -50,7 +51,7 @@ interface Block {
   readonly zones: (Zone | null)[];
   /** Null while no zone of the block waits. */
   waiting: (ReadyZone | null)[] | null;
-  /** By list. */
+  /** The number of members of each list in this block. */
   readonly counts: Int32Array;
 }
 
@@ -58,7 +59,7 @@ interface Columns {
   readonly rows: Map<string, number>;
   readonly blocks: Block[];
   readonly freeRows: number[];
-  /** By row. */
+  /** The faults of the zones that have any, by row. */
   readonly faults: Map<number, readonly Fault[]>;
   readonly counts: Int32Array;
   /** The row that was found last. */
@@ -67,8 +68,8 @@ interface Columns {
 
 type Table = ZoneTable & { readonly columns: Columns };
 
-const placeOf = (row: number): number => row & ((1 << BLOCK_BITS) - 1);
-const listOf = (bit: number): number => 31 - Math.clz32(bit);
+const indexInBlock = (row: number): number => row & ((1 << BLOCK_BITS) - 1);
+const listIndexOfBit = (bit: number): number => 31 - Math.clz32(bit);
 
 class List implements ZoneList {
   readonly columns: Columns;
@@ -80,7 +81,7 @@ class List implements ZoneList {
   }
 
   get size(): number {
-    return this.columns.counts[listOf(this.#bit)]!;
+    return this.columns.counts[listIndexOfBit(this.#bit)]!;
   }
 
   has(apex: string): boolean {
@@ -99,20 +100,20 @@ class List implements ZoneList {
   *keys(): Generator<string> {
     const { blocks } = this.columns;
     for (const row of rowsWith(this.columns, this.#bit)) {
-      yield blocks[row >> BLOCK_BITS]!.zones[placeOf(row)]!.apex;
+      yield blocks[row >> BLOCK_BITS]!.zones[indexInBlock(row)]!.apex;
     }
   }
 
   #rowOf(apex: string): number {
     const row = this.size === 0 ? undefined : findRow(this.columns, apex);
     if (row === undefined) return -1;
-    return this.columns.blocks[row >> BLOCK_BITS]!.bits[placeOf(row)]! & this.#bit ? row : -1;
+    return this.columns.blocks[row >> BLOCK_BITS]!.bits[indexInBlock(row)]! & this.#bit ? row : -1;
   }
 }
 
 /**
- * Work on many zones asks for each several times, in the order of the rows. Two neighbours are in the
- * processor's cache, and the entries of a large map are not.
+ * Bulk work looks up each zone several times, in the order of the rows. So the last row and the
+ * next are tried first: they are in the processor's cache, and the entries of a large map are not.
  */
 function findRow(columns: Columns, apex: string): number | undefined {
   const { blocks, lastRow } = columns;
@@ -123,19 +124,20 @@ function findRow(columns: Columns, apex: string): number | undefined {
 }
 
 function apexOfRow(blocks: readonly Block[], row: number): string | undefined {
-  return blocks[row >> BLOCK_BITS]?.zones[placeOf(row)]?.apex;
+  return blocks[row >> BLOCK_BITS]?.zones[indexInBlock(row)]?.apex;
 }
 
 function* rowsWith({ blocks }: Columns, bit: number): Generator<number> {
-  for (const [number, { bits, counts }] of blocks.entries()) {
-    if (counts[listOf(bit)] === 0) continue;
-    for (let i = 0; i < bits.length; i += 1) if (bits[i]! & bit) yield (number << BLOCK_BITS) + i;
+  for (const [blockIndex, { bits, counts }] of blocks.entries()) {
+    if (counts[listIndexOfBit(bit)] === 0) continue;
+    for (let i = 0; i < bits.length; i += 1)
+      if (bits[i]! & bit) yield (blockIndex << BLOCK_BITS) + i;
   }
 }
 
 function recordAt({ blocks, faults }: Columns, row: number): ZoneRecord {
   const block = blocks[row >> BLOCK_BITS]!;
-  const i = placeOf(row);
+  const i = indexInBlock(row);
   const bits = block.bits[i]!;
   const loadedAt = block.loadedAt[i]!;
   return {
@@ -181,21 +183,23 @@ export function putZone(table: ZoneTable, apex: string, record: ZoneRecord): voi
   const { columns } = table as Table;
   const row = findRow(columns, apex) ?? addRow(columns, apex);
   const block = columns.blocks[row >> BLOCK_BITS]!;
-  const i = placeOf(row);
+  const i = indexInBlock(row);
+
   block.zones[i] = record.zone;
   block.serials[i] = record.serial;
   block.owners[i] = record.owners;
   block.loadedAt[i] = record.loadedAt ?? Number.NaN;
-  setBits(columns, row, bitsOf(record));
+  setBits(columns, row, encodeFlags(record));
+
   if (record.faults.length > 0) columns.faults.set(row, record.faults);
   if (record.waiting === null) return;
   block.waiting ??= new Array<ReadyZone | null>(1 << BLOCK_BITS).fill(null);
   block.waiting[i] = record.waiting;
 }
 
-function bitsOf(record: ZoneRecord): number {
+function encodeFlags(record: ZoneRecord): number {
   const { phase, compiling, waiting, inForce, held, expired, faults } = record;
-  // It ends when the version is published, or has failed.
+  // The tie to new steering ends when the version is published, or has failed.
   const isWithSteering = record.isWithSteering && (compiling || waiting !== null);
   const isSettled = phase === "loaded" && inForce && waiting === null;
   return (
@@ -217,28 +221,34 @@ function bitsOf(record: ZoneRecord): number {
   );
 }
 
-/** Also counts the lists, and lets go of what the row has no more. */
+/**
+ * Sets the flags of a row, updates the counts of the lists, and releases the objects that the row
+ * no longer needs.
+ */
 function setBits(columns: Columns, row: number, bits: number): void {
   const block = columns.blocks[row >> BLOCK_BITS]!;
-  const i = placeOf(row);
+  const i = indexInBlock(row);
   const before = block.bits[i]!;
   block.bits[i] = bits;
+
   for (let list = 0; list < LIST_COUNT; list += 1) {
-    const more = ((bits >> list) & 1) - ((before >> list) & 1);
-    block.counts[list]! += more;
-    columns.counts[list]! += more;
+    const delta = ((bits >> list) & 1) - ((before >> list) & 1);
+    block.counts[list]! += delta;
+    columns.counts[list]! += delta;
   }
-  const lost = before & ~bits;
-  if (lost & HAS_FAULTS) columns.faults.delete(row);
-  if (lost & USED) block.zones[i] = null;
-  if (!(lost & WAITING)) return;
-  if (block.counts[listOf(WAITING)] === 0) block.waiting = null;
+
+  const clearedBits = before & ~bits;
+  if (clearedBits & HAS_FAULTS) columns.faults.delete(row);
+  if (clearedBits & USED) block.zones[i] = null;
+  if (!(clearedBits & WAITING)) return;
+  if (block.counts[listIndexOfBit(WAITING)] === 0) block.waiting = null;
   else block.waiting![i] = null;
 }
 
 function addRow({ rows, blocks, freeRows }: Columns, apex: string): number {
   const row = freeRows.pop() ?? rows.size;
   rows.set(apex, row);
+
   const size = 1 << BLOCK_BITS;
   blocks[row >> BLOCK_BITS] ??= {
     bits: new Uint32Array(size),
@@ -252,11 +262,11 @@ function addRow({ rows, blocks, freeRows }: Columns, apex: string): number {
   return row;
 }
 
-/** The zones that have got a new record. Each leaves that list when it is given. */
+/** Yields the zones whose record was replaced, and removes each from the `touched` list. */
 export function* takeTouched(table: ZoneTable): Generator<ZoneRecord> {
   const { columns } = table as Table;
   for (const row of rowsWith(columns, TOUCHED)) {
-    setBits(columns, row, columns.blocks[row >> BLOCK_BITS]!.bits[placeOf(row)]! & ~TOUCHED);
+    setBits(columns, row, columns.blocks[row >> BLOCK_BITS]!.bits[indexInBlock(row)]! & ~TOUCHED);
     yield recordAt(columns, row);
   }
 }
@@ -271,8 +281,8 @@ export function dropZone(table: ZoneTable, apex: string): void {
 }
 
 /**
- * Takes a zone that is forwarded: there is nothing to compile, and a placeholder in the table leads its
- * queries to the transfer thread. False for any other zone.
+ * Records a forwarded zone, and returns false for any other. There is nothing to compile: a
+ * placeholder in the table sends its queries to the transfer thread.
  */
 export function putForwarded(
   core: Pick<ControlCore, "zones" | "zonesDirty" | "mayHaveUnwanted">,
@@ -283,15 +293,16 @@ export function putForwarded(
     if (zones.get(zone.apex)?.zone.forward !== undefined) dropZone(zones, zone.apex);
     return false;
   }
-  const nothing = { serial: 0, owners: 0, faults: [], waiting: null, loadedAt: null };
+
+  const noData = { serial: 0, owners: 0, faults: [], waiting: null, loadedAt: null };
   const state = { phase: "loaded", compiling: false, inForce: false, expired: true } as const;
-  putZone(zones, zone.apex, { zone, ...nothing, ...state, held: false, isWithSteering: false });
+  putZone(zones, zone.apex, { zone, ...noData, ...state, held: false, isWithSteering: false });
   core.zonesDirty = true;
   core.mayHaveUnwanted = true;
   return true;
 }
 
-/** It would be compiled to the same. */
+/** Whether both settings would give the same compiled zone. */
 export function isSameZone(a: Zone, b: Zone): boolean {
   if (a === b) return true;
   if (a.file !== b.file || (a.strict === true) !== (b.strict === true)) return false;

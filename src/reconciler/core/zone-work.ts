@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What is wanted of one zone and not done yet. Files, store, transfers and keys write their wishes here, and
- * next-job.ts decides what follows. A settled zone has no such object, only its row in zone-table.ts.
+ * The outstanding work of one zone. Changes of files, of the store, of transfers and of keys are
+ * recorded here, and next-job.ts chooses the job that follows. A zone without outstanding work has
+ * no such object, only its row in zone-table.ts.
  */
 import type { Fault } from "../../base/common/faults.ts";
 import type { ReadyZone } from "../../serving/table/packed-zone.ts";
@@ -15,7 +16,7 @@ export interface ZoneWork {
   /** The change cannot be put into the served version, so the zone is built as a whole. */
   isEditRefused: boolean;
   rows: WantedRows | null;
-  /** Received texts that wait for their check. */
+  /** Zone texts received by transfer that wait to be checked. */
   checks: readonly unknown[];
   /** A new version that is not signed yet. Each version is a draft at first, also of an unsigned zone. */
   draft: { readonly built: ReadyZone } | null;
@@ -33,15 +34,17 @@ export interface Running {
   isCancelled: boolean;
 }
 
-/** Changes of the store that are not served. */
+/** Changes of the zone's rows in the store that are not served yet. */
 export interface WantedRows {
   /** The version of the store that has last changed the zone. */
   version: number;
-  /** Changes up to this version are not at hand, so only a build can bring them. */
+  /**
+   * The changes up to this version are not held in memory, so only a full build can include them.
+   */
   missed: number;
   /** `version` at the last build, so that a failure is not repeated. */
   attempted: number;
-  /** No job is left that could serve them. */
+  /** No job is left that could bring the rows into service. */
   isExhausted: boolean;
 }
 
@@ -49,18 +52,21 @@ export interface SigningTrouble {
   fault: Fault | null;
   /** Why the served version cannot be signed for new steering. */
   steeringFault: Fault | null;
-  /** It could not be signed for this, and is signed for the steering in force alone. */
+  /**
+   * A desired state that the zone could not be signed for. The zone is signed for the steering in
+   * force alone.
+   */
   refused: DesiredState | null;
   /** The served version is not signed again before then. */
   notBefore: number;
-  /** When an accident, such as the death of a thread, is tried again. */
+  /** The time to retry after an accidental failure, such as the death of a thread. */
   retryAt: number;
 }
 
 export interface Blocked {
   /** `system`: such as a lack of descriptors. `revision`: its rows belong to a file that has not come yet. */
   readonly by: "system" | "store" | "revision" | "signing";
-  /** When the zone is read again. Whoever sees the cause end sets it to 0. */
+  /** The time to read the zone again. It is set to 0 when the cause has ended. */
   retryAt: number;
 }
 
@@ -69,8 +75,10 @@ export const NEVER = Number.POSITIVE_INFINITY;
 /** A job runs or will run without a further change. A review that is only repeated does not count. */
 export function isWorking(work: ZoneWork | undefined): boolean {
   if (work === undefined) return false;
-  const isReviewed = work.needsReview && work.deferredTo === null;
-  return isReviewed || runningKind(work) !== null || work.checks.length > 0 || isReplaced(work);
+  const needsFirstReview = work.needsReview && work.deferredTo === null;
+  return (
+    needsFirstReview || runningKind(work) !== null || work.checks.length > 0 || isReplaced(work)
+  );
 }
 
 /** Another version is on its way, which may come from another file. */
@@ -79,7 +87,7 @@ export function isReplaced(work: ZoneWork | undefined): boolean {
   return work.isOutdated || work.draft !== null || runningKind(work) === "build";
 }
 
-/** Nobody waits for a job whose result is dropped. */
+/** The kind of the running job. A cancelled job does not count, because its result is dropped. */
 const runningKind = ({ running }: ZoneWork) =>
   (running?.isCancelled ? null : running?.kind) ?? null;
 
@@ -102,7 +110,10 @@ export function retrySigning(work: ZoneWork): void {
   wantReview(work);
 }
 
-/** The zone is removed, or its versions come from another server. */
+/**
+ * Drops the outstanding build and draft, because the zone was removed or its versions come from
+ * another server.
+ */
 export function cancel(work: ZoneWork): void {
   if (work.running !== null) work.running.isCancelled = true;
   work.isOutdated = false;
