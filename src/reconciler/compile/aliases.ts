@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Applies src/dns/zone/aliases.ts to a zone that is compiled. */
+/**
+ * Turns the ALIAS records of a zone that is being compiled into steered names, with
+ * src/dns/zone/aliases.ts. The ALIAS records of a secondary are only checked.
+ */
 import type { Fault } from "../../base/common/faults.ts";
 import {
   type AliasedZone,
@@ -23,24 +26,28 @@ interface Texts {
 }
 
 export function withAliases(
-  given: AliasedZone,
+  aliased: AliasedZone,
   { job, text, read }: Texts,
 ): ReturnType<typeof steerAliases> {
   if (job.isSecondary)
-    return { ...given, faults: checkReceivedAliases(given), opaqueOwners: new Set() };
+    return { ...aliased, faults: checkReceivedAliases(aliased), opaqueOwners: new Set() };
 
-  const { zone } = given;
-  const lines = new Map<string, readonly string[]>();
-  const lineOf = (record: number): string => {
+  const { zone } = aliased;
+  const linesByFile = new Map<string, readonly string[]>();
+  const readSourceLine = (record: number): string => {
     const file = recordFile(zone, record);
     if (file === STORE_FILE) return "";
-    if (!lines.has(file)) {
+    if (!linesByFile.has(file)) {
       const octets = file === job.file ? text : read(file);
-      lines.set(file, "key" in octets ? [] : Buffer.from(octets).toString("latin1").split("\n"));
+      linesByFile.set(
+        file,
+        "key" in octets ? [] : Buffer.from(octets).toString("latin1").split("\n"),
+      );
     }
-    return lines.get(file)![recordLine(zone, record) - 1] ?? "";
+    return linesByFile.get(file)![recordLine(zone, record) - 1] ?? "";
   };
+
   const isShared = zone.octets.buffer instanceof SharedArrayBuffer;
   const make = isShared ? (size: number) => new SharedArrayBuffer(size) : undefined;
-  return steerAliases(given, { regions: job.aliases, ...readSpelling(lineOf), make });
+  return steerAliases(aliased, { regions: job.aliases, ...readSpelling(readSourceLine), make });
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How zones that are to be compiled are dealt out: small ones in batches, because a job, and a
- * message, cost more than a hundred records.
+ * Groups the zones that are to be compiled into batches. Small zones share a batch, because a job
+ * and its message cost more than compiling a hundred records.
  *
- * Little is imported here: a start looks at its zones before it has read the rest of its program.
+ * This file imports little, because a starting server looks at its zones before it has loaded the
+ * rest of the program.
  */
 
 import { sizeOf } from "../../base/system/file.ts";
@@ -18,12 +19,14 @@ import type { ZoneJob, ZoneResult } from "./zone.ts";
 const BATCH_FILES_MAX = 64;
 const BATCH_OCTETS_MAX = 512 * 1024;
 
-/** Fewer zones are compiled sooner than it is found out whether they need to be. */
+/**
+ * With fewer zones than this, compiling them is quicker than finding out whether they have changed.
+ */
 export const MANY_ZONES = BATCH_FILES_MAX;
 
 /**
- * So many octets, in zones of such a size on average, are worth another thread (pool.ts). A
- * zone of the second size takes compilers twice as long as an empty one.
+ * Another thread (pool.ts) is started for at least GROW_OCTETS_MIN octets, in zones of
+ * GROW_ZONE_OCTETS on average. A zone of that size takes twice as long to compile as an empty one.
  */
 const GROW_OCTETS_MIN = 8 * 1024 * 1024;
 const GROW_ZONE_OCTETS = 4 * 1024;
@@ -48,42 +51,45 @@ export interface CompiledZone extends Omit<ZoneResult, "built" | "recordCount" |
 
 export interface Build {
   readonly zone: Wanted;
-  /** `result` is null if it was interrupted. `job` is given if the zone had one of its own. */
+  /**
+   * `result` is null if the build was interrupted. `job` is absent if the zone was built in a pack.
+   */
   readonly done: (result: CompiledZone | null, job?: ZoneJob) => void;
 }
 
 /** Zones that are compiled one after the other by one thread. */
 export interface Batch<T = Build> {
   readonly builds: readonly T[];
-  /** Octets of their files. */
+  /** The total size of their files, in octets. */
   readonly size: number;
-  /** One of them is worth a second thread. */
+  /** One of the zones is large enough for a helper thread. */
   readonly isLarge: boolean;
 }
 
-export function* batches<T extends Pick<Build, "zone">>(all: Iterable<T>): Generator<Batch<T>> {
+export function* batches<T extends Pick<Build, "zone">>(builds: Iterable<T>): Generator<Batch<T>> {
   let batch = { builds: [] as T[], size: 0, isLarge: false };
-  for (const build of all) {
+  for (const build of builds) {
     const text = textOf(build.zone);
     const size = typeof text === "string" && !build.zone.isFromStore ? sizeOf(text) : text.length;
     batch.builds.push(build);
     batch.size += size;
     batch.isLarge ||= size >= HELPER_SIZE_MIN;
     if (batch.builds.length < BATCH_FILES_MAX && batch.size < BATCH_OCTETS_MAX) continue;
+
     yield batch;
     batch = { builds: [], size: 0, isLarge: false };
   }
   if (batch.builds.length > 0) yield batch;
 }
 
-/** Whether zones are one batch of so many octets at most. */
+/** Whether the zones form a single batch of at most `sizeMax` octets. */
 export function isOneBatch(zones: readonly Zone[], sizeMax: number): boolean {
-  // No more than two are looked at.
+  // The generator is lazy, so only two batches are made.
   const [first, second] = batches(zones.values().map((zone) => ({ zone })));
   return second === undefined && (first?.size ?? 0) <= sizeMax;
 }
 
-/** Whether `count` zones are worth several threads. */
+/** Whether these batches of `count` zones are large enough to justify more threads. */
 export function isMuch(all: readonly Batch[], count: number): boolean {
   const size = all.reduce((sum, batch) => sum + batch.size, 0);
   return size >= Math.max(GROW_OCTETS_MIN, GROW_ZONE_OCTETS * count);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the database of `database: builtin`. */
+/**
+ * Finds the location database for a map with `database: builtin`. It is either the file shipped
+ * with the program or a newer downloaded one.
+ */
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { BUILTIN_NAME } from "../../state/config/node/databases.ts";
@@ -8,7 +11,10 @@ import type { GeoMap } from "../../steering/resource/types.ts";
 
 let packaged: string | undefined;
 
-/** It comes with the program: beside the sources, or in the folder of the compiled program. */
+/**
+ * Finds the database that is shipped with the program: beside the sources, or in the folder of the
+ * compiled program.
+ */
 export function packagedFile(): string {
   for (let folder = import.meta.dirname; packaged === undefined; folder = dirname(folder)) {
     const file = join(folder, "data/world.mmdb");
@@ -21,8 +27,8 @@ export function packagedFile(): string {
 export const downloadedFile = ({ listFolder = "" }: Pick<GeoMap, "listFolder">): string =>
   join(listFolder, BUILTIN_NAME);
 
-/** The later one of both. */
+/** Returns the packaged or the downloaded database, whichever was built later. */
 export function builtinFile(map: Pick<GeoMap, "listFolder">): string {
-  const [own, downloaded] = [packagedFile(), downloadedFile(map)];
-  return (buildTime(downloaded) ?? 0) > (buildTime(own) ?? 0) ? downloaded : own;
+  const [shipped, downloaded] = [packagedFile(), downloadedFile(map)];
+  return (buildTime(downloaded) ?? 0) > (buildTime(shipped) ?? 0) ? downloaded : shipped;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Has thousands of small zones compiled at once, as at a start. They travel in packs (pack-zones.ts).
+ * Compiles thousands of small zones at once, as at a start. They go to the pool in packs: one job
+ * compiles up to PACK_ZONES_MAX zones into one buffer (pack-zones.ts).
  *
  * Invariant
  *   errors-go-alone   Each zone gets a result, or is handed back to be compiled by itself. So all errors, and all
@@ -17,22 +18,29 @@ import type { PackedZones, PackJob } from "./pack-zones.ts";
 import { growPool, type Pools } from "./pool.ts";
 import type { FileStamp, ZoneResult } from "./zone.ts";
 
-/** Fewer zones are not worth it. */
+/** Packs are not worth their cost for fewer zones than this. */
 export const BULK_ZONES_MIN = 256;
-/** Their results take the control thread some milliseconds. */
+/** The control thread needs some milliseconds for the results of a pack of this size. */
 export const PACK_ZONES_MAX = 1024;
-/** So many are worth the start of more threads (pool.ts). */
+/** A backlog of this many zones justifies starting more threads (pool.ts). */
 const GROW_ZONES_MIN = 250_000;
 
 export interface PackOptions {
-  /** If the builds are a part of very many: how many are left, with them. Otherwise 0. */
+  /**
+   * If the builds are part of a very large set: the number of zones that are left, these included.
+   * Otherwise 0.
+   */
   readonly backlog: number;
   /** What the jobs of all zones have in common. */
   readonly common: Pick<PackJob, "store" | "tableOctets">;
-  /** Whether a zone needs nothing beyond that. */
+  /** Whether the job of this zone needs no settings beyond `common`. */
   isCommon(zone: Zone): boolean;
 }
 
+/**
+ * Builds the simple zones in packs. All other builds, and those that fail in a pack, are passed to
+ * `onOthers`.
+ */
 export function buildPacks(
   { pools, jobMs }: { readonly pools: Pools; readonly jobMs: number },
   builds: readonly Build[],
@@ -40,10 +48,12 @@ export function buildPacks(
   onOthers: (builds: readonly Build[]) => void,
 ): void {
   if (backlog === 0 && builds.length < BULK_ZONES_MIN) return void onOthers(builds);
+
   const { plain = [], other = [] } = Object.groupBy(builds, ({ zone }) => {
     const isSimple = isPrimary(zone) && zone.steered.length === 0 && !zone.aliases && !zone.check;
     return isSimple && isCommon(zone) ? "plain" : "other";
   });
+
   while (plain.length > 0) {
     const pack = plain.splice(0, PACK_ZONES_MAX);
     const apexes = pack.map(({ zone }) => zone.apex);
@@ -53,29 +63,42 @@ export function buildPacks(
       const signal = AbortSignal.any([running.signal, AbortSignal.timeout(jobMs)]);
       return pool.run(job, { name: "packed", signal });
     });
-    void packed.catch(() => null).then((done) => onOthers(done ? unpack(pack, done) : pack));
+    void packed
+      .catch(() => null)
+      .then((result) => onOthers(result ? reportPackedZones(pack, result) : pack));
   }
+
   onOthers(other);
 }
 
-/** Reports the zones that were packed, and gives the others. */
-function unpack(builds: readonly Build[], packed: PackedZones): readonly Build[] {
+/**
+ * Reports the result of each zone that the pack has built, and returns the builds that must be done
+ * one by one.
+ */
+function reportPackedZones(builds: readonly Build[], packed: PackedZones): readonly Build[] {
   const { at, more } = packed;
   const views = viewsOf(packed.octets);
   return builds.filter(({ zone, done }, i) => {
-    const rest = more.get(i);
-    const mayBeRefused = zone.strict === true && (rest?.faults.length ?? 0) > 0;
-    if (mayBeRefused || (at[i] === at[i + 1] && rest?.built === undefined)) return true;
-    const built = rest?.built ?? new PackedZone(views, at[i]!, at[i + 1]!);
-    const result = { apex: zone.apex, built, faults: NO_FAULTS, files: filesOf(zone, packed, i) };
-    done(rest === undefined ? result : { ...result, ...rest });
+    const extras = more.get(i);
+    const mayBeRefused = zone.strict === true && (extras?.faults.length ?? 0) > 0;
+    if (mayBeRefused || (at[i] === at[i + 1] && extras?.built === undefined)) return true;
+
+    const built = extras?.built ?? new PackedZone(views, at[i]!, at[i + 1]!);
+    const result = {
+      apex: zone.apex,
+      built,
+      faults: NO_FAULTS,
+      files: listFileStamps(zone, packed, i),
+    };
+    done(extras === undefined ? result : { ...result, ...extras });
     return false;
   });
 }
 
 const NO_FAULTS: ZoneResult["faults"] = [];
+/** Decodes the numbers in `PackedZones.endsLine`. */
 const ENDS_LINE = [false, true, undefined];
 
-function filesOf({ file }: Zone, { stamps, endsLine }: PackedZones, i: number): FileStamp[] {
+function listFileStamps({ file }: Zone, { stamps, endsLine }: PackedZones, i: number): FileStamp[] {
   return file === "" ? [] : [{ file, stamp: stamps[i]!, endsLine: ENDS_LINE[endsLine[i]!] }];
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Passes received texts on to be checked. A job for each small zone would cost far
- * more than its check, so those that come while the compilers work are gathered.
+ * Queues zone texts received by transfer for their check by the compilers. A job for each small
+ * zone would cost far more than its check, so small texts that arrive while the compilers are busy
+ * are gathered into one batch.
  */
 
 import { sizeOf } from "../../base/system/file.ts";
@@ -15,7 +16,7 @@ export interface CheckQueue {
   close(): void;
 }
 
-/** Octets. */
+/** Only texts of up to this many octets are gathered. */
 const SMALL_SIZE_MAX = 16 * 1024;
 const GATHER_MS = 50;
 
@@ -28,6 +29,7 @@ export function createCheckQueue(
   const mayWait = (text: ReceivedText): boolean =>
     (gathered.length > 0 || isBusy()) &&
     (typeof text === "string" ? sizeOf(text) : text.length) <= SMALL_SIZE_MAX;
+
   return {
     async add(zone, text, value) {
       const { promise, resolve: done } = Promise.withResolvers<CompiledZone>();
@@ -36,8 +38,9 @@ export function createCheckQueue(
       else if (gathered.push({ ...zone, check }) === 1) {
         timer = setTimeout(() => start(gathered.splice(0)), GATHER_MS);
       }
+
       const result = await promise;
-      // As in checked.ts, P3.
+      // Releases the records of the transfer, which the job might keep alive (P3 of checked.ts).
       check.value = undefined;
       return result;
     },

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Results of checking received zones. A check compiles the whole zone. Its result is kept until the
- * received file replaces that of the zone, and is then served, so that no zone is compiled twice.
+ * Caches the results of checking zones received by transfer. A check compiles the whole zone. Its
+ * result is kept until the received file replaces the zone's file, and is then served, so that no
+ * zone is compiled twice.
  *
  * Invariants
  *   P1  A result is used only if the text, the settings and the version in force are still those of the
@@ -24,7 +25,7 @@ import type { ZoneInForce } from "./zone-source.ts";
 const KEEP_MS = 10_000;
 
 export interface CheckedZones {
-  /** Keeps the result of a check; `known` of the job are the digests that it left out. */
+  /** Keeps the result of a check. The result lacks the shards whose digests are in `job.known`. */
   keep(job: ZoneJob, result: CompiledZone): void;
   /** The result for a zone whose file is the text that was checked; null if there is none. */
   take(zone: Zone, inForce: () => ZoneInForce | null): CompiledZone | null;
@@ -48,6 +49,7 @@ export function createCheckedZones(): CheckedZones {
     keep(job, result) {
       if (job.received !== undefined) collectIfLarge(valueSize(job.received.zone), trimMemory);
       job.received = undefined;
+
       drop(job.apex);
       if (result.built === null || job.octets !== undefined) return;
       const timer = setTimeout(() => drop(job.apex), KEEP_MS);
@@ -55,19 +57,22 @@ export function createCheckedZones(): CheckedZones {
       cache.set(job.apex, { job, result, timer });
     },
     take(zone, inForce) {
-      const one = cache.get(zone.apex);
-      if (one === undefined) return null;
-      const [first, ...others] = one.result.files;
+      const cached = cache.get(zone.apex);
+      if (cached === undefined) return null;
+
+      const [first, ...others] = cached.result.files;
       const stamp = stampOf(zone.file);
-      const isMeant =
+      const isUsable =
         isSameText(first?.stamp ?? "", stamp) &&
-        settingsOf(one.job) === settingsOf(zone) &&
-        (one.job.verifiesZonemd === true || !verifiesZonemd(zone)) &&
-        isSame(one.job.known, inForce()?.header.shardDigests ?? null);
+        serializeSettings(cached.job) === serializeSettings(zone) &&
+        (cached.job.verifiesZonemd === true || !verifiesZonemd(zone)) &&
+        areDigestsEqual(cached.job.known, inForce()?.header.shardDigests ?? null);
       drop(zone.apex);
-      // As it is in its place: else a watcher would take the rename for an edit.
+
+      // The stamp is that of the renamed file. Otherwise the watcher would take the rename for an
+      // edit.
       const files = [{ file: zone.file, stamp }, ...others];
-      return isMeant ? { ...one.result, files } : null;
+      return isUsable ? { ...cached.result, files } : null;
     },
     has: (apex) => cache.has(apex),
     close() {
@@ -76,10 +81,14 @@ export function createCheckedZones(): CheckedZones {
   };
 }
 
-function settingsOf({ file, steered, strict = false }: Pick<Zone, "file" | "steered" | "strict">) {
+function serializeSettings({
+  file,
+  steered,
+  strict = false,
+}: Pick<Zone, "file" | "steered" | "strict">) {
   return JSON.stringify([file, steered, strict]);
 }
 
-function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
+function areDigestsEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
   return a === null || b === null ? a === b : sameOctets(a, b);
 }

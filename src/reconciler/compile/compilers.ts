@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs jobs in this thread or in the pool, alone, in batches or in packs. It remembers nothing about a zone:
- * src/reconciler/jobs/queue.ts decides what is to be done.
+ * Runs the jobs that compile zones and maps, edit rows and sign. A job runs in the calling thread
+ * or in the pool of worker threads, alone, in a batch (batches.ts) or in a pack (bulk.ts). It keeps
+ * no state about a zone: src/reconciler/jobs/queue.ts decides what is to be done.
  *
  * Invariants
  *   one-result     Each build gets one result, and never a throw.
- *   deadlines      No input keeps a thread for good: after a deadline its thread is ended.
- *   lost-thread    What was reported before a thread is lost stands, and what it had not begun is done by another.
- *   two-threads    A large zone is compiled by a leader and a helper. Whatever ends one ends the other.
- *   small-at-once  While no thread is up or free, a little work is done here: it takes less time than a thread needs
- *                  to begin. What turns out to take long is given to the pool.
+ *   deadlines      No input occupies a thread for ever: after a deadline the thread is terminated.
+ *   lost-thread    If a thread is lost, the results that it has reported are kept, and another thread builds the
+ *                  zones that it had not begun.
+ *   two-threads    A large zone is compiled by a leader and a helper thread. If one ends, so does the other.
+ *   small-at-once  While no thread is started or free, small jobs run in the calling thread, which is quicker than
+ *                  starting one. A job that turns out to be long goes to the pool.
  */
 
 import { hash } from "node:crypto";
@@ -59,13 +61,18 @@ import { withSteered } from "./zone-source.ts";
 
 export interface Compilers {
   build(builds: readonly Build[], options: BuildOptions): void;
-  /** Ends the build of the zone once it has taken so long. */
+  /** Interrupts the build of the zone once it has run for `afterMs`. */
   interrupt(apex: string, afterMs: number): void;
   /** Null if a later job for the same map has replaced it. */
   map(job: MapJob): Promise<MapResult | null>;
-  /** Ends the jobs of all other maps, which would delay those that are wanted. */
+  /**
+   * Aborts the jobs of all maps that are not in `wanted`, since they would delay the wanted ones.
+   */
   retainMaps(wanted: ReadonlyMap<string, unknown>): void;
-  /** Reads the table, so the caller holds it meanwhile. Rejects if a row is damaged, or the thread is lost. */
+  /**
+   * The job reads the table, so the caller must hold the table until it ends. Rejects if a row is
+   * damaged, or the thread is lost.
+   */
   editRows(job: RowsJob, isUrgent: boolean): Promise<RowEdit | null>;
   /** Reads the table like `editRows`. Rejects if a key cannot sign, or a thread is lost. */
   sign(
@@ -74,7 +81,7 @@ export interface Compilers {
     onProgress: OnProgress,
     abort?: AbortController,
   ): Promise<Result<BuiltZone>>;
-  /** A large text will soon have to be checked. */
+  /** Starts threads early, because a large text will soon have to be checked. */
   expectLarge(): void;
   isBusy(): boolean;
   close(): Promise<void>;
@@ -82,19 +89,22 @@ export interface Compilers {
 
 export interface BuildOptions extends PackOptions {
   readonly isUrgent: boolean;
-  /** Octets of zones that may be compiled in this thread. */
+  /** The largest size of zones, in octets, that may be compiled in the calling thread. */
   readonly ownSizeMax: number;
   jobOf(zone: Wanted): ZoneJob;
 }
 
-/** How long an input of no size may take. Milliseconds. */
+/** The deadline of a job, before time is added for the size of its input. */
 const JOB_MS = 10 * 60_000;
-/** Octets of input for which a job gets a millisecond more: a slow machine scans ten times as many. */
+/**
+ * A job gets one more millisecond for this many octets of input. Even a slow machine scans ten
+ * times as many.
+ */
 const OCTETS_PER_MS = 1000;
 
 /** A batch in the pool. */
 interface Run {
-  /** Without a result, in their order: the first is the one that is compiled. */
+  /** The builds that have no result yet, in order. The first is the one being compiled. */
   readonly left: Build[];
   readonly deadlineMs: number;
   /** By apex: earlier deadlines, for zones that have changed again. */
@@ -103,14 +113,14 @@ interface Run {
   /** When the first of `left` was begun; null while it waits for a thread. */
   begunAt: number | null;
   timer?: NodeJS.Timeout;
-  /** The build for which it was ended. */
+  /** The build whose deadline has aborted the run. */
   ended?: Build;
 }
 
 interface State {
   readonly pools: Pools;
   readonly jobMs: number;
-  /** By apex. */
+  /** The run that each zone belongs to, by apex. */
   readonly runs: Map<string, Run>;
   readonly maps: Map<string, AbortController>;
   isClosed: boolean;
@@ -118,17 +128,18 @@ interface State {
 
 export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
   const pools = createPools(entry);
-  const s: State = { pools, jobMs, runs: new Map(), maps: new Map(), isClosed: false };
+  const state: State = { pools, jobMs, runs: new Map(), maps: new Map(), isClosed: false };
   return {
     build: (builds, options) =>
-      buildPacks(s, builds, options, (others) => buildBatches(s, others, options)),
+      buildPacks(state, builds, options, (others) => buildBatches(state, others, options)),
     interrupt(apex, afterMs) {
-      const run = s.runs.get(apex);
-      if (run?.patience.set(apex, afterMs)) arm(run);
+      const run = state.runs.get(apex);
+      if (run?.patience.set(apex, afterMs)) setDeadlineTimer(run);
     },
-    map: (job) => runMap(s, job),
+    map: (job) => runMap(state, job),
     retainMaps(wanted) {
-      for (const [id, abort] of s.maps) if (!wanted.has(id) && s.maps.delete(id)) abort.abort();
+      for (const [id, abort] of state.maps)
+        if (!wanted.has(id) && state.maps.delete(id)) abort.abort();
     },
     async editRows(job, isUrgent) {
       const need = estimateObjects({ records: job.rows.size, octets: 0 });
@@ -143,37 +154,47 @@ export function createCompilers(entry: URL, jobMs = JOB_MS): Compilers {
         signInPool(pool, job, onProgress, signal),
       ),
     expectLarge: pools.warmUp,
-    isBusy: () => pools.isBusy() || s.maps.size > 0,
+    isBusy: () => pools.isBusy() || state.maps.size > 0,
     close() {
-      s.isClosed = true;
+      state.isClosed = true;
       return pools.close();
     },
   };
 }
 
-function buildBatches(s: State, builds: readonly Build[], options: BuildOptions): void {
-  if (s.isClosed) return;
-  // A zone with a setback is built by itself, so that a failure is blamed on the right one.
+function buildBatches(state: State, builds: readonly Build[], options: BuildOptions): void {
+  if (state.isClosed) return;
+  // A zone whose earlier build did not finish (a setback) is built alone, so that another failure
+  // is blamed on the right zone.
   const troubled = new Set(listSetbacks().map(({ subject }) => subject));
   const { usual = [], alone = [] } = Object.groupBy(builds, ({ zone }) =>
     troubled.has(zone.apex) ? "alone" : "usual",
   );
   for (const build of alone)
-    for (const batch of batches([build])) void buildInPool(s, batch, options, false);
+    for (const batch of batches([build])) void buildInPool(state, batch, options, false);
 
-  const all = [...batches(usual)];
-  const grows = isMuch(all, builds.length);
-  for (const batch of all) {
-    const isOwn =
-      (all.length === 1 && !s.pools.hasThreads()) || (options.isUrgent && s.pools.isOccupied());
-    const left = isOwn ? buildOwn(batch, options) : batch.builds;
-    if (left.length > 0) void buildInPool(s, { ...batch, builds: left }, options, grows);
+  const usualBatches = [...batches(usual)];
+  const shouldGrowPool = isMuch(usualBatches, builds.length);
+  for (const batch of usualBatches) {
+    const runsInThisThread =
+      (usualBatches.length === 1 && !state.pools.hasThreads()) ||
+      (options.isUrgent && state.pools.isOccupied());
+    const left = runsInThisThread ? buildInThisThread(batch, options) : batch.builds;
+    if (left.length > 0)
+      void buildInPool(state, { ...batch, builds: left }, options, shouldGrowPool);
   }
 }
 
-/** small-at-once. Gives the builds from the first one that may take long. */
-function buildOwn({ builds, size }: Batch, { ownSizeMax, jobOf }: BuildOptions): readonly Build[] {
+/**
+ * Builds small zones in the calling thread (small-at-once). Returns the rest, from the first zone
+ * that may take long.
+ */
+function buildInThisThread(
+  { builds, size }: Batch,
+  { ownSizeMax, jobOf }: BuildOptions,
+): readonly Build[] {
   if (size > ownSizeMax) return builds;
+
   for (const [i, { zone, done }] of builds.entries()) {
     const job = jobOf(zone);
     const result = compileQuick(job, ownSizeMax);
@@ -183,40 +204,53 @@ function buildOwn({ builds, size }: Batch, { ownSizeMax, jobOf }: BuildOptions):
   return [];
 }
 
-async function buildInPool(s: State, batch: Batch, options: BuildOptions, grows: boolean) {
+async function buildInPool(
+  state: State,
+  batch: Batch,
+  options: BuildOptions,
+  shouldGrowPool: boolean,
+) {
   const { builds, size, isLarge } = batch;
-  const deadlineMs = s.jobMs + Math.ceil(size / OCTETS_PER_MS);
+  const deadlineMs = state.jobMs + Math.ceil(size / OCTETS_PER_MS);
   const abort = new AbortController();
   const run: Run = { left: [...builds], deadlineMs, patience: new Map(), abort, begunAt: null };
-  for (const { zone } of builds) s.runs.set(zone.apex, run);
+  for (const { zone } of builds) state.runs.set(zone.apex, run);
+
   let failure = new Error("the compiler thread returned no result");
   try {
     const name = builds.length === 1 ? nameBuild(builds[0]!.zone) : undefined;
     const task = { name, need: estimateJob(size), isLarge, isUrgent: options.isUrgent };
-    await s.pools.run({ ...task, signal: abort.signal }, (pool, work) => {
-      if (grows) growPool(pool);
+    await state.pools.run({ ...task, signal: abort.signal }, (pool, work) => {
+      if (shouldGrowPool) growPool(pool);
       const jobs = run.left.map(({ zone }) => options.jobOf(zone));
-      return runBatch(s, { pool, work, run, jobs, isLarge });
+      return runBatch(state, { pool, work, run, jobs, isLarge });
     });
   } catch (error) {
     if (error instanceof Breach) throw error;
     failure = error as Error;
   }
+
   clearTimeout(run.timer);
-  for (const { zone } of run.left) s.runs.delete(zone.apex);
-  // A job that was cut off at the end is no fault of the zone.
-  if (s.isClosed || run.left.length === 0) return;
-  // lost-thread: the first is at fault, unless the thread was ended for one that has just finished.
+  for (const { zone } of run.left) state.runs.delete(zone.apex);
+  // A job that was cut off by `close` is not a fault of the zone.
+  if (state.isClosed || run.left.length === 0) return;
+
+  // The first remaining zone is to blame, unless the run was aborted for a zone that has just
+  // finished. The others are built again (lost-thread).
   if (run.ended === undefined || run.ended === run.left[0]) {
     const { zone, done } = run.left.shift()!;
     if (run.ended !== undefined) failure = new Error(`it took longer than ${deadlineMs} ms`);
     const isInterrupted = run.ended && (run.patience.get(zone.apex) ?? deadlineMs) < deadlineMs;
-    done(isInterrupted ? null : failedZone(zone, failure));
+    done(isInterrupted ? null : createFailedResult(zone, failure));
   }
-  buildBatches(s, run.left, options);
+
+  buildBatches(state, run.left, options);
 }
 
-/** A received text is in a new file each time, so its size stands for it. */
+/**
+ * Names a build for the memory budget. A received text is in a new file each time, so its size
+ * identifies it.
+ */
 function nameBuild(zone: Wanted): WorkName {
   const text = textOf(zone);
   const name = { kind: "the build of", subject: zone.apex };
@@ -233,48 +267,54 @@ interface BatchAttempt {
   readonly isLarge: boolean;
 }
 
-async function runBatch(s: State, { pool, work, run, jobs, isLarge }: BatchAttempt) {
+async function runBatch(state: State, { pool, work, run, jobs, isLarge }: BatchAttempt) {
   const { port1, port2 } = new MessageChannel();
   const takeResults = (results: readonly ZoneResult[]): void => {
-    if (s.isClosed) return;
+    if (state.isClosed) return;
     growLater(pool);
     run.begunAt = performance.now();
-    // They come in the order of the jobs.
+    // The results come in the order of the jobs.
     for (const result of results) {
       const job = jobs.at(-run.left.length)!;
       const { zone, done } = run.left.shift()!;
-      s.runs.delete(zone.apex);
+      state.runs.delete(zone.apex);
       collectIfLarge(workSize(result.built), trimMemory);
       done(withSteered(result, zone.steered), job);
     }
-    arm(run);
+    setDeadlineTimer(run);
     if (run.left[0] !== undefined) work.rename(nameBuild(run.left[0].zone));
   };
   port1.on("message", takeResults);
+
   try {
     const links = THREADS > 1 && isLarge ? createWorkLinks() : null;
     const link = links?.leader ?? null;
     const task: ZoneBatch = { jobs, port: port2, link };
     const transferList = link === null ? [port2] : [port2, link.port];
     const abort = followSignal(work.signal);
-    const led = pool.run(task, { name: "zones", transferList, signal: abort.signal });
+    const leaderDone = pool.run(task, { name: "zones", transferList, signal: abort.signal });
     if (links !== null) callHelper(pool, links.helper, abort);
-    await led;
+    await leaderDone;
   } finally {
     // The event `close` would not come from a thread that goes idle after an error.
-    for (let got = receiveMessageOnPort(port1); got; got = receiveMessageOnPort(port1))
-      takeResults(got.message);
+    for (
+      let received = receiveMessageOnPort(port1);
+      received;
+      received = receiveMessageOnPort(port1)
+    )
+      takeResults(received.message);
     port1.close();
     clearTimeout(run.timer);
     run.begunAt = null;
   }
 }
 
-/** Sets the deadline of the zone that is compiled now. */
-function arm(run: Run): void {
+/** Sets the timer for the deadline of the zone that is being compiled. */
+function setDeadlineTimer(run: Run): void {
   clearTimeout(run.timer);
   const { left, begunAt, deadlineMs, patience } = run;
   if (left[0] === undefined || begunAt === null || run.ended !== undefined) return;
+
   const limitMs = Math.min(deadlineMs, patience.get(left[0].zone.apex) ?? deadlineMs);
   const end = (): void => {
     run.ended = left[0]!;
@@ -288,13 +328,17 @@ async function runMap({ pools, maps, jobMs }: State, job: MapJob): Promise<MapRe
   maps.get(id)?.abort();
   const abort = new AbortController();
   maps.set(id, abort);
-  // It counts from now, and so the time that jobs before it may take is added.
+
+  // The timer starts before the job does, so it includes time for the jobs that are queued before
+  // it.
   const timer = setTimeout(() => abort.abort(), 3 * jobMs);
   const compile = (pool: Piscina, { signal }: RunningWork): Promise<MapResult> => {
     growPool(pool);
     return pool.run(job, { name: "map", signal });
   };
-  // small-at-once. Otherwise it is urgent, since all changes of steering wait for it.
+
+  // A small map is compiled here (small-at-once). Any other is urgent, since all changes of
+  // steering wait for it.
   const compiling = isQuickMap(job.map)
     ? compileMapHere(job)
     : pools.run({ ...describeMap(job), isUrgent: true, signal: abort.signal }, compile);
@@ -302,6 +346,7 @@ async function runMap({ pools, maps, jobMs }: State, job: MapJob): Promise<MapRe
     const [faults, files] = [[compilerFault(id, error)], stampMapFiles(job)];
     return { id, built: null, regions: [], latencies: [], faults, files, networkCount: 0 };
   });
+
   clearTimeout(timer);
   return maps.get(id) === abort && maps.delete(id) ? result : null;
 }
@@ -325,10 +370,13 @@ async function compileMapHere(job: MapJob): Promise<MapResult> {
   return compileMap({ ...job, keeps: true });
 }
 
-/** A compiler that died, out of memory for instance, is a fault of this input and of nothing else. */
-function failedZone(zone: Zone, error: Error): ZoneResult {
+/**
+ * The result for a zone whose compiler has died, for example from lack of memory. Only this zone
+ * gets the fault.
+ */
+function createFailedResult(zone: Zone, error: Error): ZoneResult {
   const faults = [compilerFault(zone.file, error)];
-  // Its repair is a change of what was there.
+  // The file is stamped, so that a repair is noticed as a change.
   const files = zone.isFromStore ? [] : [{ file: zone.file, stamp: stampOf(zone.file) }];
   return { apex: zone.apex, built: null, faults, files, recordCount: 0, source: null };
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Leaves out the records of a secondary zone that steered names answer in place of.
+ * Drops the records of a secondary zone that are replaced by the answers of steered names.
  *
  * In a zone file such a record is a mistake. A primary needs it for its other secondaries, which cannot steer.
  * The saved text keeps the record, so it is served again when the steering ends.
@@ -20,10 +20,13 @@ interface IndexedZone {
   readonly index: ZoneIndex;
 }
 
-/** Returns `given` itself if nothing is covered. A zone that is signed elsewhere cannot be steered, and stays whole. */
-export function dropCoveredRecords(given: IndexedZone, steered: SteeredIndex): IndexedZone {
-  const { zone, index } = given;
-  if (steered.count === 0 || isSigned(zone, index)) return given;
+/**
+ * Returns `indexed` itself if no record is covered. A zone that is signed elsewhere cannot be
+ * steered, and stays whole.
+ */
+export function dropCoveredRecords(indexed: IndexedZone, steered: SteeredIndex): IndexedZone {
+  const { zone, index } = indexed;
+  if (steered.count === 0 || isSigned(zone, index)) return indexed;
 
   const apex = index.find(zone.apex, 0, zone.apex.length);
   const check = { zone, index, apex, steered: createSteeredTypes([]), ...createFaultList() };
@@ -38,7 +41,7 @@ export function dropCoveredRecords(given: IndexedZone, steered: SteeredIndex): I
       if (isCoveredBySteering(types, recordType(zone, record))) covered.add(record);
     }
   }
-  if (covered.size === 0) return given;
+  if (covered.size === 0) return indexed;
 
   // The index does not list the duplicates of a record, which are covered with it.
   const { typesOf } = createSteeredTypes(steered);

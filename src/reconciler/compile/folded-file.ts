@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The built-in database as a folded map, which comes with the program. Folding it takes seconds, and more
- * memory than a small server has.
+ * Reads and writes the precomputed form of the built-in location database. "Folding" turns a
+ * database into a sorted list of networks, each with its region (a leaf). That takes seconds, and
+ * more memory than a small server has, so the result is shipped with the program in this format:
  *
  *   gzip( size of the head, u32 │ head, JSON, padded to 4 │ IPv4 leaves, u32 │ IPv6 leaves, u32 )
  *
@@ -17,7 +18,7 @@ import type { GeoMap } from "../../steering/resource/types.ts";
 import { builtinFile, packagedFile } from "./builtin-map.ts";
 
 interface Head {
-  /** Of the database that it was made from. */
+  /** The build time of the database that the file was made from. */
   readonly builtAtMs: number | null;
   readonly regions: readonly Region[];
   readonly means: readonly (readonly [string, Point])[];
@@ -34,12 +35,12 @@ export function comesFolded(map: GeoMap): boolean {
   if (map.cityFile || map.asnFile || map.resolverFile || map.feedFiles?.length) return false;
   if (map.networks.length > 0 || map.asns.length > 0) return false;
 
-  // The folding reports a wrong default.
+  // An invalid default location is left to the full folding, which reports it.
   if (map.defaultLocation !== "" && parseLocation(map.defaultLocation) === null) return false;
   return builtinFile(map) === packagedFile();
 }
 
-/** It compiles in less time than a thread needs to start. */
+/** Whether the map compiles in less time than a thread needs to start. */
 export const isQuickMap = (map: GeoMap): boolean => comesFolded(map) && !map.latencyFile;
 
 export function packFolded({ regions, v4Leaves, v6Leaves }: FoldedMap, means: Means): Uint8Array {
@@ -75,7 +76,10 @@ export function readFolded(location: string, file = foldedFile()): FoldedMap | n
   return { regions, v4Starts, v4Leaves, v6High, v6Low, v6Leaves };
 }
 
-/** More than the content has, since several chunks would be copied into one. Unused pages cost nothing. */
+/**
+ * Larger than the content, because several chunks would have to be copied into one. Unused pages
+ * cost nothing.
+ */
 const CHUNK_SIZE = 16 * 1024 * 1024;
 
 function unzipFile(file: string): Buffer | null {
@@ -95,9 +99,9 @@ function listStarts(leaves: Uint32Array, lows: Uint32Array | null): Uint32Array 
     highs[i] = high;
     if (lows !== null) lows[i] = low;
 
-    const length = (leaves[i]! >>> 16) & 0xff;
-    if (length > 32) low = (low + (1 << (64 - length))) | 0;
-    if (low === 0) high = (high + (1 << Math.max(0, 32 - length))) | 0;
+    const prefixLength = (leaves[i]! >>> 16) & 0xff;
+    if (prefixLength > 32) low = (low + (1 << (64 - prefixLength))) | 0;
+    if (low === 0) high = (high + (1 << Math.max(0, 32 - prefixLength))) | 0;
   }
   return highs;
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Serves the journal of a released version on top of a zone, until src/features/takeover has put it into
- * the store. On a read-only disk, without a majority and on a follower that may take long.
+ * Reads the journal of dynamic updates that an earlier release has left beside a zone, so that its
+ * changes are served on top of the zone file. This lasts until src/features/takeover has imported
+ * the journal into the store, which may take long on a read-only disk, without a majority, or on a
+ * follower.
  */
 
 import { sameOctets } from "../../base/common/octets.ts";
@@ -29,16 +31,23 @@ export interface ReadJournal {
   readonly mark: JournalMark;
 }
 
-/** Null if there is none; a text if it is damaged. Throws errors of the file system. */
+/**
+ * Returns null if there is no journal, or the reason if it is damaged. Throws errors of the file
+ * system.
+ */
 export function readJournal(path: string): ReadJournal | string | null {
   const octets = readUpdatesFile(path);
   if (octets === null) return null;
+
   const log = readUpdates(octets, sha256);
   if (typeof log === "string") return log;
   return { log, octets, mark: markOf(octets, log.size, log.steps.length) };
 }
 
-/** `file.digest`: as in a FileRow. Throws if the store cannot be read. */
+/**
+ * Returns the changes of the journal that neither the store nor the file has yet. `file.digest` is
+ * the same as in a `FileRow`. Throws if the store cannot be read.
+ */
 export function restOfJournal(
   reader: StoreReader,
   { log, octets, mark }: ReadJournal,
@@ -49,44 +58,65 @@ export function restOfJournal(
   const soa = rrsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
   const digestOctets = Buffer.from(digest, "hex");
   const isFlushed = log.flushed !== null && sameOctets(log.flushed, digestOctets);
+
   // The check of the zone reports a missing SOA.
   if (steps.length === 0 || isFlushed || soa === undefined) return { mark, rest: null };
+
   const inFile = { digest, serial: soaSerial(soa.rdatas[0]!), isSigned: isSignedFile(file) };
   const serial = serialWithUpdates(log, digestOctets, inFile.serial);
-  return { mark, rest: { apex, file: inFile, serial, owners: ownersOf(file, condense(steps)) } };
+  return {
+    mark,
+    rest: { apex, file: inFile, serial, owners: groupChangesByOwner(file, condense(steps)) },
+  };
 }
 
-function ownersOf(file: ScannedFile, net: TransferStep): OwnerChanges[] {
-  const [from, to] = [net.from, net.to].map(plain) as [TransferRecord, TransferRecord];
+/**
+ * Groups the net difference of the journal by owner and type, beside the RRsets that the file has
+ * for each owner.
+ */
+function groupChangesByOwner(file: ScannedFile, net: TransferStep): OwnerChanges[] {
+  const [from, to] = [net.from, net.to].map(copyRecord) as [TransferRecord, TransferRecord];
   const isSameSoa = from.ttl === to.ttl && sameOctets(from.rdata, to.rdata);
+
   const records = [
-    ...[...net.removed, ...(isSameSoa ? [] : [from])].map((one) => ({
-      ...plain(one),
+    ...[...net.removed, ...(isSameSoa ? [] : [from])].map((record) => ({
+      ...copyRecord(record),
       isAdded: false,
     })),
-    ...[...net.added, ...(isSameSoa ? [] : [to])].map((one) => ({ ...plain(one), isAdded: true })),
+    ...[...net.added, ...(isSameSoa ? [] : [to])].map((record) => ({
+      ...copyRecord(record),
+      isAdded: true,
+    })),
   ];
-  return [...Map.groupBy(records, ({ owner }) => nameToText(owner)).values()].map((own) => {
-    const { owner } = own[0]!;
-    const inFile = rrsetsAt(file, owner).map(({ type, ttl, rdatas }) => {
-      return { owner, type, ttl, rdatas: rdatas.map((rdata) => copyOf(type, rdata)) };
-    });
-    const changes = [...Map.groupBy(own, ({ type }) => type)].map(([type, all]) => ({
-      type,
-      removed: all.filter(({ isAdded }) => !isAdded).map(({ rdata }) => rdata),
-      added: all.filter(({ isAdded }) => isAdded).map(({ rdata }) => rdata),
-      ttl: all.findLast(({ isAdded }) => isAdded)?.ttl ?? null,
-    }));
-    return { owner, inFile, changes };
-  });
+
+  return [...Map.groupBy(records, ({ owner }) => nameToText(owner)).values()].map(
+    (ownerRecords) => {
+      const { owner } = ownerRecords[0]!;
+      const inFile = rrsetsAt(file, owner).map(({ type, ttl, rdatas }) => {
+        return { owner, type, ttl, rdatas: rdatas.map((rdata) => copyRdata(type, rdata)) };
+      });
+      const changes = [...Map.groupBy(ownerRecords, ({ type }) => type)].map(
+        ([type, typeRecords]) => ({
+          type,
+          removed: typeRecords.filter(({ isAdded }) => !isAdded).map(({ rdata }) => rdata),
+          added: typeRecords.filter(({ isAdded }) => isAdded).map(({ rdata }) => rdata),
+          ttl: typeRecords.findLast(({ isAdded }) => isAdded)?.ttl ?? null,
+        }),
+      );
+      return { owner, inFile, changes };
+    },
+  );
 }
 
-function plain({ owner, type, ttl, rdata }: TransferRecord): TransferRecord {
-  return { owner: new Uint8Array(owner), type, ttl, rdata: copyOf(type, rdata) };
+function copyRecord({ owner, type, ttl, rdata }: TransferRecord): TransferRecord {
+  return { owner: new Uint8Array(owner), type, ttl, rdata: copyRdata(type, rdata) };
 }
 
-/** A view would take all of its buffer to the control thread. Rows have no serial. */
-function copyOf(type: number, rdata: Uint8Array): Uint8Array {
+/**
+ * Copies the data, because a view would carry its whole buffer to the control thread. An SOA gets
+ * serial 0, as in rows.
+ */
+function copyRdata(type: number, rdata: Uint8Array): Uint8Array {
   const copy = new Uint8Array(rdata);
   return type === Type.SOA ? soaWithSerial(copy, 0) : copy;
 }

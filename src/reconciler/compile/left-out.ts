@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Leaves out the names that were steered by API and no longer fit their zone.
+ * Leaves out the names that were steered by API and conflict with the records of their zone. Each
+ * gets a warning.
  *
- * Such a name did fit when it was steered, so the records are the later change. Were it an error, the
- * zone would have no data after the next start.
+ * Such a name had no conflict when it was steered, so the records are the later change. If this
+ * were an error, the zone would have no data after the next start.
  */
 
 import { type Fault, hasError } from "../../base/common/faults.ts";
@@ -17,39 +18,44 @@ import { isSigned } from "../../dns/zone/signed.ts";
 import { createSteeredTypes, type SteeredIndex, steeredName } from "../../dns/zone/steered.ts";
 import type { ZoneValue } from "../../dns/zone/value.ts";
 
-/** Gives the names that stay, and a warning for each other. */
+/** Returns the steered names that stay, and a warning for each that is left out. */
 export function withoutUnfit(
   { zone, index }: { readonly zone: ZoneValue; readonly index: ZoneIndex },
   steered: SteeredIndex,
 ): { readonly steered: SteeredIndex; readonly faults: readonly Fault[] } {
   const faults: Fault[] = [];
   if (!steered.kinds.flat().some(({ isFromApi }) => isFromApi)) return { steered, faults };
+
   const apex = index.find(zone.apex, 0, zone.apex.length);
   // Each row is compared with the records alone.
-  const check = (): Check => {
+  const createCheck = (): Check => {
     return { zone, index, apex, steered: createSteeredTypes([]), ...createFaultList() };
   };
   const hasSignatures = isSigned(zone, index);
   const place = { file: zone.files[0]!, line: 0, column: 0 };
   const kinds = [...steered.kinds];
   const kindOf = steered.kindOf.slice();
-  for (const owner of hasSignatures ? kindOf.keys() : doubtfulOwners(check(), steered)) {
+
+  for (const owner of hasSignatures ? kindOf.keys() : doubtfulOwners(createCheck(), steered)) {
     const name = steeredName(steered, owner);
     const kind = kinds[kindOf[owner]!]!;
     const kept = kind.filter((row) => {
       if (!row.isFromApi) return true;
-      const c = check();
-      checkRow(c, name, row);
-      if (!hasError(c.faults) && !hasSignatures) return true;
-      const reason = c.faults[0]?.detail ?? "the zone is signed";
+      const rowCheck = createCheck();
+      checkRow(rowCheck, name, row);
+
+      if (!hasError(rowCheck.faults) && !hasSignatures) return true;
+      const reason = rowCheck.faults[0]?.detail ?? "the zone is signed";
       faults.push(reportLeftOut(nameToText(name), place, reason));
       return false;
     });
     if (kept.length < kind.length) kindOf[owner] = kinds.push(kept) - 1;
   }
+
   if (faults.length === 0) return { steered, faults };
-  // The policies of a zone are those of its kinds.
+
+  // Unused kinds are emptied, because the zone's list of policies is derived from all its kinds.
   const used = new Set(kindOf);
-  const left = kinds.map((kind, i) => (used.has(i) ? kind : []));
-  return { steered: { ...steered, kindOf, kinds: left }, faults };
+  const usedKinds = kinds.map((kind, i) => (used.has(i) ? kind : []));
+  return { steered: { ...steered, kindOf, kinds: usedKinds }, faults };
 }

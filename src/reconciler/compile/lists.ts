@@ -20,8 +20,8 @@ import { type FileBounds, isOutside } from "../../state/config/file-bounds.ts";
 import { writePieces } from "../../state/files/write-file.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
 
-/** What was read of a list, and what was not. */
-interface Skipped {
+/** The number of lines that could not be used, and the line number of the first. */
+interface SkippedLines {
   readonly skipped: number;
   readonly firstSkipped: number;
   /** What is wrong with that line, if that is known. */
@@ -30,24 +30,28 @@ interface Skipped {
 
 export interface ListKind<T> {
   readonly key: "MAP_LATENCY" | "MAP_RESOLVERS" | "MAP_GEOFEED";
-  /** What lines without use lack. */
+  /** The fields that an unusable line lacks, as words for the warning. */
   readonly lack: string;
   readonly sizeMax: number;
   readonly read: (text: string) => T;
-  /** Why a list must not replace the one before it; null if nothing speaks against it. */
+  /** Returns the reason why the list must not replace the previous one, or null. */
   readonly problem: (list: T) => string | null;
-  /** It is mostly downloaded from others. So its end may be missing, and none is better than one with a problem. */
+  /**
+   * The list is usually downloaded from a third party. It is checked for truncation, and is not
+   * used at all if it has a problem.
+   */
   readonly isForeign?: true;
 }
 
-/** Where the last good version is. */
+/** The place of the last good version of a list. */
 export interface SavedList {
-  /** "": none is kept. */
+  /** Empty if no copy is kept. */
   readonly file: string;
-  /** Only a server writes it, and not a command beside it. */
+  /** True for a server. A command that runs beside it must not write the copy. */
   readonly writes: boolean;
 }
 
+/** Collects the files that were read and the faults that were found while a map is compiled. */
 export interface Found {
   readonly files: FileStamp[];
   readonly faults: Fault[];
@@ -63,56 +67,69 @@ export function savedListFile(
   return join(folder, `${list}-${map}.last`);
 }
 
-/** The list of a file, or its last good version; null without either. */
-export function readList<T extends Skipped>(
+/**
+ * Reads a list from `file`, or its last good version if the file has a problem. Returns null if
+ * there is neither.
+ */
+export function readList<T extends SkippedLines>(
   file: string,
   kind: ListKind<T>,
   saved: SavedList,
   { files, faults, bounds }: Found,
 ): T | null {
   if (file === "") {
-    // It would stand for another list one day.
+    // The copy is deleted, or it would later be taken for the last good version of another list.
     if (saved.writes && saved.file !== "") rmSync(saved.file, { force: true });
     return null;
   }
+
   files.push({ file, stamp: stampOf(file) });
   const place = { file, line: 0, column: 0 };
   const shortage = explainShortage(estimateList(Math.min(sizeOf(file), kind.sizeMax)));
   const octets = shortage ?? readRegular(file, kind.sizeMax);
   const text = typeof octets === "string" ? "" : textOf(octets);
-  const read = typeof octets === "string" ? null : kind.read(text);
-  // The reason why a line was skipped quotes that line.
-  const list = read && isOutside(bounds, file) ? { ...read, why: "" } : read;
+  const parsed = typeof octets === "string" ? null : kind.read(text);
+
+  // The reason why a line was skipped quotes that line, so it is withheld for a file outside the
+  // bounds.
+  const list = parsed && isOutside(bounds, file) ? { ...parsed, why: "" } : parsed;
   const problem = typeof octets === "string" ? octets : problemIn(text, list!, kind, saved.file);
+
   if (problem === null) {
-    const failure = saved.writes ? keep(saved.file, octets as Uint8Array) : null;
+    const failure = saved.writes ? saveLastGood(saved.file, octets as Uint8Array) : null;
     if (failure !== null) {
       const detail = `the list is used, but its fallback copy cannot be saved: ${failure}`;
       faults.push(fault(kind.key, place, detail));
     }
   } else {
-    const before = saved.file === "" ? "" : readRegular(saved.file, kind.sizeMax);
-    // An earlier release may have accepted this very list, and then its copy is no better.
-    if (typeof before !== "string" && textOf(before) !== text) {
-      const day = statSync(saved.file).mtime.toISOString().slice(0, 10);
-      faults.push(
-        fault(
-          "MAP_LIST_REFUSED",
-          place,
-          `${problem}; the last good version, of ${day}, is used instead`,
-        ),
-      );
-      return kind.read(textOf(before));
+    const fallback = readFallback(saved.file, kind.sizeMax, text);
+    if (fallback !== null) {
+      const detail = `${problem}; the last good version, of ${fallback.day}, is used instead`;
+      faults.push(fault("MAP_LIST_REFUSED", place, detail));
+      return kind.read(fallback.text);
     }
+
     const key = list === null ? "MAP_LIST_REFUSED" : kind.key;
     faults.push(fault(key, place, problem));
   }
-  faults.push(...skippedFaults(file, kind, list));
+
+  faults.push(...warnOfSkippedLines(file, kind, list));
   return problem !== null && kind.isForeign ? null : list;
 }
 
-/** Why a list must not replace the one before it; null if nothing speaks against it. */
-export function problemIn<T extends Skipped>(
+/** Reads the last good version of a list, with the day on which it was saved. Null if there is no usable one. */
+function readFallback(savedFile: string, sizeMax: number, refusedText: string) {
+  const octets = savedFile === "" ? "" : readRegular(savedFile, sizeMax);
+  if (typeof octets === "string") return null;
+
+  // An earlier release may have accepted the refused list, and then its copy is no better.
+  const text = textOf(octets);
+  if (text === refusedText) return null;
+  return { text, day: statSync(savedFile).mtime.toISOString().slice(0, 10) };
+}
+
+/** Returns the reason why the list must not replace the previous one, or null. */
+export function problemIn<T extends SkippedLines>(
   text: string,
   list: T,
   { problem, isForeign }: ListKind<T>,
@@ -120,15 +137,20 @@ export function problemIn<T extends Skipped>(
 ): string | null {
   const { skipped, firstSkipped, why = "" } = list;
   let lines = text.endsWith("\n") ? 0 : 1;
-  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) lines += 1;
+  for (let offset = text.indexOf("\n"); offset >= 0; offset = text.indexOf("\n", offset + 1))
+    lines += 1;
+
   if (2 * skipped > lines) {
     return `most of its lines cannot be used; line ${firstSkipped}${why === "" ? "" : `: ${why}`}`;
   }
-  return problem(list) ?? (isForeign ? cutIn(text, fileBefore) : null);
+  return problem(list) ?? (isForeign ? findTruncation(text, fileBefore) : null);
 }
 
-/** The last line needs no line end, unless the version before had one and was longer. */
-function cutIn(text: string, savedFile: string): string | null {
+/**
+ * Detects a truncated download: the last line has no line end, while the saved version had one and
+ * was longer.
+ */
+function findTruncation(text: string, savedFile: string): string | null {
   const before = savedFile === "" || /[\r\n]$/.test(text) ? "" : readRegular(savedFile);
   const earlier = typeof before === "string" ? "" : textOf(before);
   const isCut = /[\r\n]$/.test(earlier) && text.length < earlier.length;
@@ -137,14 +159,15 @@ function cutIn(text: string, savedFile: string): string | null {
     : null;
 }
 
-/** A warning if there are lines without use. */
-function skippedFaults<T extends Skipped>(
+/** Returns a warning if any lines could not be used. */
+function warnOfSkippedLines<T extends SkippedLines>(
   file: string,
   { key, lack }: ListKind<T>,
   list: T | null,
 ): readonly Fault[] {
   const { skipped, firstSkipped: line, why = "" } = list ?? { skipped: 0, firstSkipped: 0 };
   if (skipped === 0) return [];
+
   const first = `the first is line ${line}`;
   const detail =
     why === ""
@@ -153,9 +176,13 @@ function skippedFaults<T extends Skipped>(
   return [fault(key, { file, line, column: 0 }, detail)];
 }
 
-/** Its time says since when it is good, so equal octets are not written again. */
-function keep(file: string, octets: Uint8Array): string | null {
+/**
+ * Saves the last good version, and returns the reason if that fails. Equal content is not written
+ * again, because the file's time shows since when the version is good.
+ */
+function saveLastGood(file: string, octets: Uint8Array): string | null {
   if (file === "") return null;
+
   try {
     const before = existsSync(file) ? readRegular(file) : "";
     if (typeof before !== "string" && Buffer.compare(before, octets) === 0) return null;

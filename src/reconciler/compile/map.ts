@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The job "map": databases and rules → a folded partition → its segment. Runs beside the traffic. */
+/**
+ * The compiler job "map". It reads the databases, lists and rules of a location map, folds them
+ * into one partition of the address space into regions, and builds the table segment for it.
+ */
 
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
@@ -35,11 +38,14 @@ import { type FileStamp, stampOf } from "./zone.ts";
 export interface MapJob {
   readonly map: GeoMap;
   readonly pops: readonly Pop[];
-  /** Where the map stands in the configuration, if that is known. */
+  /** The position of the map in the configuration, if that is known. */
   readonly place?: Place;
-  /** Keeps the last good version of lists (lists.ts): for a server, and not for commands. */
+  /**
+   * Whether to save the last good version of lists (lists.ts). True for a server, false for
+   * commands.
+   */
   readonly keeps?: boolean;
-  /** Lists outside them are not quoted. */
+  /** Lines of lists outside these bounds are not quoted in faults. */
   readonly bounds?: FileBounds | undefined;
 }
 
@@ -55,14 +61,14 @@ export interface MapResult {
   readonly networkCount: number;
 }
 
-/** A bad file gives faults and no segment. */
+/** After an error in a file, the result has faults and `built` is null. */
 export function compileMap(job: MapJob): MapResult {
   const { map } = job;
   const files: FileStamp[] = [];
   const faults: Fault[] = [];
-  const found = { files, faults, bounds: job.bounds };
-  const value = foldSources(job, found);
-  if (value === null)
+  const findings = { files, faults, bounds: job.bounds };
+  const folded = foldSources(job, findings);
+  if (folded === null)
     return { id: map.id, built: null, regions: [], latencies: [], faults, files, networkCount: 0 };
 
   const pops = new Set(job.pops.map(({ id }) => id));
@@ -73,7 +79,7 @@ export function compileMap(job: MapJob): MapResult {
       key: "MAP_LATENCY",
       lack: "address, known POP or milliseconds",
       sizeMax: LATENCY_SIZE_MAX,
-      read: (text) => readLatencies(text, pops, value, map.isRouted),
+      read: (text) => readLatencies(text, pops, folded, map.isRouted),
       problem: ({ rows }) =>
         rows.length > 0
           ? null
@@ -83,56 +89,62 @@ export function compileMap(job: MapJob): MapResult {
       file: listFolder === "" ? "" : savedListFile(listFolder, "latency", map.id),
       writes: job.keeps === true,
     },
-    found,
+    findings,
   );
   const result: MapResult = {
     id: map.id,
     latencies: latencies?.rows ?? [],
-    built: buildMap(map.id, value, sha256),
-    regions: withSizes(value).map((one) => (map.isRouted ? { ...one, isRouted: true } : one)),
+    built: buildMap(map.id, folded, sha256),
+    regions: withSizes(folded).map((region) =>
+      map.isRouted ? { ...region, isRouted: true } : region,
+    ),
     faults,
     files,
-    networkCount: value.v4Starts.length + value.v6High.length,
+    networkCount: folded.v4Starts.length + folded.v6High.length,
   };
 
-  freeBuffers(value.v4Starts, value.v4Leaves, value.v6High, value.v6Low, value.v6Leaves);
+  freeBuffers(folded.v4Starts, folded.v4Leaves, folded.v6High, folded.v6Low, folded.v6Leaves);
   return result;
 }
 
-/** Walks the databases and folds the layers, unless the result comes with the program. */
-function foldSources(job: MapJob, found: Found): FoldedMap | null {
+/**
+ * Reads the databases and lists, and folds them into one partition. The packaged folding is used if
+ * it fits the map.
+ */
+function foldSources(job: MapJob, findings: Found): FoldedMap | null {
   const { map } = job;
   const isBuiltin = map.isBuiltin && map.cityFile === "";
   const geoFile = isBuiltin ? builtinFile(map) : map.cityFile || map.countryFile;
-  const awaited = isBuiltin && geoFile !== downloadedFile(map) ? downloadedFile(map) : "";
-  for (const file of [awaited, geoFile, map.asnFile]) {
-    if (file !== "") found.files.push({ file, stamp: stampOf(file) });
+  // The download is stamped even while it is not used, so that a new one is noticed.
+  const futureDownload = isBuiltin && geoFile !== downloadedFile(map) ? downloadedFile(map) : "";
+  for (const file of [futureDownload, geoFile, map.asnFile]) {
+    if (file !== "") findings.files.push({ file, stamp: stampOf(file) });
   }
 
   const packaged = comesFolded(map) ? readFolded(map.defaultLocation) : null;
   if (packaged !== null) return packaged;
 
   const walked = [geoFile, map.asnFile].map((file) => (file === "" ? null : readMmdb(file)));
-  found.faults.push(...walked.flatMap((result) => result?.faults ?? []));
+  findings.faults.push(...walked.flatMap((result) => result?.faults ?? []));
   if (walked.some((result) => result?.value === null)) return null;
 
   const [geo = null, asn = null] = walked.map((result) => result?.value);
-  const resolvers = readResolverList(job, geo, found);
+  const resolvers = readResolverList(job, geo, findings);
   const folded = foldMap({
     ...job,
     geo,
     asn,
     stateCodes: stateCodesOf(geo),
-    feeds: readFeeds(job, found),
+    feeds: readFeeds(job, findings),
     ...(resolvers && { resolvers }),
   });
-  found.faults.push(...folded.faults);
+  findings.faults.push(...folded.faults);
   return folded.value;
 }
 
-/** Ten million measurements. */
+/** Enough for ten million measurements. */
 export const LATENCY_SIZE_MAX = 384 * 1024 * 1024;
-/** A million networks. */
+/** Enough for a million networks. */
 const RESOLVERS_SIZE_MAX = 32 * 1024 * 1024;
 
 const RESOLVERS: ListKind<ResolverList> = {
@@ -152,12 +164,13 @@ export const GEOFEED: ListKind<Geofeed> = {
   isForeign: true,
 };
 
-function readFeeds({ map, keeps = false }: MapJob, found: Found): Geofeed[] {
+function readFeeds({ map, keeps = false }: MapJob, findings: Found): Geofeed[] {
   const { id, feedFiles = [], listFolder = "" } = map;
   return feedFiles.flatMap((file) => {
-    // By its name, since the folder differs from one revision of a cluster to the next.
+    // The copy is named after the base name, since the folder differs from one revision of a
+    // cluster to the next.
     const saved = listFolder && savedListFile(listFolder, "geofeed", `${id}-${basename(file)}`);
-    const feed = readList(file, GEOFEED, { file: saved, writes: keeps }, found);
+    const feed = readList(file, GEOFEED, { file: saved, writes: keeps }, findings);
     return feed ?? [];
   });
 }
@@ -165,26 +178,29 @@ function readFeeds({ map, keeps = false }: MapJob, found: Found): Geofeed[] {
 function readResolverList(
   { map, keeps = false }: MapJob,
   geo: WalkedDatabase | null,
-  found: Found,
+  findings: Found,
 ): ResolverList | null {
   const { id, resolverFile = "", learnsResolvers = false, listFolder = "" } = map;
-  // What is learned may be nothing, and ends by itself.
+  // A learned list may be empty or missing, and its entries expire, so no last good version is
+  // kept.
   const isSaved = !learnsResolvers && listFolder !== "";
   const savedFile = isSaved ? savedListFile(listFolder, "resolvers", id) : "";
-  const isThere = !learnsResolvers || existsSync(resolverFile);
+  const shouldRead = !learnsResolvers || existsSync(resolverFile);
   const kind = learnsResolvers ? { ...RESOLVERS, problem: () => null } : RESOLVERS;
+
   const list = readList(
-    isThere ? resolverFile : "",
+    shouldRead ? resolverFile : "",
     kind,
     { file: savedFile, writes: keeps },
-    found,
+    findings,
   );
   if (list === null || list.uses.length === 0) return list;
+
   const place = { file: resolverFile, line: 0, column: 0 };
   const doubt =
     geo === null
       ? "the user addresses in this list have no effect without a country or city database"
       : doubtOf(list);
-  if (doubt !== null) found.faults.push(fault("MAP_RESOLVERS", place, doubt));
+  if (doubt !== null) findings.faults.push(fault("MAP_RESOLVERS", place, doubt));
   return list;
 }

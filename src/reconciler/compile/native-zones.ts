@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The addon's compiler of small, usual zones. It declines every zone that could get a finding, so all
- * messages come from src/dns/zone.
+ * Wraps the zone compiler of the native addon, which handles small, ordinary zones. It declines
+ * every zone that could cause an error or a warning, so all messages come from src/dns/zone.
  *
- * Other side: native/src/addon/zone_handle.hh.
+ * Its twin in C++ is native/src/addon/zone_handle.hh.
  */
 import type { NativeAddon } from "../../runtime/dataplane/native.ts";
 import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
 import { reserve, type Writer } from "../../serving/table/build/writer.ts";
 
-/** Each appends a zone in the form of PackedZones, or leaves the writer as it was. */
+/**
+ * Each method appends a zone in the format of `PackedZones.octets`, or leaves the writer unchanged.
+ */
 export interface NativeZones {
   /** Octets of the largest zone that is compiled. */
   readonly zoneSizeMax: number;
@@ -19,37 +21,39 @@ export interface NativeZones {
   putText(w: Writer, apex: string, text: string): boolean;
 }
 
-let own: NativeZones | null | undefined;
+let threadCompiler: NativeZones | null | undefined;
 
 /** The compiler of this thread; null without the addon. */
 export function loadNativeZones(): NativeZones | null {
-  if (own !== undefined) return own;
+  if (threadCompiler !== undefined) return threadCompiler;
   const addon = currentAddon();
-  own = addon && createNativeZones(addon);
-  return own;
+  threadCompiler = addon && createNativeZones(addon);
+  return threadCompiler;
 }
 
 export function createNativeZones({ ZoneCompiler }: NativeAddon): NativeZones {
   const compiler = new ZoneCompiler();
   const { zoneSizeMax } = ZoneCompiler;
-  const place = new Uint32Array(2);
+  // Shared with the addon: the write offset, and whether the file ends with a line end.
+  const cursor = new Uint32Array(2);
   const begin = (w: Writer): void => {
     reserve(w, zoneSizeMax);
-    place[0] = w.at;
+    cursor[0] = w.at;
   };
+
   return {
     zoneSizeMax,
     putFile(w, apex, file) {
       begin(w);
-      const stamp = compiler.compileFile(apex, file, w.octets, place);
-      w.at = place[0]!;
-      return stamp === undefined ? null : { stamp, endsLine: place[1] === 1 };
+      const stamp = compiler.compileFile(apex, file, w.octets, cursor);
+      w.at = cursor[0]!;
+      return stamp === undefined ? null : { stamp, endsLine: cursor[1] === 1 };
     },
     putText(w, apex, text) {
       begin(w);
-      compiler.compileText(apex, text, w.octets, place);
-      const isCompiled = place[0]! > w.at;
-      w.at = place[0]!;
+      compiler.compileText(apex, text, w.octets, cursor);
+      const isCompiled = cursor[0]! > w.at;
+      w.at = cursor[0]!;
       return isCompiled;
     },
   };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews the next version of a zone before any server loads it. Its file and its rows are read, but not built, and
+ * Reviews the next version of a zone before any server loads it, to find its harms: what the change
+ * would take away from clients. The file and the rows in the store are read, but not built, and
  * compared with the version in the table.
  */
 
@@ -33,11 +34,14 @@ export interface ServedTable {
 
 export interface NextZoneReview extends RecordHarms {
   readonly faults: readonly Fault[];
-  /** The file wins against some row. */
+  /** The file overrides at least one row of the store. */
   readonly overrides: boolean;
   /** The record types of each of `owners`. A zone with errors would not be loaded, so it has no types, ends or harms. */
   readonly types: ReadonlyMap<string, readonly number[]>;
-  /** Where each of `owners` gets its addresses from. */
+  /**
+   * For each of `owners`, the end of its chain of CNAMEs and similar pointers, where it gets its
+   * addresses.
+   */
   readonly ends: ReadonlyMap<string, ChainEnd>;
 }
 
@@ -48,13 +52,16 @@ export interface NextZoneJob extends Omit<ZoneJob, "known" | "strict"> {
 
 export interface ChangedZones {
   readonly served: ServedTable;
-  /** The zones that end, or get their records from elsewhere. */
+  /** The zones that are removed, or will get their records from elsewhere. */
   readonly unknown: ReadonlySet<string>;
   /** By apex: the zones with other steered names. */
   readonly steering: ReadonlyMap<string, Pick<Zone, "steered">>;
 }
 
-/** All zones after a change. The file of one of `jobs` is read only if a name leads into it. */
+/**
+ * Returns a lookup of all zones as they will be after a change. The file of a zone in `jobs` is
+ * read only when it is looked up.
+ */
 export function zonesAfter(
   { served, unknown, steering }: ChangedZones,
   jobs?: ReadonlyMap<string, NextZoneJob>,
@@ -71,7 +78,7 @@ export function zonesAfter(
 
     if (!filesRead.has(apex)) {
       const { zone } = readChangedZone(job);
-      filesRead.set(apex, zone && typesInFile(zone, job));
+      filesRead.set(apex, zone && createFileTypeLookup(zone, job));
     }
     return filesRead.get(apex);
   };
@@ -103,7 +110,7 @@ export function reviewNextZone(
 
   const { value } = zone;
   const children = childrenOf(views, () => root, value.apex, digest);
-  const next = typesInFile(zone, job);
+  const next = createFileTypeLookup(zone, job);
   const recordsAt = (name: Uint8Array) => typesAt(zone, name);
   for (const owner of owners) types.set(owner, recordsAt(nameFromText(owner)!));
   addEnds(ends, owners, withZone(others, value.apex, next));
@@ -131,7 +138,10 @@ export function reviewNextZone(
 }
 
 /** The counterpart of `typesInTable` for a zone that is not built. */
-function typesInFile(zone: ScannedFile, job: NextZoneJob): (owner: Uint8Array) => NameTypes {
+function createFileTypeLookup(
+  zone: ScannedFile,
+  job: NextZoneJob,
+): (owner: Uint8Array) => NameTypes {
   let parents: ReadonlySet<string> | undefined;
   return (owner) => {
     const records = typesAt(zone, owner);
@@ -156,7 +166,7 @@ function* listOwners({ value, index }: ScannedFile): Generator<Uint8Array> {
   for (let i = 0; i < index.ownerCount; i += 1) yield ownerName(value, index, i);
 }
 
-/** The names between the apex and its owners. */
+/** Collects the ancestors of all owners and steered names, up to but excluding the apex. */
 function collectParents(zone: ScannedFile, { steered }: NextZoneJob): Set<string> {
   const parents = new Set<string>();
   const addParents = (owner: Uint8Array): void => {

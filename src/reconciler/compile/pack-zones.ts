@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The job "packed": many small zones → their finished segments in one buffer, which the control thread
- * copies into the table. The addon compiles the usual ones (native-zones.ts), and zone.ts all others.
+ * The compiler job "packed". It compiles many small zones into one buffer of finished segments (a
+ * pack), which the control thread copies into the table. The addon compiles the ordinary zones
+ * (native-zones.ts), and zone.ts all others.
  *
  * Invariants
  *   P1  Octets, warnings and basis of a packed zone are those of compileZone and src/serving/table/patch.ts.
- *   P2  A zone that has an error or other files, or may take long is not packed. The caller compiles it
- *       by itself, and gets the reason then.
- *   P3  A zone with ALIAS records has policies, which only the table can number. It comes beside the pack.
+ *   P2  A zone that has an error, includes other files, or may take long is not packed. The caller
+ *       compiles it by itself, and gets the reason then.
+ *   P3  A zone with ALIAS records has policies, which only the table can number. It is returned in
+ *       `more` instead of the buffer.
  */
 
 import { SEGMENT_SIZE, ZONE_DENIALS, ZONE_SHARDS } from "../../base/layout/gen/table.ts";
@@ -55,54 +57,72 @@ export interface PackedZones {
   readonly stamps: readonly string[];
   /** As FileStamp.endsLine: 0 false, 1 true, 2 not checked. */
   readonly endsLine: Uint8Array;
-  /** By index, only for zones that have any of these. */
-  readonly more: ReadonlyMap<number, More>;
+  /** Further results by zone index, only for the zones that have any. */
+  readonly more: ReadonlyMap<number, ZoneExtras>;
 }
 
-interface More extends Pick<ZoneResult, "faults" | "basis" | "overridden"> {
-  /** P3 */
+interface ZoneExtras extends Pick<ZoneResult, "faults" | "basis" | "overridden"> {
+  /** A zone with ALIAS records, which cannot be put into the buffer (P3). */
   readonly built?: BuiltZone;
 }
 
 const NOT_CHECKED = 2;
 
-/** A result while it is made. */
+/** A pack that is being filled. */
 interface Packing extends Omit<PackedZones, "octets" | "stamps" | "more"> {
   readonly job: PackJob;
   readonly w: Writer;
   readonly stamps: string[];
-  readonly more: Map<number, More>;
+  readonly more: Map<number, ZoneExtras>;
 }
 
-/** The empty writer of the last job: fresh pages cost as much as the zones that are written to them. */
-let spare: Writer | null = null;
+/**
+ * The cleared writer of the last job. It is reused, because fresh pages cost as much as writing the
+ * zones to them.
+ */
+let spareWriter: Writer | null = null;
 const SPARE_SIZE_MAX = 8 * 1024 * 1024;
 
-/** Never throws for what a file or the store holds. `native` is null to go without the addon. */
+/**
+ * Never throws because of the contents of a file or of the store. With `native` null, the addon is
+ * not used.
+ */
 export function packZones(
   job: PackJob,
   native: NativeZones | null = loadNativeZones(),
 ): PackedZones {
   const count = job.apexes.length;
-  const stored = storedZones(job);
+  const stored = readStoredZones(job);
   if (stored === null) return packNothing(count);
+
   // In a smaller table a zone may be refused for its size.
-  const fast =
+  const usableNative =
     native !== null && native.zoneSizeMax <= (job.tableOctets ?? Infinity) ? native : null;
-  const w = spare ?? createWriter();
-  spare = null;
+
+  const w = spareWriter ?? createWriter();
+  spareWriter = null;
   skip(w, SEGMENT_ALIGN);
   const { at, endsLine } = packNothing(count);
-  const p: Packing = { job, w, at, endsLine, stamps: new Array(count).fill(""), more: new Map() };
+  const packing: Packing = {
+    job,
+    w,
+    at,
+    endsLine,
+    stamps: new Array(count).fill(""),
+    more: new Map(),
+  };
+
   for (let i = 0; i < count; i += 1) {
     const rows = stored.get(i);
-    if (fast === null || !packUsual(p, i, fast, rows)) packAny(p, i, rows !== undefined);
+    if (usableNative === null || !packWithAddon(packing, i, usableNative, rows))
+      packWithTypeScript(packing, i, rows !== undefined);
     at[i + 1] = w.at;
   }
+
   const octets = w.octets.slice(0, w.at);
   rewind(w, 0);
-  if (w.octets.length <= SPARE_SIZE_MAX) spare = w;
-  return { octets, at, stamps: p.stamps, endsLine, more: p.more };
+  if (w.octets.length <= SPARE_SIZE_MAX) spareWriter = w;
+  return { octets, at, stamps: packing.stamps, endsLine, more: packing.more };
 }
 
 function rewind(w: Writer, to: number): void {
@@ -111,7 +131,7 @@ function rewind(w: Writer, to: number): void {
 }
 
 /** Null if the store cannot be read, which the compilation of each zone reports. */
-function storedZones({ store, apexes, files }: PackJob): Map<number, StoredText | null> | null {
+function readStoredZones({ store, apexes, files }: PackJob): Map<number, StoredText | null> | null {
   try {
     return store === undefined ? new Map() : readStoredTexts(store, apexes, files);
   } catch {
@@ -121,36 +141,42 @@ function storedZones({ store, apexes, files }: PackJob): Map<number, StoredText 
 
 const NONE: readonly never[] = [];
 
-/** By the addon; false if it declines. `rows` is undefined for a zone that the store does not know. */
-function packUsual(
-  p: Packing,
+/**
+ * Returns false if the addon declines the zone. `rows` is undefined for a zone that is not in the
+ * store.
+ */
+function packWithAddon(
+  packing: Packing,
   i: number,
   native: NativeZones,
   rows: StoredText | null | undefined,
 ): boolean {
-  const apex = p.job.apexes[i]!;
+  const apex = packing.job.apexes[i]!;
   if (rows !== undefined) {
-    if (rows === null || !native.putText(p.w, apex, rows.text)) return false;
-    p.more.set(i, { faults: NONE, basis: rows.basis, overridden: NONE });
+    if (rows === null || !native.putText(packing.w, apex, rows.text)) return false;
+    packing.more.set(i, { faults: NONE, basis: rows.basis, overridden: NONE });
     return true;
   }
-  const file = native.putFile(p.w, apex, p.job.files[i]!);
+
+  const file = native.putFile(packing.w, apex, packing.job.files[i]!);
   if (file === null) return false;
-  p.stamps[i] = file.stamp;
-  p.endsLine[i] = Number(file.endsLine);
+  packing.stamps[i] = file.stamp;
+  packing.endsLine[i] = Number(file.endsLine);
   return true;
 }
 
-function packAny(p: Packing, i: number, hasRows: boolean): void {
-  const result = compileSmall(hasRows ? p.job : { ...p.job, store: undefined }, i);
+function packWithTypeScript(packing: Packing, i: number, hasRows: boolean): void {
+  const result = compileSmall(hasRows ? packing.job : { ...packing.job, store: undefined }, i);
   if (!result?.built) return;
-  const beside = result.built.policies.length > 0 ? { built: result.built } : null;
-  if (beside === null && !putZone(p.w, result.built)) return;
+
+  const unpacked = result.built.policies.length > 0 ? { built: result.built } : null;
+  if (unpacked === null && !putZone(packing.w, result.built)) return;
+
   const { faults, basis, overridden = NONE, files } = result;
-  p.stamps[i] = files[0]?.stamp ?? "";
-  p.endsLine[i] = Number(files[0]?.endsLine ?? NOT_CHECKED);
-  if (basis !== undefined) p.more.set(i, { faults, basis, overridden, ...beside });
-  else if (faults.length > 0 || beside) p.more.set(i, { faults, ...beside });
+  packing.stamps[i] = files[0]?.stamp ?? "";
+  packing.endsLine[i] = Number(files[0]?.endsLine ?? NOT_CHECKED);
+  if (basis !== undefined) packing.more.set(i, { faults, basis, overridden, ...unpacked });
+  else if (faults.length > 0 || unpacked) packing.more.set(i, { faults, ...unpacked });
 }
 
 /** The result in which no zone is packed. */
@@ -168,15 +194,20 @@ function compileSmall({ apexes, files, ...shared }: PackJob, i: number): ZoneRes
   const file = files[i]!;
   const isFromStore = file === "";
   if (!isFromStore && sizeOf(file) > QUICK_SIZE_MAX) return null;
+
   const job = { ...shared, apex: apexes[i]!, file, isFromStore, steered: [], known: null };
   const result = compileQuick(job, QUICK_SIZE_MAX);
   return result !== null && result.files.length <= 1 ? result : null;
 }
 
-/** Appends the segments of a zone; false, and nothing is appended, if one of them is not sound. */
+/**
+ * Appends the segments of a zone. If one of them fails verification, it appends nothing and returns
+ * false.
+ */
 function putZone(w: Writer, zone: BuiltZone): boolean {
   const { shards, denial } = zone;
   const shardCount = 2 ** zone.shardBits;
+
   // The refs are no part of the header's digest, so they can be filled in later.
   const header = buildZoneHeader(
     {
@@ -186,12 +217,13 @@ function putZone(w: Writer, zone: BuiltZone): boolean {
       shardDigests: shards.digests,
       denialFlag: denial.flag,
       denialRefs: new Uint32Array(denial.segments.length),
-      denialDigests: joinDigests(denial.segments.map((one) => one.digest)),
+      denialDigests: joinDigests(denial.segments.map((segment) => segment.digest)),
       nsec3: denial,
       policies: NONE,
     },
     sha256,
   );
+
   const start = putSegment(w, header.octets);
   const unverified = [start];
   const putLeaf = (list: number, i: number, octets: Uint8Array, isVerified: boolean): void => {
@@ -203,6 +235,7 @@ function putZone(w: Writer, zone: BuiltZone): boolean {
     putLeaf(ZONE_SHARDS, i, shardOctets(shards, i), shards.verified);
   }
   for (const [i, { octets }] of denial.segments.entries()) putLeaf(ZONE_DENIALS, i, octets, false);
+
   const views = viewsOf(w.octets);
   if (unverified.every((ref) => openSegment(views, ref) === null)) return true;
   rewind(w, start);

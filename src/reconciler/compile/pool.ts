@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The threads that compile. A thread takes a tenth of a second to come up: where a start has much to
- * compile, the control thread begins the pool first and imports its own program meanwhile.
- * compilers.ts then takes that pool.
+ * Manages the piscina pools of compiler threads. A thread takes a tenth of a second to start. So
+ * when a starting server has much to compile, the control thread begins the pool first and imports
+ * its own modules meanwhile. compilers.ts then takes over that pool.
  *
  * Invariants
- *   one-thread     One thread does all that is small. Each other one takes 20 MiB and a second of processor time
- *                  until it is quick, and small zones take the control thread, which publishes them, as long.
- *   idle-ends      A thread without work ends, the last one, too: edits are rare, and the next one starts another.
+ *   one-thread     One thread does all small jobs. A further one costs 20 MiB and a second of processor time to warm
+ *                  up, and the control thread needs as long to publish small zones as one thread to compile them.
+ *   idle-ends      An idle thread ends, even the last one. Edits are rare, and the next one starts another.
  *   spare-thread   An urgent job does not wait for long ones. It gets a thread of a second pool.
  *
  * piscina has no interface to resize a pool. So this file changes `options` of a running
@@ -33,73 +33,87 @@ const THREADS_MAX = 4;
 /** MiB of JavaScript objects of one thread; segments and texts do not count. */
 const HEAP_MIB_MAX = 2048;
 
-/** An edit mostly comes with others. But an idle thread takes 20 MiB, which a dry run may need. Milliseconds. */
+/**
+ * How long an idle thread lives. Edits often come in groups, but an idle thread takes 20 MiB, which
+ * a dry run may need.
+ */
 const IDLE_MS = isMemoryTight() ? 500 : 30_000;
 
-/** While others wait, a thread that gives no result for so long gets help. Milliseconds. */
+/** If jobs are queued and no result comes for this long, the pool may grow. */
 const GROW_AFTER_MS = 1000;
-/** From the last result until idle threads may end. Milliseconds. */
+/** The time from the last result until idle threads may end. */
 const REST_MS = 1000;
 
 /** How many threads a pool may have. */
 export const THREADS = Math.max(1, Math.min(THREADS_MAX, availableParallelism()));
 
-/** What a thread is started with. */
+/** The `workerData` of a compiler thread. */
 export interface CompilerData {
   readonly fingerprint: number;
-  /** The control block, by which it sees whether it must yield to threads that answer. */
+  /**
+   * The shared control block, in which the thread sees whether it must yield to the threads that
+   * answer queries.
+   */
   readonly control: SharedArrayBuffer | null;
 }
 
-const begun = new Map<string, Piscina>();
+const earlyPools = new Map<string, Piscina>();
 
 /** Begins a pool for the compiler at `entry`, unless there is one. */
 export function beginPool(entry: URL, control: SharedArrayBuffer | null = null): void {
-  if (begun.has(entry.href)) return;
-  begun.set(entry.href, createPool(entry, { control, minThreads: 1 }));
+  if (earlyPools.has(entry.href)) return;
+  earlyPools.set(entry.href, createPool(entry, { control, minThreads: 1 }));
 }
 
-/** The pool that was begun for `entry`, which is the caller's from now on; null if none was. */
+/**
+ * Hands the pool that `beginPool` has made for `entry` over to the caller. Null if there is none.
+ */
 export function begunPool(entry: URL): Piscina | null {
-  const pool = begun.get(entry.href) ?? null;
-  begun.delete(entry.href);
+  const pool = earlyPools.get(entry.href) ?? null;
+  earlyPools.delete(entry.href);
   return pool;
 }
 
 export interface Task extends Pick<WorkOrder, "name" | "need" | "needMin" | "signal"> {
-  /** It takes long, and has use for all threads. */
+  /** The task takes long, and can use all threads. */
   readonly isLarge?: boolean;
   readonly isUrgent?: boolean;
 }
 
 export interface Pools {
-  /** `work` must end at the signal that it gets, and is called again after a lack of memory. */
+  /** `work` must stop when its signal is aborted. It is called again after a lack of memory. */
   run<T>(task: Task, work: (pool: Piscina, running: RunningWork) => Promise<T>): Promise<T>;
   /** Starts the threads for a large zone ahead of its job. */
   warmUp(): void;
   isBusy(): boolean;
   hasThreads(): boolean;
-  /** A new job might have to wait for long. */
+  /** Whether a long task is running, so that a new job might have to wait. */
   isOccupied(): boolean;
   close(): Promise<void>;
 }
 
 interface Slot {
   pool: Piscina | null;
+  /** The running tasks, each with the time from which it counts as long. */
   readonly tasks: Set<{ readonly longFrom: number }>;
 }
 
-/** Each pool is made when it is needed: its library has twenty files, and most servers need none. */
+/**
+ * Each pool is created on first use, because piscina has twenty files to load and most servers need
+ * no pool.
+ */
 export function createPools(entry: URL): Pools {
   const main: Slot = { pool: begunPool(entry), tasks: new Set() };
   const spare: Slot = { pool: null, tasks: new Set() };
-  const isOccupied = () => main.tasks.values().some((one) => one.longFrom <= performance.now());
+  const isOccupied = () => main.tasks.values().some((task) => task.longFrom <= performance.now());
+
   const run: Pools["run"] = async ({ isLarge = false, ...order }, work) => {
     const { isUrgent = false } = order;
     const slot = isUrgent && !isLarge && isOccupied() ? spare : main;
     const pool = (slot.pool ??= createPool(entry));
     const task = { longFrom: isLarge ? 0 : performance.now() + GROW_AFTER_MS };
     slot.tasks.add(task);
+
     try {
       return await runStoppable({ ...order, stage: "job" }, (running) => {
         if (slot.pool !== pool) throw new Error("the server is stopping");
@@ -113,6 +127,7 @@ export function createPools(entry: URL): Pools {
       if (slot.tasks.size === 0) restPool(slot.pool);
     }
   };
+
   return {
     run,
     isOccupied,
@@ -132,7 +147,10 @@ export function createPools(entry: URL): Pools {
   };
 }
 
-/** A pool without a thread, unless `minThreads` says otherwise. */
+/**
+ * Creates a pool that starts with `minThreads` threads and may have one, until `growPool` raises
+ * that limit.
+ */
 export function createPool(
   entry: URL,
   { idleMs = IDLE_MS, control = null as SharedArrayBuffer | null, minThreads = 0 } = {},
@@ -148,15 +166,19 @@ export function createPool(
     workerData,
     resourceLimits: { ...sizeHeap("job"), maxOldGenerationSizeMb: HEAP_MIB_MAX },
   });
+
   // A job rejects when its thread dies. An idle thread has no job; without a listener its death
   // would end the control thread.
   pool.on("error", () => {});
-  // idle-ends: the first thread is running, and ends if no job comes.
+  // A thread that was started above may end if no job comes (idle-ends).
   pool.options.minThreads = 0;
   return pool;
 }
 
-/** Runs an export of workers/compiler.ts within the budget of memory. `subject` says in words what it does. */
+/**
+ * Runs an export of workers/compiler.ts within the memory budget. `subject` describes the job in
+ * words.
+ */
 export function runInPool<T>(
   pool: Piscina,
   name: string,
@@ -167,8 +189,8 @@ export function runInPool<T>(
 }
 
 /**
- * Jobs are about to come: a thread that is lost with one is replaced for the others. `isLarge`: one of
- * them has use for all threads.
+ * Prepares the pool for jobs: from here on, a lost thread is replaced. `isLarge` means that a job
+ * can use all threads.
  */
 export function wakePool(pool: Piscina, isLarge = false): void {
   pool.options.minThreads = 1;
@@ -179,7 +201,7 @@ export function wakePool(pool: Piscina, isLarge = false): void {
 export function growPool(pool: Piscina): void {
   if (pool.options.maxThreads === THREADS) return;
   pool.options.maxThreads = THREADS;
-  if (pool.queueSize > 0) nudge(pool);
+  if (pool.queueSize > 0) applyLimits(pool);
 }
 
 /** A controller for leader and helper together, which `signal` aborts too. */
@@ -190,7 +212,10 @@ export function followSignal(signal: AbortSignal): AbortController {
   return abort;
 }
 
-/** Neither leader nor helper may wait for the other for ever (shared-work.ts W4). */
+/**
+ * Runs the helper of a job. Its failure aborts the leader, since neither may wait for the other for
+ * ever (W4 of shared-work.ts).
+ */
 export function callHelper(
   pool: Piscina,
   link: WorkLink,
@@ -204,27 +229,32 @@ export function callHelper(
 
 const growTimers = new WeakMap<Piscina, NodeJS.Timeout>();
 
-/** A result came: if others wait, and no further one comes for a while, the pool may grow. */
+/**
+ * Restarts the timer that lets the pool grow if jobs are queued and no result comes for
+ * GROW_AFTER_MS.
+ */
 export function growLater(pool: Piscina): void {
   clearTimeout(growTimers.get(pool));
   if (pool.queueSize === 0) return;
   growTimers.set(pool, setTimeout(() => growPool(pool), GROW_AFTER_MS).unref());
 }
 
-/** All jobs are done: each thread may end, and one alone begins next time. */
+/**
+ * Called when all jobs are done. Lets every thread end, and limits the pool to one thread again.
+ */
 export function restPool(pool: Piscina | null): void {
   if (pool === null) return;
   pool.options.minThreads = 0;
   pool.options.maxThreads = 1;
-  // Not at once: the clock of a thread that is given something in the turn of its last result is
-  // stopped again by the pool.
+  // The empty job is delayed. If a thread gets a job in the turn of its last result, piscina stops
+  // its idle timer again.
   setTimeout(() => {
-    if (pool.threads.length > 0 && pool.options.minThreads === 0) nudge(pool);
+    if (pool.threads.length > 0 && pool.options.minThreads === 0) applyLimits(pool);
   }, REST_MS).unref();
 }
 
 /** A pool applies its limits only when a job arrives or ends. */
-function nudge(pool: Piscina): void {
+function applyLimits(pool: Piscina): void {
   pool.run(null, { name: "nothing" }).catch(() => {});
 }
 

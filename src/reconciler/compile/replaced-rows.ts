@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The job "replacedRows": which RRsets of a replaced store fit a zone as the cluster has it. An RRset is taken
- * if it merges with that of the cluster without a conflict. Otherwise the cluster keeps its own.
+ * The compiler job "replacedRows". After the store of a server was replaced by that of its cluster,
+ * it finds the RRsets of the old store that can be carried over into a zone. An RRset is taken if
+ * it merges with that of the cluster without a conflict. Otherwise the cluster keeps its own.
  */
 
 import { hasError, mainFault } from "../../base/common/faults.ts";
@@ -33,7 +34,7 @@ import { readChangedZone } from "./zone.ts";
 
 export interface ReplacedRowsJob {
   readonly stateFolder: string;
-  /** Of the replaced store's file. */
+  /** The file name of the replaced store. */
   readonly name: string;
   readonly zone: Zone;
   readonly revision: number;
@@ -42,10 +43,11 @@ export interface ReplacedRowsJob {
 export interface ReplacedRows {
   /** The version of the store that they were compared with. */
   readonly base: number;
-  /** As the cluster serves it; null if the zone is signed, and so takes no rows. */
+  /** The zone's file as the cluster serves it. Null if the zone is signed, and so takes no rows. */
   readonly served: { readonly digest: string; readonly serial: number } | null;
   /** The rows to write, by owner. */
   readonly owners: readonly (readonly RRsetRow[])[];
+  /** The rows of the replaced store that cannot be carried over. */
   readonly lost: readonly RRsetRow[];
 }
 
@@ -54,85 +56,114 @@ export function findReplacedRows(job: ReplacedRowsJob): ReplacedRows {
   const old = openStoreReader(job.stateFolder, job.name);
   const reader = readerOf(job.stateFolder);
   try {
-    return reader.consistently(() => compare(job, old, reader));
+    return reader.consistently(() => compareStores(job, old, reader));
   } finally {
     old.close();
   }
 }
 
-function compare(job: ReplacedRowsJob, old: StoreReader, reader: StoreReader): ReplacedRows {
+function compareStores(
+  job: ReplacedRowsJob,
+  oldStore: StoreReader,
+  reader: StoreReader,
+): ReplacedRows {
   const { stateFolder, revision, zone } = job;
   const read = readChangedZone({ ...zone, updatable: true, store: { stateFolder, revision } });
   const { zone: present, basis } = read;
   if (present === null) throw new Error(`${zone.apex}: ${mainFault(read.faults)?.detail}`);
+
   const isSigned = isSignedFile(present);
   if (basis!.rebase !== undefined && !isSigned) {
     throw new Error(`${zone.apex}: its file has changed, and is not merged with the store yet`);
   }
+
   const scope = zoneScope(zone.apex);
-  const hasCommonPast = old.head().position > 0;
-  const { ttls } = readZonePast(old, scope);
+  const hasCommonPast = oldStore.head().position > 0;
+  const { ttls } = readZonePast(oldStore, scope);
   const lost: RRsetRow[] = [];
-  const wishes: Wish[] = [];
-  for (const own of readRRsetRows(old, scope)) {
-    const stored = reader.get({ scope, key: rowKey(own) });
-    const served = rrsetsAt(present, own.owner).find(({ type }) => type === own.type) ?? null;
-    if (baseOf(served) === baseOf(own) || baseOf(own) === own.base) continue;
+  const candidates: Candidate[] = [];
+  for (const oldRow of readRRsetRows(oldStore, scope)) {
+    const stored = reader.get({ scope, key: rowKey(oldRow) });
+    const served = rrsetsAt(present, oldRow.owner).find(({ type }) => type === oldRow.type) ?? null;
+    // A row needs no merge if the cluster has the same records, or if it has changed nothing.
+    if (baseOf(served) === baseOf(oldRow) || baseOf(oldRow) === oldRow.base) continue;
+
     // With a common past, a row of the cluster may be a later state of this one.
-    const isClosed = isSigned || (hasCommonPast && stored !== null);
-    const merged = isClosed ? null : mergedWith(own, served ?? { ...own, rdatas: [] }, ttls);
+    const isUnmergeable = isSigned || (hasCommonPast && stored !== null);
+    const merged = isUnmergeable
+      ? null
+      : mergeWithServed(oldRow, served ?? { ...oldRow, rdatas: [] }, ttls);
     const base = stored?.value ? decodeRRset({ ...stored, value: stored.value }).base : null;
     const row = merged && { ...merged, base: base ?? baseOf(served) };
-    if (row === null) lost.push(own);
-    else if (baseOf(row) !== baseOf(served)) wishes.push({ own, row });
+    if (row === null) lost.push(oldRow);
+    else if (baseOf(row) !== baseOf(served)) candidates.push({ oldRow, row });
   }
-  const byOwner = [...Map.groupBy(wishes, ({ own }) => ownerKeys(own.owner)).values()];
-  const taken = new Set(fitting(byOwner, [], (rows) => isValid(zone, present, rows)));
-  for (const { own } of byOwner.filter((one) => !taken.has(one)).flat()) lost.push(own);
+
+  const byOwner = [...Map.groupBy(candidates, ({ oldRow }) => ownerKeys(oldRow.owner)).values()];
+  const taken = new Set(
+    selectValidOwners(byOwner, [], (rows) => isZoneValidWithRows(zone, present, rows)),
+  );
+  for (const { oldRow } of byOwner.filter((ownerRows) => !taken.has(ownerRows)).flat())
+    lost.push(oldRow);
+
   return {
     base: reader.head().version,
     served: isSigned ? null : { digest: basis!.file!, serial: basis!.serial },
-    owners: [...taken].map((one) => one.map(({ row }) => row)),
+    owners: [...taken].map((ownerRows) => ownerRows.map(({ row }) => row)),
     lost,
   };
 }
 
-interface Wish {
-  readonly own: RRsetRow;
-  /** What the cluster is to get for it. */
+interface Candidate {
+  /** The row of the replaced store. */
+  readonly oldRow: RRsetRow;
+  /** The merged row to write to the cluster. */
   readonly row: RRsetRow;
 }
 
-type Owners = readonly (readonly Wish[])[];
+type Owners = readonly (readonly Candidate[])[];
 
-/** Null if the two contradict each other. */
-function mergedWith(own: RRsetRow, served: RRset, ttls: readonly number[]): RRset | null {
-  const { owner, type } = own;
-  const { rrset, conflict } = mergeRRset(own, served, ttls, "other");
-  const copy = { owner, type, ttl: rrset.ttl, rdatas: rrset.rdatas.map((one) => one.slice()) };
+/** Merges a row of the replaced store with the served RRset. Returns null if they conflict. */
+function mergeWithServed(oldRow: RRsetRow, served: RRset, ttls: readonly number[]): RRset | null {
+  const { owner, type } = oldRow;
+  const { rrset, conflict } = mergeRRset(oldRow, served, ttls, "other");
+  const copy = { owner, type, ttl: rrset.ttl, rdatas: rrset.rdatas.map((rdata) => rdata.slice()) };
   if (conflict === null) return copy;
-  // Each challenge stands for itself, and its order still waits for it.
+
+  // ACME challenges are independent of each other, and an order may still wait for each. So both
+  // sets are kept.
   const isChallenge = type === Type.TXT && isChallengeName(owner);
-  if (!isChallenge || own.base !== "") return null;
-  const more = own.rdatas.filter(
-    (one) => !copy.rdatas.some((other) => equalRdata(type, one, other)),
+  if (!isChallenge || oldRow.base !== "") return null;
+  const missingRdatas = oldRow.rdatas.filter(
+    (rdata) => !copy.rdatas.some((other) => equalRdata(type, rdata, other)),
   );
-  return { ...copy, rdatas: [...copy.rdatas, ...more] };
+  return { ...copy, rdatas: [...copy.rdatas, ...missingRdatas] };
 }
 
-/** Those of `owners` that are valid beside `taken`. A list that is not is halved. */
-function fitting(owners: Owners, taken: Owners, fits: (rows: RRsetRow[]) => boolean): Owners {
+/**
+ * Selects those of `owners` that are valid together with `taken`. An invalid list is halved, and
+ * each half is tried.
+ */
+function selectValidOwners(
+  owners: Owners,
+  taken: Owners,
+  fits: (rows: RRsetRow[]) => boolean,
+): Owners {
   if (owners.length === 0 || fits([...taken, ...owners].flat().map(({ row }) => row)))
     return owners;
   if (owners.length === 1) return [];
-  const first = fitting(owners.slice(0, owners.length >> 1), taken, fits);
-  return [...first, ...fitting(owners.slice(owners.length >> 1), [...taken, ...first], fits)];
+
+  const first = selectValidOwners(owners.slice(0, owners.length >> 1), taken, fits);
+  return [
+    ...first,
+    ...selectValidOwners(owners.slice(owners.length >> 1), [...taken, ...first], fits),
+  ];
 }
 
-function isValid(zone: Zone, present: ScannedFile, rows: readonly RRsetRow[]): boolean {
-  // Names of the API give way to records.
-  const ofFiles = (steering: Steering) => steering.filter(({ isFromApi }) => !isFromApi);
-  const steered = steeredIndex(mapValues(packedNames(zone.steered), ofFiles));
+function isZoneValidWithRows(zone: Zone, present: ScannedFile, rows: readonly RRsetRow[]): boolean {
+  // Names that were steered by API give way to records, so they are left out of the check.
+  const keepFileSteering = (steering: Steering) => steering.filter(({ isFromApi }) => !isFromApi);
+  const steered = steeredIndex(mapValues(packedNames(zone.steered), keepFileSteering));
   const { value, index } = withRows({ ...present, apex: zone.apex, digest: "", steered }, rows, 1);
   const faults = checkFittedZone(value, index, steered);
   return !hasError(faults) && !(zone.strict && faults.some(refusesStrict));

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a revision of a cluster that is not in force, whose files are known only by their digests. It may
- * have thousands of zone files, so only those are fetched that are asked for.
+ * Reads a revision (a version of the configuration and zone files that a cluster shares) that is
+ * not in force. Its files are known only by their digests. It may have thousands of zone files, so
+ * only the requested ones are fetched into a scratch folder.
  */
 
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -72,7 +73,10 @@ export function presentTree(stateFolder: string): Tree {
   return loadedTree(existsSync(list) ? readFileSync(list, "utf8") : "");
 }
 
-/** The revision of a server with `changes`. A file that the server lacks is empty, and is added to `missing`. */
+/**
+ * Opens the server's loaded revision with `changes` applied. A file that the server lacks reads as
+ * empty, and is added to `missing`.
+ */
 export function nextRevision(
   stateFolder: string,
   changes: TreeChanges,
@@ -93,24 +97,29 @@ export function nextRevision(
   };
 }
 
-/** Null if it has errors. */
+/**
+ * Parses and checks the configuration of a revision. Returns null if it is missing or has errors.
+ */
 export async function readRevisionConfig(source: RevisionSource): Promise<RevisionConfig | null> {
   const { tree, read, scratch, name } = source;
   const digest = tree.get(SHARED_CONFIG_NAME);
   if (digest === undefined) return null;
+
   const octets = await read(digest);
   const { value, placeOf, faults, blocks } = parseConfig(SHARED_CONFIG_NAME, octets);
   if (hasError(faults) || typeof value !== "object") return null;
+
   const raw = withDefaultMap((value ?? {}) as Written);
   const hasFolders = raw["zoneFolders"] !== undefined;
-  // The names of files say which zones a folder has.
+  // The zones of a folder follow from its file names, so empty files are enough.
   for (const path of hasFolders ? [...tree.keys()].filter(isInside) : []) {
     scratch.write(join(name, path), new Uint8Array());
   }
+
   const root = hasFolders ? scratch.pathOf(name) : resolve(name);
   const resolvePath = (path: string): string => resolve(root, path);
   const hasFile = (file: string): boolean => tree.has(relative(root, file));
-  const { decoded, faults: found } = decodeState(raw, {
+  const { decoded, faults: decodeFaults } = decodeState(raw, {
     placeOf,
     resolvePath,
     defaultCountryFile: resolvePath("country.mmdb"),
@@ -118,7 +127,8 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
     zonesFolder: root,
     learnedFolder: root,
   });
-  if (hasError(found) || hasError(checkState(decoded, raw, placeOf))) return null;
+  if (hasError(decodeFaults) || hasError(checkState(decoded, raw, placeOf))) return null;
+
   return {
     state: { ...withCutNames(decoded.state, blocks), ...exportMarkOf(octets) },
     raw,
@@ -129,7 +139,7 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
 export interface NextConfigJob {
   readonly stateFolder: string;
   readonly changes: TreeChanges;
-  /** Of the configuration, if the server has not saved it yet. */
+  /** The text of the configuration, if the server has not saved it yet. */
   readonly text?: Uint8Array;
 }
 
@@ -146,7 +156,10 @@ export interface NextConfig {
 
 const FILE_SECTIONS = ["keys", "remotes", "probes", "loads", "maps", "sources"];
 
-/** `next` is null if it has errors. `missing`: files that the server needs first. */
+/**
+ * In the result, `next` is null if the configuration has errors, and `missing` lists the files that
+ * the server needs first.
+ */
 export async function readNextConfig({ stateFolder, changes, text }: NextConfigJob) {
   const missing = new Set<FileDigest>();
   const source = {
@@ -154,6 +167,7 @@ export async function readNextConfig({ stateFolder, changes, text }: NextConfigJ
     ...(text && { read: async () => text }),
   };
   const config = await readRevisionConfig(source).finally(source.scratch.remove);
+
   const zones = [...(config?.state.zones ?? [])];
   const next: NextConfig | null = config && {
     state: { ...config.state, zones },
@@ -171,10 +185,13 @@ export function pathsOf(
   return new Map(zones.filter(hasOwnFile).map((zone) => [zone.apex, pathOf(zone)]));
 }
 
-/** Writes a zone file with all that it includes, and gives its place on disk. */
+/**
+ * Writes a zone file and all files that it includes to the scratch folder, and returns its path
+ * there.
+ */
 export async function fetchZone(source: RevisionSource, first: string): Promise<string> {
   const { tree, read, scratch, name } = source;
-  // It grows by the files that these include.
+  // The set grows during the loop, as `$INCLUDE` lines are found.
   const paths = new Set([first]);
   for (const path of paths) {
     if (!tree.has(path) || !isInside(path)) continue;
@@ -185,6 +202,7 @@ export async function fetchZone(source: RevisionSource, first: string): Promise<
       return 0;
     });
   }
+
   // The review does not read a zone file of the server, and reports it as missing.
   return scratch.pathOf(
     isInside(first) ? join(name, first) : join(name, "file outside the revision"),

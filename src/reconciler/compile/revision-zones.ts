@@ -48,9 +48,9 @@ import { compileZone, type FileStamp, readZone, stampOf, type ZoneJob } from "./
 export interface NextZone
   extends Pick<NextZoneJob, "apex" | "steered" | "aliases" | "children" | "verifiesZonemd"> {
   readonly strict: boolean | undefined;
-  /** Only its settings change. */
+  /** Only the settings of the zone change, and its file stays the same. */
   readonly keepsFile: boolean;
-  /** The path of its file in that revision; "" if it returns to the API. */
+  /** The path of its file in the next revision. Empty if the zone will be managed by API alone. */
   readonly path: string;
   /** The files that it is served from now. */
   readonly files: readonly FileStamp[];
@@ -61,14 +61,17 @@ export interface NextZone
 export interface NextSignedZone extends SignedZone {
   /** The path of its file in that revision; "" without one. */
   readonly path: string;
-  /** The file in force, if the zone gets other steered names: then the table does not show its hints. */
+  /**
+   * The file in force, if the zone's steered names change. The table then does not show the zone's
+   * hints.
+   */
   readonly resteered: string | null;
 }
 
 export interface RevisionZonesJob extends ChangedZones {
   readonly stateFolder: string;
   readonly changes: TreeChanges;
-  /** Of the revision in force. */
+  /** The file bounds of the revision in force. */
   readonly bounds: FileBounds;
   readonly zones: readonly NextZone[];
   /** Names in any zone whose `ends` are wanted. */
@@ -79,6 +82,7 @@ export interface RevisionZonesJob extends ChangedZones {
 export interface RevisionZones {
   /** One line for each RRset of the store that a file overrides. */
   readonly overridden: string[];
+  /** One line for each thing that the change would take away from clients. */
   readonly harms: string[];
   /** One line for each zone that servers would not load. */
   readonly rejected: string[];
@@ -108,7 +112,7 @@ export const noZones = (): RevisionZones => {
   };
 };
 
-/** Characters of the records in one line. */
+/** The most characters of record data that one line shows. */
 const DATA_MAX = 120;
 /** Once there are so many findings, those of further zone files are left out. */
 const FAULTS_MAX = 1000;
@@ -121,7 +125,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
   const findStore = (apex: string) =>
     readZoneHead(reader, zoneScope(apex)).version === 0 ? undefined : { stateFolder };
   const boundsOfCopy = () => ({ ...job.bounds, folder: source.scratch.pathOf(source.name) });
-  const found = noZones();
+  const result = noZones();
 
   try {
     // A first pass finds all missing files, so that the client can send them at once.
@@ -129,7 +133,7 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
       (zone) => zone.keepsFile || !isServedFrom(zone, source.tree.get(zone.path)),
     );
     for (const { path } of zones) if (path !== "") await fetchZone(source, path);
-    if (missing.size > 0) return { ...found, missing: [...missing] };
+    if (missing.size > 0) return { ...result, missing: [...missing] };
 
     const jobs = new Map<string, NextZoneJob>();
     for (const { path, owners, strict, keepsFile, ...zone } of zones) {
@@ -148,14 +152,14 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
       const faults = review.faults.map((fault) =>
         withRevisionPaths(fault, source.scratch.pathOf(source.name)),
       );
-      addReview(found, zone, { ...review, faults });
+      addReview(result, zone, { ...review, faults });
       if (keepsFile) continue;
 
       newFiles.set(apex, zoneJob.file);
       if (review.overrides && zoneJob.file !== "")
-        for (const line of listOverriddenRows(reader, zoneJob)) found.overridden.push(line);
+        for (const line of listOverriddenRows(reader, zoneJob)) result.overridden.push(line);
     }
-    addEnds(found.ends, job.owners, others);
+    addEnds(result.ends, job.owners, others);
 
     for (const signed of job.signed) {
       const { apex } = signed.zone;
@@ -163,32 +167,32 @@ export async function reviewRevisionZones(job: RevisionZonesJob): Promise<Revisi
       const bounds = newFiles.has(apex) ? jobs.get(apex)!.bounds : undefined;
       const records = openNextSource(served, signed.zone, file, { store: findStore(apex), bounds });
       const place = { file: signed.path, line: 0, column: 0 };
-      found.faults.push(...signingFindings(signed, records, place).slice(0, FAULTS_MAX));
+      result.faults.push(...signingFindings(signed, records, place).slice(0, FAULTS_MAX));
     }
-    return found;
+    return result;
   } finally {
     reader.close();
     source.scratch.remove();
   }
 }
 
-function addReview(found: RevisionZones, zone: NextZone, review: NextZoneReview): void {
+function addReview(result: RevisionZones, zone: NextZone, review: NextZoneReview): void {
   const { apex, strict, keepsFile } = zone;
-  for (const [owner, end] of review.ends) found.ends.set(owner, end);
+  for (const [owner, end] of review.ends) result.ends.set(owner, end);
 
   // If the store of this server cannot be read, other servers may still load the zone.
   const error = review.faults.find(
     (fault) => refusesZone(fault, strict) && fault.key !== "ZONE_STORE_UNREADABLE",
   );
-  if (error) found.rejected.push(`servers will reject ${apex}: ${error.detail}`);
+  if (error) result.rejected.push(`servers will reject ${apex}: ${error.detail}`);
   if (keepsFile) return;
 
-  found.harms.push(...review.harms);
-  addEffects(found.aliases, review.aliases);
-  found.edited.add(apex);
-  for (const [owner, types] of review.types) found.types.set(owner, types);
-  append(found.repointed, review.repointed);
-  if (found.faults.length < FAULTS_MAX) append(found.faults, review.faults);
+  result.harms.push(...review.harms);
+  addEffects(result.aliases, review.aliases);
+  result.edited.add(apex);
+  for (const [owner, types] of review.types) result.types.set(owner, types);
+  append(result.repointed, review.repointed);
+  if (result.faults.length < FAULTS_MAX) append(result.faults, review.faults);
 }
 
 /** A finding with the paths that the operator knows, instead of those of the copy in `folder`. */
@@ -216,14 +220,18 @@ function openNextSource(
   return built && openSource(built, null);
 }
 
-/** Whether the zone is served from this very file. That is mostly so for the first revision, and saves sending it. */
+/**
+ * Whether the zone is already served from a file with this digest. That is usual for the first
+ * revision, and saves sending the file.
+ */
 function isServedFrom(
-  { files: [own, included] }: NextZone,
+  { files: [mainFile, included] }: NextZone,
   digest: FileDigest | undefined,
 ): boolean {
-  if (own === undefined || included !== undefined || stampOf(own.file) !== own.stamp) return false;
+  if (mainFile === undefined || included !== undefined || stampOf(mainFile.file) !== mainFile.stamp)
+    return false;
 
-  const octets = readRegular(own.file);
+  const octets = readRegular(mainFile.file);
   return typeof octets !== "string" && hash("sha256", octets) === digest;
 }
 

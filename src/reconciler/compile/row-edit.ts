@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Changed rows of the store, put straight into the zone in force. They were checked before they were
- * stored, so only the shards that they touch are written, whatever the size of the zone. What cannot be
- * done this way is compiled from the file and all rows (stored-rows.ts), with the same result.
+ * Applies changed rows of the store directly to the served zone, without reading its file. The rows
+ * were checked before they were stored, so only the shards that they touch are rewritten, whatever
+ * the size of the zone. If that is impossible, the zone is compiled from its file and all rows
+ * (stored-rows.ts), with the same result. The "basis" of a zone names the file and the version of
+ * the store that it was made from.
  */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { sha256 } from "../../base/system/digest.ts";
@@ -28,7 +30,7 @@ import {
 import type { ZoneInForce } from "./zone-source.ts";
 
 export interface RowEdit {
-  /** Null if the table has it all. */
+  /** Null if the served zone already has all the changes. */
   readonly built: BuiltZone | null;
   readonly basis: ZoneBasis;
   readonly children: Children;
@@ -36,14 +38,17 @@ export interface RowEdit {
 
 export interface RowsJob {
   readonly inForce: ZoneInForce;
-  /** Of `inForce`. */
+  /** The basis of `inForce`. */
   readonly basis: ZoneBasis;
-  /** By key, all that were written after `basis`. */
+  /** All rows that were written after `basis`, by key. */
   readonly rows: ReadonlyMap<string, Row>;
   readonly children: Children;
 }
 
-/** More would keep the control thread from other changes for too long. Each row may touch another shard. */
+/**
+ * More rows would keep the control thread from other changes for too long. Each row may touch
+ * another shard.
+ */
 const QUICK_ROWS_MAX = 256;
 /** The names of so many shards are counted within some milliseconds. */
 const QUICK_SHARDS_MAX = 256;
@@ -56,7 +61,10 @@ export function isQuickEdit({ inForce, rows, children }: RowsJob): boolean {
   return ![...rows.values()].some(mayCountChildren);
 }
 
-/** A name may go, or hide those below it (src/serving/table/edit/edit-tree.ts). */
+/**
+ * Whether the row may remove a name or hide the names below it. The edit must then count children
+ * (src/serving/table/edit/edit-tree.ts).
+ */
 function mayCountChildren({ key, value }: Row): boolean {
   if (!key.startsWith(RRSET_KEYS)) return false;
   if (value === null) return true;
@@ -64,60 +72,84 @@ function mayCountChildren({ key, value }: Row): boolean {
   return rdatas.length === 0 || type === Type.NS || type === Type.DNAME;
 }
 
-/** For a thread of the pool, which also verifies the shards, as it does for a compiled zone. */
+/**
+ * Runs `editRows` in a thread of the pool, and also verifies the shards, as is done for a compiled
+ * zone.
+ */
 export function editRowsVerified(job: RowsJob): RowEdit | null {
   const edit = editRows(job);
   return edit?.built ? { ...edit, built: withVerifiedShards(edit.built) } : edit;
 }
 
-/** Null if the zone has to be compiled as a whole. Throws if a row is damaged. */
+/** Returns null if the zone has to be compiled as a whole. Throws if a row is damaged. */
 export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit | null {
   const { views, header } = inForce;
-  const sets = changedSets(basis, rows);
+  const sets = listChangedRRsets(basis, rows);
   const counter = rows.get(SERIAL_KEY)?.value;
   const serial = counter ? decodeCounter(counter) : basis.serial;
   if (sets === null || serialNewer(header.serial, serial)) return null;
   if (sets.some((set) => concernsAlias(inForce, set))) return null;
+
   const soa = sets.find(({ type }) => type === Type.SOA) ?? zoneSoa(views, header);
-  const rdatas = soa.rdatas.map((one) => soaWithSerial(one, serial));
-  const pairs = [...sets.filter((one) => one !== soa), { ...soa, rdatas }].map((set) => {
+  const rdatas = soa.rdatas.map((rdata) => soaWithSerial(rdata, serial));
+  const pairs = [...sets.filter((rrset) => rrset !== soa), { ...soa, rdatas }].map((set) => {
     const node = wholeNode(views, header, set.owner);
     const steered = node?.steered.map(({ type }) => type) ?? [];
     const isServed = set.rdatas.length > 0 && !isSteeredAway(steered, set.type);
     return { before: node?.rrsets.get(set.type) ?? null, now: isServed ? set : null };
   });
+
   const diff = diffOfPairs(pairs);
   const version = Math.max(...[FILE_KEY, SERIAL_KEY].map((key) => rows.get(key)?.version ?? 0));
-  const next = { file: basis.file, resets: basis.resets, version, counter: serial, serial };
-  if (diff.added.length + diff.removed.length === 0) return { built: null, basis: next, children };
-  // Rows have no signatures: stored-rows.ts decides what becomes of them in a signed zone.
+  const nextBasis = { file: basis.file, resets: basis.resets, version, counter: serial, serial };
+  if (diff.added.length + diff.removed.length === 0)
+    return { built: null, basis: nextBasis, children };
+
+  // Rows have no signatures, so stored-rows.ts decides how they are treated in a signed zone.
   if (header.signed) return null;
   const built = editZone({ ...inForce, ...diff, children, fixed: NOTHING_FIXED, digest: sha256 });
-  return built === null ? null : { built, basis: next, children };
+  return built === null ? null : { built, basis: nextBasis, children };
 }
 
-/** An ALIAS changes the policies of its zone, and so may a record that stands in its way. */
+/**
+ * Whether the RRset is an ALIAS or may conflict with one. Either may change the policies of the
+ * zone.
+ */
 function concernsAlias({ views, header, policies }: ZoneInForce, { owner, type }: RRset): boolean {
   if (type === Type.ALIAS) return true;
-  if (![Type.A, Type.AAAA, Type.CNAME, Type.NS].some((one) => one === type)) return false;
+  if (![Type.A, Type.AAAA, Type.CNAME, Type.NS].some((conflicting) => conflicting === type))
+    return false;
+
   const node = zoneNode(views, header, owner);
   if (node === null) return false;
-  return node.rrsets.has(Type.ALIAS) || node.steered.some((one) => isHidden(policies[one.policy]!));
+  return (
+    node.rrsets.has(Type.ALIAS) ||
+    node.steered.some((steered) => isHidden(policies[steered.policy]!))
+  );
 }
 
-/** The RRsets as they are to be; null if the file has to be read for that. */
-function changedSets({ file, rebase }: ZoneBasis, rows: ReadonlyMap<string, Row>): RRset[] | null {
+/**
+ * Returns the new state of each changed RRset, or null if that cannot be known without reading the
+ * zone file.
+ */
+function listChangedRRsets(
+  { file, rebase }: ZoneBasis,
+  rows: ReadonlyMap<string, Row>,
+): RRset[] | null {
   const fileRow = rows.get(FILE_KEY);
   if (fileRow === undefined && (rebase !== undefined || !rows.has(SERIAL_KEY))) return null;
   if (fileRow && (fileRow.value === null || decodeFile(fileRow.value).digest !== file)) return null;
-  // The rebase may be that of version 0.3.0, which does not merge.
+
+  // The rebase in the store may have been written by version 0.3.0, which does not merge.
   if (rebase?.isMerged) return null;
+
   const dropped = rebase?.dropped === "all" ? null : new Set(rebase?.dropped);
   const sets: RRset[] = [];
   for (const { key, value, version } of rows.values()) {
     if (!key.startsWith(RRSET_KEYS)) continue;
     if (value !== null) sets.push(decodeRRset({ key, value }));
-    // R3 of zone-rows.ts.
+    // A row that was deleted after the `file` row was written is a deleted RRset (R3 of
+    // zone-rows.ts).
     else if (version > (fileRow?.version ?? 0))
       sets.push({ ...nameOfKey(key), ttl: 0, rdatas: [] });
     else if (dropped?.has(key) === false) return null;

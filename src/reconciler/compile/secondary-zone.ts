@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Results for secondary zones that need no job in the pool. The way there and back costs several times as
- * much as they do, and a new secondary has three of them for each of its zones: before the transfer, for its
- * check, and for the stored file.
+ * Shortcuts that give the result of a secondary zone without a job in the pool. The round trip to
+ * the pool costs several times as much as the work, and a new secondary needs three results for
+ * each of its zones: before the transfer, for its check, and for the stored file.
  *
  * Invariant
- *   same-result  Each is what compileZone gives. Where that is in doubt there is none.
+ *   same-result  Each result equals that of `compileZone`. If that is uncertain, null is returned.
  */
 import { statSync } from "node:fs";
 import { fault } from "../../base/common/faults.ts";
@@ -43,24 +43,27 @@ export function compileReceived(zone: Wanted, tableOctets: number): CompiledZone
   if (!isSecondary(zone) || zone.unsaved !== undefined) return null;
   if (zone.steered.length > 0 || zone.aliases || verifiesZonemd(zone)) return null;
 
-  const compiled = compileUsual(apex, file, tableOctets);
+  const compiled = compileWithAddon(apex, file, tableOctets);
   if (compiled === null) return null;
 
-  const { octets, ...read } = compiled;
+  const { octets, ...fileFacts } = compiled;
   const built = new PackedZone(viewsOf(octets.slice()), SEGMENT_ALIGN, octets.length);
-  return { apex, built, faults: [], files: [{ file, ...read }] };
+  return { apex, built, faults: [], files: [{ file, ...fileFacts }] };
 }
 
-/** Whether a received file is sure to have no finding. If not, the whole check has to tell. */
+/**
+ * Whether a received file is certain to have no error or warning. If false, the full check must
+ * decide.
+ */
 export function hasNoFinding(zone: WantedZone, file: string, tableOctets: number): boolean {
   if (zone.steered || verifiesZonemd(zone)) return false;
-  return compileUsual(zone.apex, file, tableOctets) !== null;
+  return compileWithAddon(zone.apex, file, tableOctets) !== null;
 }
 
 let writer: Writer | undefined;
 
 /** Null if the zone is large or unusual, or may have a finding. The next call overwrites `octets`. */
-function compileUsual(apex: string, file: string, tableOctets: number) {
+function compileWithAddon(apex: string, file: string, tableOctets: number) {
   const native = loadNativeZones();
   if (native === null || native.zoneSizeMax > tableOctets) return null;
 
@@ -68,6 +71,6 @@ function compileUsual(apex: string, file: string, tableOctets: number) {
   writer.octets.fill(0, 0, writer.at);
   writer.at = 0;
   skip(writer, SEGMENT_ALIGN);
-  const read = native.putFile(writer, apex, file);
-  return read && { ...read, octets: writer.octets.subarray(0, writer.at) };
+  const fileFacts = native.putFile(writer, apex, file);
+  return fileFacts && { ...fileFacts, octets: writer.octets.subarray(0, writer.at) };
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Notices that a zone's records changed and its serial did not.
+ * Warns when the records of a zone have changed and its serial has not increased.
  *
- * It is served all the same: the file is what the operator wants. But secondaries, caches of tools
- * and people compare serials, and half a file that was read while it was written looks like this,
- * too. A changed policy alters a zone without its file, so only changes of files are looked at.
+ * The zone is still served, because the file is what the operator wants. But secondaries, tools and
+ * people compare serials, and a file that was read while half written looks the same. A changed
+ * policy alters a zone without its file, so only changes of files are checked.
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { serialNewer } from "../../dns/zone/serial.ts";
@@ -12,14 +12,17 @@ import { shardDigestsOf } from "../../serving/table/packed-zone.ts";
 import type { CompiledZone } from "./batches.ts";
 import type { FileStamp } from "./zone.ts";
 
-/** The version before: in force, or about to be. */
+/** The previous version of a zone, which is in force or about to be. */
 export interface ZoneVersion {
   readonly serial: number;
-  /** Digests of its shards: equal ones hold equal records. */
+  /** The digests of its shards. Equal digests mean equal records. */
   readonly digests: Uint8Array;
 }
 
-/** A warning, or nothing. `filesBefore` are those that `before` was read from, if that is known. */
+/**
+ * Returns one warning or none. `filesBefore` are the files that `before` was read from, if they are
+ * known.
+ */
 export function serialFaults(
   before: ZoneVersion | null,
   filesBefore: readonly FileStamp[] | undefined,
@@ -29,6 +32,7 @@ export function serialFaults(
   if (before === null || filesBefore === undefined || built === null || !zoneFile) return [];
   if (sameFiles(filesBefore, files) || serialNewer(built.serial, before.serial)) return [];
   if (Buffer.compare(before.digests, shardDigestsOf(built)) === 0) return [];
+
   const detail =
     built.serial === before.serial
       ? `the records have changed, but the serial is still ${built.serial}`

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One job done by two threads: a leader that has it, and a helper that helps where it can.
+ * Lets two threads share one job: a leader that owns the job, and an optional helper.
  *
- * The leader splits a piece of work into parts, and both take parts from one counter until none is
- * left. The leader never needs the helper: one that comes late, or not at all, because all threads of
- * the pool are busy, costs nothing, and there is nothing to be decided beforehand about who does
- * what. Both wait in `Atomics.wait` and not in the event loop, since a compilation is one long
- * synchronous call.
+ * The leader splits a piece of work into parts, and both threads take part numbers from one shared
+ * counter until none is left. The leader never needs the helper. A helper that comes late or never,
+ * because the pool is busy, costs nothing, and no parts are assigned in advance. Both threads wait
+ * in `Atomics.wait` and not in the event loop, since a compilation is one long synchronous call.
+ * The "bell" is a shared word that wakes the other thread after a message was posted.
  *
  *   leader   posts { parts, counter, work }, rings, takes parts, waits for those that the helper took
  *   helper   waits for the bell, reads the work, takes parts, posts { part, result }, rings
@@ -15,8 +15,8 @@
  *   W1  Each part is done once: by the thread that got its number from the counter.
  *   W2  Each piece of work has a counter of its own, so a helper that is late takes nothing of the next.
  *   W3  A part that throws in the helper throws in the leader.
- *   W4  The leader waits for the helper only while the helper has a part; should its thread die then, who
- *       started both ends both (compile/compilers.ts).
+ *   W4  The leader waits for the helper only while the helper has a part. If the helper's thread
+ *       dies then, the caller that started both aborts both (compile/compilers.ts).
  */
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 
@@ -25,13 +25,15 @@ const BELL_LEADER = 0;
 const BELL_HELPER = 1;
 const BELL_WORDS = 2;
 
-/** One end of the line between leader and helper. Crosses threads; the port is to be transferred. */
+/**
+ * One end of the link between leader and helper. When it is sent to a thread, its port must be
+ * transferred.
+ */
 export interface WorkLink {
   readonly port: MessagePort;
   readonly bell: Int32Array;
 }
 
-/** Both ends of a line. */
 export function createWorkLinks(): { readonly leader: WorkLink; readonly helper: WorkLink } {
   const bell = new Int32Array(new SharedArrayBuffer(BELL_WORDS * 4));
   const { port1, port2 } = new MessageChannel();
@@ -51,10 +53,12 @@ interface PartDone {
   readonly error?: unknown;
 }
 
-/** Does part `part` of a piece of work. What it gives must be able to cross threads. */
+/** Does one part of a piece of work. Its result must be fit for `postMessage`. */
 export type DoPart<W, R> = (work: W, part: number) => R;
 
-/** Does all parts of `work`, with the helper's help if there is one; gives the results in order. */
+/**
+ * Does all parts of `work`, together with the helper if there is one. Returns the results in order.
+ */
 export function doParts<W, R>(
   link: WorkLink | null,
   work: W,
@@ -66,17 +70,20 @@ export function doParts<W, R>(
     for (let part = 0; part < parts; part += 1) results[part] = doPart(work, part);
     return results;
   }
+
   const counter = new Int32Array(new SharedArrayBuffer(4));
   const task: Task = { work, parts, counter };
   link.port.postMessage(task);
-  ring(link, BELL_LEADER);
+  ringBell(link, BELL_LEADER);
+
   let missing = parts;
-  for (let part = next(counter); part < parts; part = next(counter)) {
+  for (let part = takeNextPart(counter); part < parts; part = takeNextPart(counter)) {
     results[part] = doPart(work, part);
     missing -= 1;
   }
+
   while (missing > 0) {
-    const { part, result, error } = waitFor(link, BELL_HELPER) as PartDone;
+    const { part, result, error } = waitForMessage(link, BELL_HELPER) as PartDone;
     if (error !== undefined) throw error;
     results[part] = result as R;
     missing -= 1;
@@ -84,19 +91,19 @@ export function doParts<W, R>(
   return results;
 }
 
-/** Tells the helper that there will be no more work. */
+/** Signals to the helper that there is no more work. */
 export function dismiss(link: WorkLink): void {
   link.port.postMessage(null);
-  ring(link, BELL_LEADER);
+  ringBell(link, BELL_LEADER);
 }
 
-/** The helper's whole life: helps until it is dismissed. */
+/** The main loop of the helper. It takes parts of each piece of work until it is dismissed. */
 export function assist<W, R>(link: WorkLink, doPart: DoPart<W, R>): void {
   for (;;) {
-    const task = waitFor(link, BELL_LEADER) as Task | null;
+    const task = waitForMessage(link, BELL_LEADER) as Task | null;
     if (task === null) return;
     const { work, parts, counter } = task;
-    for (let part = next(counter); part < parts; part = next(counter)) {
+    for (let part = takeNextPart(counter); part < parts; part = takeNextPart(counter)) {
       let done: PartDone;
       try {
         done = { part, result: doPart(work as W, part) };
@@ -104,26 +111,29 @@ export function assist<W, R>(link: WorkLink, doPart: DoPart<W, R>): void {
         done = { part, error };
       }
       link.port.postMessage(done);
-      ring(link, BELL_HELPER);
+      ringBell(link, BELL_HELPER);
     }
   }
 }
 
-function next(counter: Int32Array): number {
+function takeNextPart(counter: Int32Array): number {
   return Atomics.add(counter, 0, 1);
 }
 
-function ring({ bell }: WorkLink, which: number): void {
-  Atomics.add(bell, which, 1);
-  Atomics.notify(bell, which);
+function ringBell({ bell }: WorkLink, bellWord: number): void {
+  Atomics.add(bell, bellWord, 1);
+  Atomics.notify(bell, bellWord);
 }
 
-/** The next message of the other side. The bell is read first, so that no ring is missed. */
-function waitFor({ port, bell }: WorkLink, which: number): unknown {
+/**
+ * Blocks until the other side has sent a message. The bell is read first, so that no ring is
+ * missed.
+ */
+function waitForMessage({ port, bell }: WorkLink, bellWord: number): unknown {
   for (;;) {
-    const rung = Atomics.load(bell, which);
-    const got = receiveMessageOnPort(port);
-    if (got !== undefined) return got.message;
-    Atomics.wait(bell, which, rung);
+    const ringCount = Atomics.load(bell, bellWord);
+    const received = receiveMessageOnPort(port);
+    if (received !== undefined) return received.message;
+    Atomics.wait(bell, bellWord, ringCount);
   }
 }

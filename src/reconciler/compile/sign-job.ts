@@ -15,7 +15,7 @@ import { type Finish, prepareSigning, type SignInput } from "../../serving/sign/
 import type { BuiltZone } from "../../serving/table/build/build-zone.ts";
 import { type DoPart, doParts, type WorkLink } from "./shared-work.ts";
 
-/** Plain data, for any thread. The caller holds the table meanwhile. */
+/** Plain data that can be sent to any thread. The caller must hold the table until the job ends. */
 export interface SignJob extends SignInput {
   readonly privateKeys: PrivateKeys;
 }
@@ -23,23 +23,27 @@ export interface SignJob extends SignInput {
 /** Two words of shared memory: the parts that are done, and all parts. */
 export type Progress = Int32Array;
 
-/** More would keep the control thread from other changes for too long. */
+/** A longer job would keep the control thread from other changes for too long. */
 const QUICK_MICROS_MAX = 10_000;
 
 const TOO_SLOW = new Error("the job is not quick");
 
-/** What `isQuickSign` has prepared. */
+/** The work that `isQuickSign` has prepared, so that `runSignJob` need not repeat it. */
 const prepared = new WeakMap<SignJob, Finish>();
 
-/** Whether the control thread may do the job itself. Finding that out is quick in any case. */
+/**
+ * Whether the control thread may do the job itself. The test stops as soon as the estimated cost
+ * exceeds the limit.
+ */
 export function isQuickSign(job: SignJob): boolean {
-  let left = QUICK_MICROS_MAX;
+  let leftMicros = QUICK_MICROS_MAX;
   const spend = (micros: number): void => {
-    left -= micros;
-    if (left < 0) throw TOO_SLOW;
+    leftMicros -= micros;
+    if (leftMicros < 0) throw TOO_SLOW;
   };
+
   try {
-    prepared.set(job, prepareSigning(job, toolsOf(job.privateKeys), spend));
+    prepared.set(job, prepareSigning(job, getSigningTools(job.privateKeys), spend));
     return true;
   } catch {
     // Any other error comes again in the pool, which reports it.
@@ -48,8 +52,9 @@ export function isQuickSign(job: SignJob): boolean {
 }
 
 /**
- * The result has `signing`, unless the source is a placeholder. Shards that the zone in force has are
- * without octets. Throws if a private key is missing or cannot sign.
+ * Signs the zone. The result has `signing`, unless the source is a placeholder. Shards that are
+ * equal to those in force come without their octets. Throws if a private key is missing or cannot
+ * sign.
  */
 export function runSignJob(
   job: SignJob,
@@ -57,8 +62,9 @@ export function runSignJob(
   progress: Progress | null = null,
 ): Result<BuiltZone> {
   const { privateKeys } = job;
-  const finish = prepared.get(job) ?? prepareSigning(job, toolsOf(privateKeys));
+  const finish = prepared.get(job) ?? prepareSigning(job, getSigningTools(privateKeys));
   prepared.delete(job);
+
   return finish((work) => {
     if (progress !== null) Atomics.store(progress, 1, work.parts.length);
     const shared = { work, privateKeys, progress, isLarge: work.parts.length >= LARGE_PARTS_MIN };
@@ -74,45 +80,47 @@ interface SharedWork {
 }
 
 export const doSignPart: DoPart<SharedWork, SignedPart | Fault> = (shared, part) => {
-  const done = signPart(shared.work, part, toolsOf(shared.privateKeys));
+  const signed = signPart(shared.work, part, getSigningTools(shared.privateKeys));
   if (shared.progress !== null) Atomics.add(shared.progress, 0, 1);
-  if ("key" in done || !shared.isLarge) return done;
+  if ("key" in signed || !shared.isLarge) return signed;
   return {
-    ...done,
-    segment: { ...done.segment, octets: inSharedMemory(shared, done.segment.octets) },
+    ...signed,
+    segment: { ...signed.segment, octets: copyToSharedMemory(shared, signed.segment.octets) },
   };
 };
 
 const LARGE_PARTS_MIN = 32;
 const CHUNK_SIZE = 4 * 1024 * 1024;
 
-/** What this thread has left of its last chunk. */
-const rests = new WeakMap<SharedWork, Uint8Array>();
+/** The unused end of this thread's last chunk of shared memory. */
+const freeSpace = new WeakMap<SharedWork, Uint8Array>();
 
 /**
- * A large result is not copied from thread to thread, and its memory returns to the system when it is
- * published: thousands of small buffers would stay with the allocator.
+ * Copies a part of a large result into shared memory. It then needs no copy between threads, and
+ * its memory returns to the system when it is published. Thousands of small buffers would stay with
+ * the allocator.
  */
-function inSharedMemory(work: SharedWork, octets: Uint8Array): Uint8Array {
-  let rest = rests.get(work);
+function copyToSharedMemory(work: SharedWork, octets: Uint8Array): Uint8Array {
+  let rest = freeSpace.get(work);
   if (rest === undefined || rest.length < octets.length) {
     rest = new Uint8Array(new SharedArrayBuffer(Math.max(CHUNK_SIZE, octets.length)));
   }
+
   rest.set(octets);
   // The engine copies shared memory octet by octet unless both sides are aligned alike.
-  rests.set(work, rest.subarray((octets.length + 7) & ~7));
+  freeSpace.set(work, rest.subarray((octets.length + 7) & ~7));
   return rest.subarray(0, octets.length);
 }
 
-/** A signer remembers the keys that it has parsed. */
-const known = new WeakMap<PrivateKeys, Tools>();
+/** The tools are cached, because a signer keeps the keys that it has parsed. */
+const toolsByKeys = new WeakMap<PrivateKeys, Tools>();
 
-function toolsOf(privateKeys: PrivateKeys): Tools {
-  const tools = known.get(privateKeys) ?? {
+function getSigningTools(privateKeys: PrivateKeys): Tools {
+  const tools = toolsByKeys.get(privateKeys) ?? {
     signer: createSigner(privateKeys),
     digest: sha256,
     createHash,
   };
-  known.set(privateKeys, tools);
+  toolsByKeys.set(privateKeys, tools);
   return tools;
 }

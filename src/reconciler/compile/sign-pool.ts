@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Has a zone signed in the pool, a large one by two threads. Nothing of the signer is loaded here. */
+/**
+ * Sends a signing job to the pool, and a large one to two threads. This file does not load the
+ * signer itself (sign-job.ts).
+ */
 
 import type { Piscina } from "piscina";
 import type { Fault } from "../../base/common/faults.ts";
@@ -22,11 +25,12 @@ export interface SignTask {
   readonly progress: Progress;
 }
 
-/** A signed zone without its source, which need not travel back. */
+/** The reply of the thread: the signed zone without its source, which the caller already has. */
 export interface SignAnswer {
   readonly zone: BuiltZone | null;
   readonly faults: readonly Fault[];
   readonly facts?: SignedFacts;
+  /** The number of signatures that were made. */
   readonly made?: number;
 }
 
@@ -34,7 +38,10 @@ export interface SignAnswer {
 export type OnProgress = (percent: number) => void;
 
 const PROGRESS_MS = 10_000;
-/** Fewer names, or signatures of steered answers, are signed before a second thread is up. */
+/**
+ * A zone with fewer names, or fewer signatures of steered answers, is done before a second thread
+ * has started.
+ */
 const HELPER_OWNERS_MIN = 4096;
 const HELPER_VARIANTS_MIN = 8192;
 
@@ -49,11 +56,13 @@ export async function signInPool(
   const source = job.source ?? keptZone({ ...inForce!, header: sourceOf(inForce!.header) });
   const links = THREADS > 1 && isLargeSigning(job) ? createWorkLinks() : null;
   const link = links?.leader ?? null;
+
   const progress = new Int32Array(new SharedArrayBuffer(8));
   const timer = setInterval(() => {
     const share = Atomics.load(progress, 0) / Math.max(1, Atomics.load(progress, 1));
     onProgress(Math.floor(100 * share));
   }, PROGRESS_MS).unref();
+
   try {
     const task: SignTask = { job, link, progress };
     const transferList = link === null ? [] : [link.port];
@@ -82,8 +91,10 @@ export function isLargeSigning({ inForce, source }: SignJob): boolean {
   const { ownerCount } = source ?? sourceOf(inForce!.header);
   const { policies } = source ?? inForce!;
   if (ownerCount >= HELPER_OWNERS_MIN) return true;
+
   const variants = inForce?.header.signing?.facts.variants;
-  // Before its first signing the variants of a zone are not counted; one shard is one thread's.
+  // Before the first signing, the number of variants is unknown. A zone needs several shards to
+  // gain from a helper.
   if (variants === undefined) return policies.length > 0 && ownerCount > HELPER_OWNERS_MIN / 8;
   return variants >= HELPER_VARIANTS_MIN;
 }

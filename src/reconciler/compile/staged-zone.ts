@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Compares a zone of the revision that is being rolled out, with its rows, to what is served. */
+/**
+ * Compares a zone of the revision that is being rolled out, with its rows, to the served zone. It
+ * finds the record types that the new version adds.
+ */
 import { nameToText } from "../../dns/protocol/names.ts";
 import { ownerName, typesAt } from "../../dns/zone/owner-index.ts";
 import { refusesZone } from "../../dns/zone/strict.ts";
@@ -16,7 +19,10 @@ export interface StagedZoneJob
 }
 
 export interface StagedZone {
-  /** By name: the types that it is served without. Of a signed file: only those of its apex. */
+  /**
+   * By name: the types that the new version has and the served one lacks. For a signed file, only
+   * the apex is compared.
+   */
   readonly added: ReadonlyMap<string, readonly number[]>;
   /** Why the zone would not be loaded. */
   readonly error?: string | undefined;
@@ -30,16 +36,18 @@ export function compareStagedZone({
 }: StagedZoneJob): StagedZone {
   const { zone, faults } = readChangedZone({ ...job, store: { stateFolder } });
   const added = new Map<string, readonly number[]>();
-  const error = faults.find((one) => refusesZone(one, strict));
+  const error = faults.find((fault) => refusesZone(fault, strict));
   if (zone === null || error || served.root === 0) return { added, error: error?.detail };
+
   const { value, index } = zone;
   const before = sourceZone(served.views, served.root, value.apex);
-  const compare = (owner: Uint8Array): void => {
+  const noteAddedTypes = (owner: Uint8Array): void => {
     const { records } = typesInTable(served.views, before, owner);
     const types = typesAt(zone, owner).filter((type) => !records.includes(type));
     if (types.length > 0) added.set(nameToText(owner), types);
   };
-  if (isSignedFile(zone)) compare(value.apex);
-  else for (let i = 0; i < index.ownerCount; i += 1) compare(ownerName(value, index, i));
+
+  if (isSignedFile(zone)) noteAddedTypes(value.apex);
+  else for (let i = 0; i < index.ownerCount; i += 1) noteAddedTypes(ownerName(value, index, i));
   return { added };
 }

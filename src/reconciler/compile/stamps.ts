@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Stamps: short texts that change when their file does. */
+/** Makes file stamps: short strings from a file's metadata, which change when the file does. */
 import { type BigIntStats, statSync } from "node:fs";
 import { currentAddon } from "../../runtime/dataplane/native-sources.ts";
 
 /**
- * Modification time, size, time of change, inode; "" if the file cannot be examined. The time of
- * change cannot be set: it tells of an edit after which the modification time was put back.
+ * Returns modification time, size, change time and inode, or "" if the file cannot be examined. The
+ * change time cannot be set, so it reveals an edit after which the modification time was put back.
  */
 export function stampOf(file: string): string {
   try {
-    const found = statSync(file, { bigint: true, throwIfNoEntry: false });
-    return found === undefined ? "" : stampText(found);
+    const stats = statSync(file, { bigint: true, throwIfNoEntry: false });
+    return stats === undefined ? "" : stampText(stats);
   } catch {
     return "";
   }
@@ -19,10 +19,13 @@ export function stampOf(file: string): string {
 /** Fewer files are not worth loading the addon. */
 export const MANY_FILES = 32;
 
-/** The stamp of each file. The addon saves the objects that Node.js makes for each. */
+/**
+ * Returns the stamp of each file. For many files the addon is used, which avoids a `Stats` object
+ * for each.
+ */
 export function stampsOf(files: readonly string[]): string[] {
-  const known = files.length < MANY_FILES ? undefined : currentAddon()?.stampFiles(files);
-  return files.map((file, i) => known?.[i] || stampOf(file));
+  const nativeStamps = files.length < MANY_FILES ? undefined : currentAddon()?.stampFiles(files);
+  return files.map((file, i) => nativeStamps?.[i] || stampOf(file));
 }
 
 /** Joined and not concatenated: a concatenated string keeps its parts, at five times the memory. */

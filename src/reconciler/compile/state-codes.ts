@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The codes (ISO 3166-2) of states in all countries, for databases that have only their names. Those are partly
- * English, which the Unicode CLDR has, and partly the local ones of the standard. Both libraries are loaded when a
- * map first needs them. `src/steering/geo/states.ts` goes first: it has the spellings of vendors for the large countries.
+ * Finds the ISO 3166-2 code of a state or province, for location databases that have only its name.
+ * Some names are English, as in the Unicode CLDR, and others are the local ones of the standard.
+ * Both libraries are loaded when a map first needs them. `src/steering/geo/states.ts` takes
+ * precedence: it has the vendors' spellings for the large countries.
  *
  * Invariant
- *   no-guess  A name that fits two codes has none. Neither have a city and the province of the same name, if both
- *       fit one code. A row with that code is then a finding.
+ *   no-guess  A name that fits two codes gets none. Nor do a city and the province of the same name, if both fit
+ *       one code. A rule that uses such a code is then reported.
  */
 import { createRequire } from "node:module";
 import { hasStateCodes, type StateCodes, stateCode } from "../../steering/geo/states.ts";
 import type { WalkedDatabase } from "../../steering/geo/types.ts";
 
-/** Kinds of states, which one source writes and the other does not. */
+/** Words for the kind of a state, which one source includes in the name and another does not. */
 const KINDS =
   /\b(autonomous|canton|city|community|county|department|district|governorate|municipality|oblast|of|prefecture|province|region|state|territory)\b|-do$/g;
 
@@ -32,20 +33,20 @@ const SPELLINGS = {
   VN: "SG Ho Chi Minh City (HCMC)",
 };
 
-const spelled = (): (readonly [string, string])[] =>
+const listExtraSpellings = (): (readonly [string, string])[] =>
   Object.entries(SPELLINGS).flatMap(([country, rows]) =>
     [...rows.matchAll(/(\w+) ([^,]+)/g)].flatMap(([, code, names]) =>
       names!.split("/").map((name) => [`${country} ${name}`, code!] as const),
     ),
   );
 
-const plain = (name: string): string => name.normalize("NFD").toLowerCase();
-const letters = (name: string): string => name.replace(/[^a-z]/g, "");
+const normalizeName = (name: string): string => name.normalize("NFD").toLowerCase();
+const keepLetters = (name: string): string => name.replace(/[^a-z]/g, "");
 
-/** The spelling as it is, and without its kind. */
-function keysOf(country: string, name: string): readonly string[] {
-  const text = plain(name);
-  return [`${country} ${letters(text)}`, `${country}~${letters(text.replace(KINDS, ""))}`];
+/** Returns two lookup keys for a name: as it is spelled, and without the words of KINDS. */
+function listLookupKeys(country: string, name: string): readonly string[] {
+  const text = normalizeName(name);
+  return [`${country} ${keepLetters(text)}`, `${country}~${keepLetters(text.replace(KINDS, ""))}`];
 }
 
 export function stateCodesOf(database: WalkedDatabase | null): StateCodes {
@@ -58,39 +59,55 @@ export function stateCodesOf(database: WalkedDatabase | null): StateCodes {
   };
 }
 
-/** Codes have capitals and digits alone. */
+/** A code has only capitals and digits, so a text with a small letter is a name. */
 const isName = (text: string): boolean => /[a-z]/.test(text);
 
-/** By country and name. */
+/**
+ * Finds the codes for the state names of the database. The keys of the result are "country name".
+ */
 function matchNames({ records }: WalkedDatabase): ReadonlyMap<string, string> {
-  const known = readLibraries();
-  const names = new Map(records.map((one) => [`${one.country} ${one.subdivision}`, one]));
-  const found = [...names].flatMap(([key, { country, subdivision }]) => {
-    const codes = keysOf(country, subdivision).flatMap((one) => known.get(one) ?? [])[0];
+  const codesByKey = readLibraries();
+  const names = new Map(
+    records.map((record) => [`${record.country} ${record.subdivision}`, record]),
+  );
+
+  const matches = [...names].flatMap(([key, { country, subdivision }]) => {
+    const codes = listLookupKeys(country, subdivision).flatMap(
+      (lookupKey) => codesByKey.get(lookupKey) ?? [],
+    )[0];
     return codes?.size === 1 && isName(subdivision) ? { key, country, code: [...codes][0]! } : [];
   });
-  const alike = Map.groupBy(found, ({ country, code }) => `${country} ${code}`);
-  // Other names with one code are spellings of one state, as Berlin and State of Berlin.
-  const sure = [...alike.values()]
+
+  const matchesByCode = Map.groupBy(matches, ({ country, code }) => `${country} ${code}`);
+  // Unless one is a city, several names with one code are spellings of one state, such as Berlin
+  // and State of Berlin.
+  const unambiguous = [...matchesByCode.values()]
     .filter((group) => group.length === 1 || !group.some(({ key }) => /\bcity\b/i.test(key)))
     .flat();
-  return new Map([...sure.map(({ key, code }) => [key, code] as const), ...spelled()]);
+  return new Map([
+    ...unambiguous.map(({ key, code }) => [key, code] as const),
+    ...listExtraSpellings(),
+  ]);
 }
 
-/** Codes by the keys of their names. Only states of the first level, which are those that databases have. */
+/**
+ * Returns the codes by lookup key. It covers only first-level subdivisions, which are those that
+ * databases have.
+ */
 function readLibraries(): ReadonlyMap<string, ReadonlySet<string>> {
   const load = createRequire(import.meta.url);
   const { iso31662 } = load("iso-3166/2.js") as Pick<typeof import("iso-3166"), "iso31662">;
   const english: Readonly<Record<string, string>> = load(
     "cldr-subdivisions-full/subdivisions/en/en.json",
   ).subdivisions.localeDisplayNames.subdivisions;
-  const known = new Map<string, Set<string>>();
+
+  const codesByKey = new Map<string, Set<string>>();
   for (const { code: whole, name, parent } of iso31662) {
     const [country = "", code = ""] = whole.split("-");
     if (parent !== country) continue;
     const names = [name, english[`${country}${code}`.toLowerCase()] ?? name];
-    for (const key of names.flatMap((one) => keysOf(country, one)))
-      known.set(key, (known.get(key) ?? new Set<string>()).add(code));
+    for (const key of names.flatMap((spelling) => listLookupKeys(country, spelling)))
+      codesByKey.set(key, (codesByKey.get(key) ?? new Set<string>()).add(code));
   }
-  return known;
+  return codesByKey;
 }

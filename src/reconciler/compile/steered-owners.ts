@@ -28,25 +28,30 @@ export function steeredOwner(name: SteeredName): SteeredOwner {
   return { owner, ...steeredKind([name])[0]! };
 }
 
-/** Octets of their text, if there are many. */
+/** The size of the text of the names, in octets. 0 for a short list that is not packed. */
 export function steeredSize(names: SteeredNames): number {
   return isPacked(names) ? names.reduce((sum, { keys }) => sum + keys.length, 0) : 0;
 }
 
-/** `make` gives the memory of a zone that threads share. */
+/**
+ * Builds the index of the names. `make` allocates its memory, if the zone is shared between
+ * threads.
+ */
 export function steeredIndex(names: SteeredNames, make?: MakeBuffer): SteeredIndex {
   if (!isPacked(names)) return indexSteered(names.map(steeredOwner));
+
   // On the wire a name is no longer than its text with the newline.
   const size = steeredSize(names);
   let text: Buffer;
   let from = 0;
-  const write: WriteOwner = (octets, at) => {
+  const write: WriteOwner = (octets, offset) => {
     let to = from;
     while (text[to] !== 0x0a) to += 1;
-    const ownerSize = writeName(text, from, to, ROOT_NAME, octets, at);
+    const ownerSize = writeName(text, from, to, ROOT_NAME, octets, offset);
     from = to + 1;
     return ownerSize;
   };
+
   const fill: Parameters<typeof buildSteeredIndex>[1] = (add) => {
     for (const { keys, values, valueAt } of mapValues(names, steeredKind)) {
       [text, from] = [Buffer.from(keys, "latin1"), 0];

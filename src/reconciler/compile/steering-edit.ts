@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Puts a few changed steered names into a large zone that has rows in the store. Such a zone has no source
- * (src/reconciler/jobs/edits.ts), so what it was compiled with is kept here.
+ * Applies a few changed steered names to a large zone that has rows in the store, without compiling
+ * it again. src/reconciler/jobs/edits.ts keeps no source of such a zone, so the settings that it
+ * was compiled with are kept here.
  *
  * Invariant
- *   N1  The result is that of a whole compilation: it is made only while the files are as they were read,
- *       the zone in force has all rows, and no row belongs to a changed name.
+ *   N1  The result equals that of a full compilation. It is made only if the files are unchanged
+ *       since they were read, the zone in force has all rows, and no row belongs to a changed name.
  */
 
 import { sha256 } from "../../base/system/digest.ts";
@@ -17,11 +18,14 @@ import { stampOf } from "./stamps.ts";
 import type { ZoneResult } from "./zone.ts";
 import { steeringEdits, type ZoneInForce } from "./zone-source.ts";
 
-/** The basis of the zone in force, if that has all rows and none belongs to these owners; else null. */
+/**
+ * Returns the basis of the zone in force, if that has all rows and none of them belongs to
+ * `owners`. Otherwise null.
+ */
 export type SettledBasis = (apex: string, owners: readonly Uint8Array[]) => ZoneBasis | null;
 
 export interface SteeringEditor {
-  /** Takes each result of a zone; null forgets. */
+  /** Must be called with each result of a zone. With null, the zone is forgotten. */
   keep(zone: Zone, result: ZoneResult | null): void;
   has(apex: string): boolean;
   retain(isWanted: (apex: string) => boolean): void;
@@ -31,24 +35,26 @@ export interface SteeringEditor {
 
 interface Compiled extends Pick<ZoneResult, "files" | "recordCount"> {
   readonly zone: Zone;
-  /** Of its shards. Rows change them, and then `children` is outdated. */
+  /** The digests of its shards. If rows have changed them since, `children` is outdated. */
   readonly digests: Uint8Array;
   readonly children: Children;
 }
 
-/** A zone with fewer names is compiled as quickly. */
+/** A zone with fewer names is compiled as quickly as it is edited. */
 const OWNERS_MIN = 1000;
 const NO_RECORDS = { removed: [], added: [], fixed: new Set<string>() };
 
 export function createSteeringEditor(): SteeringEditor {
   const kept = new Map<string, Compiled>();
-  /** From an edit until its result is kept. */
+  /** Holds the counts of children from an edit until its result is passed to `keep`. */
   const counted = new WeakMap<ZoneResult, Children>();
+
   return {
     has: (apex) => kept.has(apex),
     keep(zone, result) {
       kept.delete(zone.apex);
       if (result === null) return;
+
       const { apex, built, basis, faults, files, recordCount } = result;
       if (!basis || !built || built.ownerCount < OWNERS_MIN || faults.length > 0) return;
       const children = counted.get(result) ?? { counts: null };
@@ -60,15 +66,18 @@ export function createSteeringEditor(): SteeringEditor {
     edit(zone, inForceNow, settled) {
       const { apex } = zone;
       const last = kept.get(apex);
-      // A strict zone is looked at as a whole.
+      // A strict zone must be checked as a whole.
       if (last === undefined || last.zone.file !== zone.file || zone.strict) return null;
+
       const { files, recordCount } = last;
       const inForce = files.every(({ file, stamp }) => stampOf(file) === stamp) && inForceNow();
       if (!inForce) return null;
+
       const edits = steeringEdits(last.zone.steered, zone.steered, inForce.policies) ?? [];
       const owners = edits.map(({ owner }) => owner);
       const basis = edits.length === 0 ? null : settled(apex, owners);
       if (basis === null) return null;
+
       const isCounted = Buffer.compare(last.digests, inForce.header.shardDigests) === 0;
       const children = isCounted ? last.children : { counts: null };
       const built = editZone({
@@ -78,6 +87,7 @@ export function createSteeringEditor(): SteeringEditor {
         digest: sha256,
       });
       if (built === null) return null;
+
       const result = { apex, built, faults: [], files, recordCount, source: null, basis };
       counted.set(result, children);
       return result;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Turns the verdicts of the merge (src/state/merge/records) into the rows that are served beside a changed zone file, and
- * into the writes that make this file the base of the stored rows.
+ * Rebases the stored rows of a zone onto its changed file. The merge (src/state/merge/records)
+ * gives a verdict for each row. This file turns the verdicts into the rows that are served on top
+ * of the new file, and into the writes that record this file as their base.
  */
 
 import type { FaultKey } from "../../base/common/faults.ts";
@@ -36,9 +37,9 @@ export interface RebaseInput {
   readonly reader: StoreReader;
   readonly scope: string;
   readonly file: ScannedFile & ChangedFile;
-  /** The file was written by a flush, which hands the changes over for good. */
+  /** The file was written by a flush, which moves the stored changes into the file for good. */
   readonly isFlushed: boolean;
-  /** Is called before a great many rows are read. */
+  /** Called before a great many rows are read. */
   readonly onMany: () => void;
 }
 
@@ -58,7 +59,10 @@ const EXPIRY_SIZE = 64 * MIB;
 /** Writes above this size count as a large rebase. */
 const LARGE_SIZE = MIB;
 
-/** `rows` are read twice, since there may be too many to be held. */
+/**
+ * Returns the rows to serve and the writes for the store. `rows` is read twice, since there may be
+ * too many to hold.
+ */
 export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): Rebased {
   const { reader, scope, file } = input;
   const past = readZonePast(reader, scope, file, input.onMany);
@@ -84,7 +88,8 @@ export function rebaseRows(input: RebaseInput, rows: () => Iterable<RRsetRow>): 
     }
 
     keptCount += 1;
-    // The export lacks a change from before it, and an editor may have removed that.
+    // The export is stale if it lacks a change that is older than the export, since an editor may
+    // have removed it.
     if (past.exported.mayBeEdited)
       isStale ||= !past.exported.later.has(key) && !past.isUnexported(row) && isChange(row);
     if (row === stored) continue;

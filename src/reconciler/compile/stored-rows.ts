@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Puts the rows of the store on top of a zone that was read from its file, or of an empty one.
+ * Applies the rows of the store (records changed by the API or UPDATE) on top of a zone that was
+ * read from its file, or of an empty zone. It also chooses the serial.
  *
  * Invariants
  *   same-everywhere  The result depends on the file and on one version of the store, so it is the same on all
  *       servers. Only `floor` is an exception.
- *   rows-follow-file  Beside the file that they belong to, all rows count. Beside another one src/state/merge/records/judge.ts
- *       decides, and the result says what is to be written to the store (the rebase).
- *   no-earlier-file  A file of an earlier revision than that of the rows is no later change, and gives no result. It
+ *   rows-follow-file  With the file that they belong to, all rows apply. With another file,
+ *       src/state/merge/records/judge.ts decides, and the result includes the writes for the store (the rebase).
+ *   no-earlier-file  A file of an earlier revision than the rows gives no result, since it is not a later change. It
  *       would take the next serial, which the cluster uses for other records.
  *   merged-serial  In a cluster a merge that rewrites rows skips one serial. Servers of version 0.3.0 drop those
  *       rows, and use that serial for their result until the rebase reaches them.
@@ -69,10 +70,13 @@ export interface Overlaid extends ScannedFile {
 
 const readers = new Map<string, StoreReader>();
 
-/** The zones of a batch share one connection, and an idle thread has none. */
+/**
+ * Returns this thread's connection to the store. It closes in the next microtask, so the zones of a
+ * batch share it and an idle thread has none.
+ */
 export function readerOf(stateFolder: string): StoreReader {
-  const known = readers.get(stateFolder);
-  if (known !== undefined) return known;
+  const existing = readers.get(stateFolder);
+  if (existing !== undefined) return existing;
 
   const reader = openServedStore(stateFolder);
   readers.set(stateFolder, reader);
@@ -111,14 +115,14 @@ export function overlayRows(
     const fileSerial = serialIn(file) ?? head.serial;
     const isChanged = head.file !== null && head.file.digest !== file.digest;
 
-    // no-earlier-file
+    // The rows must not be merged with a file of an earlier revision (no-earlier-file).
     const revision = head.file?.revision ?? 0;
     if (isChanged && revision > (job.revision ?? revision)) {
       const detail = `the records of ${file.apex} belong to the file of revision ${revision}, which is not loaded here yet`;
       return fault("ZONE_AWAITS_REVISION", { file: STORE_FILE, line: 0, column: 0 }, detail);
     }
 
-    // rows-follow-file
+    // Rows that belong to another file are merged with this one (rows-follow-file).
     const mergeWithFile = (): Rebased => {
       const isFlushed = head.file?.flushed === file.digest;
       const changedFile = { ...file, isUnexported: unexportedIn(file.steered) };
@@ -130,7 +134,7 @@ export function overlayRows(
     const { counted, overridden, warnings, ...writes } = rebased;
 
     const next = isSignedFile(file) ? fileSerial : chooseSerial(head, file.digest, fileSerial, job);
-    // merged-serial
+    // In a cluster, a merge that rewrites rows skips one serial (merged-serial).
     const serial = writes.isMerged && job.revision !== undefined ? nextCount(next) : next;
     const { value, index } = withRows(file, counted, serial);
 
@@ -153,7 +157,7 @@ export function unexportedIn(steered: Steered): (row: RRset) => boolean {
   };
 }
 
-/** The zone with these rows and this serial. */
+/** Returns the zone with `rows` in place of its own RRsets, and with this serial. */
 export function withRows(file: OverlayInput, rows: Iterable<RRset>, serial: number): ScannedFile {
   const value = replaceRRsets(file, rows);
   const zone = { value, index: indexZone(value) };
@@ -200,21 +204,21 @@ function replaceRRsets({ value, index, steered }: OverlayInput, rows: Iterable<R
     isHidden[copy] = isHidden[index.order[from]!]!;
   }
 
-  let at = 0;
+  let offset = 0;
   for (let i = 0; i < value.recordCount; i += 1) {
     if (isHidden[i] === 1) continue;
     for (let k = 0; k < RECORD_WORDS; k += 1)
-      records[at + k] = value.records[i * RECORD_WORDS + k]!;
-    at += RECORD_WORDS;
+      records[offset + k] = value.records[i * RECORD_WORDS + k]!;
+    offset += RECORD_WORDS;
   }
 
   // The added records point behind the octets of the file, and name the store as their file.
-  records.set(added.records, at);
-  const end = at + added.records.length;
-  for (; at < end; at += RECORD_WORDS) {
-    records[at + RECORD_OWNER]! += value.octets.length;
-    records[at + RECORD_RDATA]! += value.octets.length;
-    records[at + RECORD_FILE_RDATA_SIZE]! |= value.files.length << 16;
+  records.set(added.records, offset);
+  const end = offset + added.records.length;
+  for (; offset < end; offset += RECORD_WORDS) {
+    records[offset + RECORD_OWNER]! += value.octets.length;
+    records[offset + RECORD_RDATA]! += value.octets.length;
+    records[offset + RECORD_FILE_RDATA_SIZE]! |= value.files.length << 16;
   }
 
   const files = [...value.files, STORE_FILE];

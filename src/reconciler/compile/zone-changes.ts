@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds and applies what was changed in a zone at run time: its rows in the store, and the journal that an
- * earlier version has left.
+ * Finds and applies the changes that were made to a zone at run time: its rows in the store, and
+ * the journal of updates that an earlier release has left.
  *
  * Invariant
  *   C1  If either cannot be read, the zone is not compiled. Its file alone would be a version that has
@@ -41,18 +41,23 @@ export interface Changes {
   /** As in a ZoneBasis. */
   readonly version: number;
   readonly resets: number;
-  /** The zone has changes, has had some or may get some, so it matters which file it is made from. */
+  /** The zone has, had or may get changes, so the digest of its file is needed. */
   readonly needsDigest: boolean;
 }
 
-/** `onSlow` as for compileZone. */
+/**
+ * Finds out whether the zone has rows or a journal. `onSlow` is called before slow work, as in
+ * `compileZone`.
+ */
 export function findChanges(job: Job, onSlow: () => void): Changes | Fault {
-  // In this order: a journal is moved away only when the store has its records.
-  const journal = journalOf(job, onSlow);
+  // The journal is read first, because it is moved away only after the store has its records.
+  const journal = readJournalOrFault(job, onSlow);
   if (journal !== null && "key" in journal) return journal;
-  const store = storeOf(job);
-  const head = store && guarded(store, onSlow, () => peekRows(store, job.apex));
+
+  const store = findStoreJob(job);
+  const head = store && catchStoreErrors(store, onSlow, () => peekRows(store, job.apex));
   if (head !== undefined && "key" in head) return head;
+
   const { version = 0, resets = 0, file = null } = head ?? {};
   const needsDigest = version > 0 || journal !== null || job.updatable === true;
   return { hasRows: file !== null, journal, version, resets, needsDigest };
@@ -65,18 +70,20 @@ export function applyChanges(
   onSlow: () => void,
 ): Overlaid | Fault {
   const { hasRows, journal } = changes;
-  const store = storeOf(job)!;
-  if (journal !== null) return guarded(store, onSlow, () => withJournal(store, journal, file));
-  if (hasRows) return guarded(store, onSlow, () => overlayRows(store, file, onSlow));
-  return bare(file, changes);
+  const store = findStoreJob(job)!;
+  if (journal !== null)
+    return catchStoreErrors(store, onSlow, () => overlayJournal(store, journal, file));
+  if (hasRows) return catchStoreErrors(store, onSlow, () => overlayRows(store, file, onSlow));
+  return overlayNothing(file, changes);
 }
 
 /** The takeover of a journal may create the store after the job was made. */
-function storeOf({ store, updates }: Job): StoreJob | undefined {
+function findStoreJob({ store, updates }: Job): StoreJob | undefined {
   return store ?? (updates ? { stateFolder: dirname(dirname(updates)) } : undefined);
 }
 
-function bare(
+/** The result for a zone that has no rows: its file as it is. */
+function overlayNothing(
   file: OverlayInput,
   { version, resets }: Pick<Changes, "version" | "resets">,
 ): Overlaid {
@@ -87,39 +94,53 @@ function bare(
   return { value, index, basis, overridden: [] };
 }
 
-/** The zone as it will be when the store has the journal, but for the serial. */
-function withJournal(store: StoreJob, read: ReadJournal, file: OverlayInput): Overlaid | Fault {
+/**
+ * Returns the zone as it will be when the journal has been imported into the store, except for the
+ * serial.
+ */
+function overlayJournal(store: StoreJob, read: ReadJournal, file: OverlayInput): Overlaid | Fault {
   const reader = readerOf(store.stateFolder);
   return reader.consistently(() => {
     const head = peekRows(store, file.apex);
     const journal = restOfJournal(reader, read, file);
-    const stored = head.file === null ? bare(file, head) : overlayRows(store, file, () => {});
+    const stored =
+      head.file === null ? overlayNothing(file, head) : overlayRows(store, file, () => {});
     if ("key" in stored) return stored;
+
     const { rest } = journal;
     if (rest === null) return { ...stored, basis: { ...stored.basis, journal } };
+
     const { rebase: _, ...basis } = stored.basis;
     const serial = rest.file.isSigned ? basis.serial : laterSerial(rest.serial, basis.serial);
     const merged = [...mergeJournal(reader, rest, store.revision === undefined)];
-    const rows = merged.flatMap((one) => one.rows);
+    const rows = merged.flatMap((ownerRows) => ownerRows.rows);
     const zone = withRows({ ...file, ...stored }, rows, serial);
     return { ...stored, ...zone, basis: { ...basis, file: null, serial, journal } };
   });
 }
 
-function guarded<T>({ stateFolder }: StoreJob, onSlow: () => void, read: () => T): T | Fault {
+function catchStoreErrors<T>(
+  { stateFolder }: StoreJob,
+  onSlow: () => void,
+  read: () => T,
+): T | Fault {
   try {
     return read();
   } catch (error) {
-    // If it was `onSlow` that has thrown, it does so again.
+    // If the error came from `onSlow`, this call throws it again.
     onSlow();
     const place = { file: join(stateFolder, STORE_FILE), line: 0, column: 0 };
     return fault("ZONE_STORE_UNREADABLE", place, `the store cannot be read: ${reasonOf(error)}`);
   }
 }
 
-function journalOf({ updates, file }: Job, onSlow: () => void): ReadJournal | Fault | null {
+function readJournalOrFault(
+  { updates, file }: Job,
+  onSlow: () => void,
+): ReadJournal | Fault | null {
   if (updates === undefined || updates === null) return null;
   onSlow();
+
   const broken = (detail: string): Fault =>
     fault("ZONE_UPDATES_BROKEN", { file: updates, line: 0, column: 0 }, `${file}: ${detail}`);
   try {

@@ -15,7 +15,7 @@ export interface ZoneJob extends AliasJob {
   readonly text?: string;
   /** By absolute path: files that are read in the place of `file`, or of files that it includes. */
   readonly copies?: ReadonlyMap<string, string>;
-  /** Which files may be read and quoted, if they are of a checkout or a revision. */
+  /** Limits the files that may be read and quoted, if they belong to a checkout or a revision. */
   readonly bounds?: FileBounds | undefined;
   /** The text itself, if it is in no file. */
   readonly octets?: Uint8Array;
@@ -36,17 +36,20 @@ export interface ZoneJob extends AliasJob {
   readonly isFromStore?: boolean;
   /** The store, if it may have rows of the zone. */
   readonly store?: StoreJob | undefined;
-  /** Journal of an earlier version, which counts until the store has its records. */
+  /** The path of an earlier release's journal, which applies until the store has its records. */
   readonly updates?: string | null;
   /** The zone may be changed at run time, so the result needs a `basis`. */
   readonly updatable?: boolean;
   /** A longer text counts as slow. The default is QUICK_SIZE_MAX. Octets. */
   readonly quickSizeMax?: number;
-  /** Signatures must hold at this time, in seconds of UNIX time; without it they are not checked. */
+  /** The signatures must be valid at this UNIX time. Without it, they are not checked. */
   readonly nowSecs?: number;
 }
 
-/** A file as it was when it was read; `stamp` is "" if it could not be. */
+/**
+ * A file and its stamp (stamps.ts) at the time of reading. `stamp` is "" if the file could not be
+ * read.
+ */
 export interface FileStamp {
   readonly file: string;
   readonly stamp: string;

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The parts of compiling a large zone that need not wait for each other, for two threads (shared-work.ts):
+ * Splits the compilation of a large zone into independent parts, which two threads share
+ * (shared-work.ts). There are four stages:
  *
- *   scan      chunks of the text
- *   examine   the checks of the zone; beside them the nodes and their order
- *   deal      pieces of the zone, by ranges of shards
- *   build     ranges of shards, verified
+ *   scan      parses chunks of the text
+ *   examine   checks the zone, while the other thread makes the nodes and their order
+ *   deal      distributes pieces of the zone's nodes to ranges of shards
+ *   build     builds and verifies ranges of shards
  *
- * Between them stand joining the chunks and the owner index, which are one thread's. Everything large
- * lies in shared memory, made at its greatest size: the system gives pages only when they are
- * written, and nothing is ever copied from thread to thread.
+ * Between the first two stages, one thread joins the chunks and builds the owner index. All large
+ * data is in shared memory that is allocated at its greatest possible size. The system provides
+ * pages only when they are written, and nothing is copied between threads.
  */
 
 import type { Fault } from "../../base/common/faults.ts";
@@ -56,7 +57,7 @@ interface ZoneWork {
 
 interface ExamineWork extends ZoneWork {
   readonly kind: "examine";
-  /** What of it has nodes. */
+  /** The part of the zone that gets nodes in the table. */
   readonly served: { readonly zone: ZoneValue; readonly index: ZoneIndexData };
 }
 
@@ -71,14 +72,14 @@ interface BuildWork {
   readonly draft: ZoneDraft;
   readonly pieces: readonly DealtNodes[];
   readonly known: Uint8Array | null;
-  /** For all ranges, in equal pieces. */
+  /** The output memory of all ranges, in equal pieces. */
   readonly memory: Uint8Array;
 }
 
 type Work = ScanWork | ExamineWork | DealWork | BuildWork;
 type Part = ChunkScan | null | readonly Fault[] | ZoneDraft | DealtNodes | ShardRange | Fault;
 
-/** Does a part of any of the works. */
+/** Does one part of any stage. */
 export const doZonePart: DoPart<Work, Part> = (work, part) => {
   switch (work.kind) {
     case "scan":
@@ -108,7 +109,7 @@ function buildPart(work: BuildWork, part: number): ShardRange | Fault {
   return buildRange(input, draft, pieces, part, memory.subarray(part * room, (part + 1) * room));
 }
 
-/** Shared memory for so many words. */
+/** Allocates `length` words of shared memory. */
 export function sharedWords(length: number): Uint32Array {
   return new Uint32Array(new SharedArrayBuffer(length * 4));
 }
@@ -123,7 +124,6 @@ export function chunkMemory(chunks: readonly ZoneChunk[]): ChunkMemory {
   };
 }
 
-/** Scans all chunks. */
 export function scanChunks(
   link: WorkLink | null,
   work: Omit<ScanWork, "kind">,
@@ -132,7 +132,10 @@ export function scanChunks(
   return results as readonly (ChunkScan | null)[];
 }
 
-/** Checks a zone, and prepares it for building, which means nothing if the checks found errors. */
+/**
+ * Checks a zone and prepares it for building. The draft is meaningless if the checks have found
+ * errors.
+ */
 export function examineZone(
   link: WorkLink | null,
   { zone, index }: { zone: ZoneValue; index: ZoneIndex },
@@ -151,10 +154,10 @@ export function examineZone(
 }
 
 const PAGE_SIZE = 4096;
-/** Pieces in which a zone is dealt out. */
+/** The number of parts of the stage "deal". */
 const PIECES = 4;
 
-/** Builds the shards of a zone; a fault if one of them cannot be. */
+/** Builds the shards of a zone. Returns a fault if one of them cannot be built. */
 export function buildRanges(
   link: WorkLink | null,
   zone: ZoneValue,
@@ -164,11 +167,13 @@ export function buildRanges(
 ): readonly ShardRange[] | Fault {
   const deal: DealWork = { kind: "deal", zone, index: indexData(index), steered: [], draft };
   const pieces = doParts(link, deal, PIECES, doZonePart) as readonly DealtNodes[];
+
   const ranges = 2 ** draft.rangeBits;
-  // Shards are of one size but for chance; what does not fit moves to other memory.
+  // Shards are of about equal size. A range that does not fit into its piece moves to other memory.
   const room = (roomFor(zone.recordCount, draft.nodes.count) * 1.25) / ranges;
   const piece = (Math.ceil(room / PAGE_SIZE) + 16) * PAGE_SIZE;
   const memory = new Uint8Array(new SharedArrayBuffer(piece * ranges));
+
   const work: BuildWork = {
     kind: "build",
     zone,
@@ -178,10 +183,11 @@ export function buildRanges(
     memory,
   };
   const results = doParts(link, work, ranges, doZonePart) as readonly (ShardRange | Fault)[];
-  const ranged: ShardRange[] = [];
-  for (const one of results) {
-    if ("key" in one) return one;
-    ranged.push(one);
+
+  const builtRanges: ShardRange[] = [];
+  for (const result of results) {
+    if ("key" in result) return result;
+    builtRanges.push(result);
   }
-  return ranged;
+  return builtRanges;
 }

@@ -33,7 +33,7 @@ export interface Reading {
   readonly files: FileStamp[];
   /** Digests of the files in the order in which they were read; empty unless they were requested. */
   readonly digests: Uint8Array[];
-  /** The text is large, or its directives may bring much more than its own lines. */
+  /** The text is large, or $INCLUDE and $GENERATE may add much more than its own lines. */
   readonly isSlow: boolean;
   /** Reads an included file. */
   readonly read: (file: string) => Uint8Array | Fault;
@@ -45,7 +45,10 @@ export interface Reading {
  */
 const READ_SHARE = 1.25;
 
-/** A text may be so much longer than its records: by comments, long names, and signatures in base64. */
+/**
+ * A text may be this many times as long as its records, because of comments, long names, and
+ * signatures in base64.
+ */
 const TEXT_SHARE = 2;
 
 export function zoneSizeMax({ tableOctets }: ZoneJob): number {
@@ -62,7 +65,7 @@ export function openReading(
   const digests: Uint8Array[] = [];
   // FILE_SIZE_MAX bounds a zone together with all files that it includes.
   let sizeLeft = FILE_SIZE_MAX;
-  const read = (file: string, onOpen?: (found: BigIntStats) => void): Uint8Array | Fault => {
+  const read = (file: string, onOpen?: (stats: BigIntStats) => void): Uint8Array | Fault => {
     const octets = readRegular(findCopy(job, file), sizeLeft, refuseForm, onOpen);
     if (typeof octets === "string") return unreadable(file, octets);
     sizeLeft -= octets.length;
@@ -90,16 +93,16 @@ export function openReading(
   }
 
   const path = job.text ?? job.file;
-  const first = { file: job.file, stamp: link === null ? "" : stampOf(path) };
-  files.push(first);
+  const mainFile = { file: job.file, stamp: link === null ? "" : stampOf(path) };
+  files.push(mainFile);
 
   const refusal = job.octets === undefined ? refuseFile(job.bounds, path) : null;
   if (refusal !== null) {
-    first.stamp = stampOf(path);
+    mainFile.stamp = stampOf(path);
     return unreadable(job.file, refusal);
   }
 
-  // A text that fits no table has its own finding below.
+  // A text that is too large for any table gets its own fault below, instead of a lack of memory.
   const size = sizeOf(path);
   if (size <= FILE_SIZE_MAX) requireRoom(estimateScan(size));
 
@@ -112,11 +115,11 @@ export function openReading(
     shared ??
     // A copy, because a text in shared memory is taken for one that a helper reads too.
     job.octets?.slice() ??
-    read(path, (found) => {
-      first.stamp = stampText(found);
+    read(path, (stats) => {
+      mainFile.stamp = stampText(stats);
     });
   // A file that cannot be opened still needs a stamp, so that the watcher notices its repair.
-  if (first.stamp === "") first.stamp = stampOf(path);
+  if (mainFile.stamp === "") mainFile.stamp = stampOf(path);
   if ("key" in text) return text;
 
   const added = estimateDirectives(job, text, files);
@@ -129,11 +132,14 @@ const findCopy = ({ copies }: ZoneJob, file: string): string => copies?.get(reso
 
 /** Notes whether the file ends with a line end, so that the watcher need not open it. */
 function noteLineEnd(files: FileStamp[], file: string, octets: Uint8Array): void {
-  const at = files.findLastIndex((stamp) => stamp.file === file);
-  if (at >= 0) files[at] = { ...files[at]!, endsLine: octets.at(-1) === 0x0a };
+  const index = files.findLastIndex((stamp) => stamp.file === file);
+  if (index >= 0) files[index] = { ...files[index]!, endsLine: octets.at(-1) === 0x0a };
 }
 
-/** The records that $GENERATE adds, and the octets that $INCLUDE adds. A fault if they cannot fit. */
+/**
+ * Estimates the records that $GENERATE adds, and the octets that $INCLUDE adds. Returns a fault if
+ * they cannot fit.
+ */
 function estimateDirectives(
   job: ZoneJob,
   text: Uint8Array,

@@ -55,9 +55,10 @@ export function scanText(reading: Reading, link: WorkLink | null): Scanned {
   const scanned = (isShared ? scanInChunks(reading, link) : null) ?? scanWhole(reading, isShared);
 
   // The copy of a secondary may end with the differences of later transfers.
-  const at = findDifferences(text);
-  if (at < 0) return scanned;
-  const latest = withDifferences(scanned, { text, at }, sha256, isShared ? sharedBuffer : null);
+  const differencesAt = findDifferences(text);
+  if (differencesAt < 0) return scanned;
+  const appended = { text, at: differencesAt };
+  const latest = withDifferences(scanned, appended, sha256, isShared ? sharedBuffer : null);
   return { ...latest, checkpoints: [] };
 }
 
@@ -99,7 +100,8 @@ function scanWhole({ job, apex, text, files, read }: Reading, isShared: boolean)
     const octets = read(name);
     if (!("key" in octets)) return { name, octets };
 
-    // Other servers take a relative path from their working folder, so a file that is not found gets a hint.
+    // Other DNS servers resolve a relative path from their working folder, so the fault for a
+    // missing file gets a hint.
     const hint = stamp === "" && name !== path ? `; ${path} is relative to ${dirname(from)}` : "";
     return { ...octets, detail: `${octets.detail}${hint}` };
   };

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The text and the steered names of a large zone, kept after it was compiled, so that an edit of it costs what was edited.
+ * Recompiles only the edited lines of a large zone file. For this, the zone's text and steered
+ * names are kept after it was compiled (its "source"), and are compared with the new ones.
  *
- * It is kept on the control side and not in the compiler threads, whose jobs are stateless; and an
- * edit is done there, too, because reading and comparing a text is the greatest part of it, a
- * hundredth of a second for a million records, and handing it over would cost as much.
+ * Sources are kept in the control thread, because the jobs of the compiler threads are stateless.
+ * The edit runs there too. Most of it is reading and comparing the text, which takes a hundredth of
+ * a second for a million records, and handing the text to another thread would cost as much.
  *
  * Invariants
  *   Z1  A source is only used while the table in force has the digests that the source was compiled
  *       to: then the table holds exactly the records of the text.
- *   Z2  Only zones without any finding have a source; an edit that might make one is compiled whole.
+ *   Z2  Only a zone without any error or warning has a source. After an edit that might cause one,
+ *       the whole zone is compiled.
  */
 
 import { hash } from "node:crypto";
@@ -41,7 +43,7 @@ import { changedNames, isPacked, policiesIn } from "../../steering/resource/stee
 import type { SteeredNames } from "../../steering/resource/types.ts";
 import { steeredKind, steeredSize } from "./steered-owners.ts";
 
-/** Octets of a text below which the whole is compiled as quickly. */
+/** A zone with a shorter text is compiled as quickly as it is edited. Octets. */
 export const SOURCE_SIZE_MIN = 256 * 1024;
 /** Octets beyond which an edit would keep the control thread busy for too long. */
 export const SOURCE_SIZE_MAX = 128 * 1024 * 1024;
@@ -52,12 +54,12 @@ export interface ZoneSource {
   /** Digests of the shards that it was compiled to. */
   readonly digests: Uint8Array;
   readonly steered: SteeredNames;
-  /** Keys of owners that an edit leaves alone: the servers of the zone. */
+  /** The keys of the owners that an edit must not touch: the zone's name servers. */
   readonly fixed: ReadonlySet<string>;
   readonly children: Children;
 }
 
-/** A compiled zone, as far as a source is made of it. */
+/** The parts of a compiled zone from which its source is made. */
 export interface CompiledZone {
   readonly file: string;
   readonly text: Uint8Array;
@@ -68,22 +70,27 @@ export interface CompiledZone {
   readonly built: BuiltZone;
 }
 
-/** Equal only for zones that are steered alike. */
+/** Returns a string that is equal only for equal sets of steered names. */
 export function steeringKey(steered: SteeredNames): string {
   if (isPacked(steered)) return hash("sha256", JSON.stringify(steered));
   return JSON.stringify(steered.map(({ owner, types, policy }) => [owner, types, policy]));
 }
 
-/** The source of a zone that was compiled without a finding; null if it is not worth one. */
+/**
+ * Makes the source of a zone that was compiled without a fault. Returns null if the zone is too
+ * small, too large or otherwise unsuitable.
+ */
 export function keepSource(compiled: CompiledZone): ZoneSource | null {
   const { text, zone, steered, built } = compiled;
   const size = text.length + steeredSize(steered);
   if (size < SOURCE_SIZE_MIN || text.length === 0 || text.length > SOURCE_SIZE_MAX) return null;
   if (zone.files.length > 1 || findDifferences(text) >= 0) return null;
+
   const servers = addressedServers(zone, compiled.index);
   if (servers === null) return null;
+
   const { file, checkpoints } = compiled;
-  // A short text may share its memory with others.
+  // A short text is copied, since it may share its buffer with others.
   const octets = text.length < SOURCE_SIZE_MIN ? new Uint8Array(text) : text;
   return {
     text: { apex: zone.apex.slice(), file, octets, checkpoints },
@@ -95,7 +102,10 @@ export function keepSource(compiled: CompiledZone): ZoneSource | null {
   };
 }
 
-/** A result with other names in its source. The control side has them, so a thread does not send them back. */
+/**
+ * Replaces the steered names in the source of a result. The control thread has them, so a compiler
+ * thread does not send them back.
+ */
 export function withSteered<T extends { readonly source: ZoneSource | null }>(
   result: T,
   steered: SteeredNames,
@@ -103,7 +113,7 @@ export function withSteered<T extends { readonly source: ZoneSource | null }>(
   return result.source === null ? result : { ...result, source: { ...result.source, steered } };
 }
 
-/** The zone in force, as the control side sees it. */
+/** The served zone, as the control thread sees it. */
 export type ZoneInForce = ZoneInTable;
 
 export interface SourceEdit {
@@ -111,17 +121,17 @@ export interface SourceEdit {
   readonly source: ZoneSource;
 }
 
-/** The sources of all zones, on the control side. */
+/** The sources of all zones, in the control thread. */
 export interface Sources {
-  /** Keeps what came with a compiled zone; null forgets. */
+  /** Keeps the source of a compiled zone. With null, the zone is forgotten. */
   keep(apex: string, source: ZoneSource | null): void;
   has(apex: string): boolean;
-  /** Forgets all zones but these. */
+  /** Forgets all zones that are not wanted. */
   retain(isWanted: (apex: string) => boolean): void;
   /**
-   * What the file's present text, which may lie elsewhere for now, makes of the zone in force; null
-   * if the whole must be compiled. The views must not be reclaimed meanwhile, so this is for the
-   * thread that publishes.
+   * Applies the changes of the zone's file to the zone in force. `text` is the path of a temporary
+   * file to read instead. Returns null if the whole zone must be compiled. Only the thread that
+   * publishes may call this, because the table must not be reclaimed meanwhile.
    */
   edit(
     zone: { apex: string; file: string; text?: string; steered: SteeredNames },
@@ -131,7 +141,7 @@ export interface Sources {
 
 export function createSources(): Sources {
   const sources = new Map<string, ZoneSource>();
-  // The memory of the text that was replaced last serves for the next one: fresh memory costs as
+  // The buffer of the last replaced text is reused for the next one, because fresh memory costs as
   // much as reading the file.
   let spare: Uint8Array = new Uint8Array(0);
   return {
@@ -146,26 +156,31 @@ export function createSources(): Sources {
     edit({ apex, file, text, steered }, inForce) {
       const source = sources.get(apex);
       if (source === undefined || source.text.file !== file) return null;
+
       const zone = inForce();
       if (zone === null || !isInForce(source, zone)) return null;
       const octets = readInto(spare, text ?? file);
       if (octets === null) return null;
+
       spare = new Uint8Array(0);
       const edit = editSource(source, octets, zone, steered);
-      const free = edit === null ? octets : source.text.octets;
+      const unusedText = edit === null ? octets : source.text.octets;
       if (edit !== null) sources.set(apex, edit.source);
-      spare = new Uint8Array(free.buffer);
+      spare = new Uint8Array(unusedText.buffer);
       return edit;
     },
   };
 }
 
-/** Z1. */
+/** Whether the table holds exactly the records of the source (Z1). */
 function isInForce(source: ZoneSource, zone: ZoneInForce): boolean {
   return Buffer.compare(source.digests, zone.header.shardDigests) === 0;
 }
 
-/** What a text makes of the zone in force, which is the one of the source (Z1). */
+/**
+ * Applies the difference between `source` and the new text to `zone`, which must match the source
+ * (Z1). Returns null if the whole zone must be compiled.
+ */
 export function editSource(
   source: ZoneSource,
   octets: Uint8Array,
@@ -174,9 +189,11 @@ export function editSource(
 ): SourceEdit | null {
   if (findDifferences(octets) >= 0) return null;
   const { text, fixed, children } = source;
+
   const edits = steeringEdits(source.steered, steered, zone.policies);
   const edit = edits && readEdit(text, octets, equalOctets);
   if (edits === null || edit === null) return null;
+
   const { removed, added, checkpoints } = edit;
   const steering = { edits, children };
   const built = editZone({ ...zone, removed, added, steering, fixed, digest: sha256 });
@@ -193,10 +210,16 @@ export function editSource(
   };
 }
 
-/** More would keep the control thread from other changes for too long. Each name may touch another shard. */
+/**
+ * More edits would keep the control thread from other changes for too long. Each name may touch
+ * another shard.
+ */
 const STEERING_EDITS_MAX = 256;
 
-/** Null if the zone has to be compiled as a whole. */
+/**
+ * Lists the edits that turn one set of steered names into another. Returns null if the zone has to
+ * be compiled as a whole.
+ */
 export function steeringEdits(
   before: SteeredNames,
   after: SteeredNames,
@@ -205,7 +228,8 @@ export function steeringEdits(
   const changes = [...changedNames(before, after).take(STEERING_EDITS_MAX + 1)];
   if (changes.length === 0) return [];
   if (changes.length > STEERING_EDITS_MAX) return null;
-  // Shards name a policy by its place among those of the zone.
+
+  // Shards refer to a policy by its index in the zone's list, so that list must stay the same.
   if (!sameValue(policiesIn(after).toSorted(), policies)) return null;
   const kinds = changes.map(([, , steering = []]) => steeredKind(steering));
   if (!kinds.every(isSoundKind)) return null;
@@ -215,15 +239,15 @@ export function steeringEdits(
   }));
 }
 
-/** One read call, octets: the system gives no more than 2 GiB at once. */
+/** The most octets for one read call. The system returns no more than 2 GiB at once. */
 const READ_SIZE_MAX = 64 * 1024 * 1024;
 
-/** Room that a new text is given beyond its size, so that it may grow by some lines. */
+/** Extra room in a new buffer, so that it can be reused when the text has grown by some lines. */
 const SLACK_SIZE = 64 * 1024;
 
 /**
- * The file's octets, in `memory` if they fit; null if it cannot be read, grows meanwhile, is too large
- * for memory and source, or is no text as it stands (zone/encoding.ts).
+ * Reads a file, into `memory` if it fits. Returns null if the file cannot be read, grows meanwhile,
+ * is too large for both `memory` and a source, or is not plain text (zone/encoding.ts).
  */
 export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
   let fd: number;
@@ -232,24 +256,35 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
   } catch {
     return null;
   }
+
   try {
     const { size } = fstatSync(fd);
     if (memory.length <= size && size > SOURCE_SIZE_MAX) return null;
     if (memory.length <= size) requireRoom(size);
-    const into = memory.length > size ? memory : new Uint8Array(size + SLACK_SIZE);
-    let at = 0;
+
+    const buffer = memory.length > size ? memory : new Uint8Array(size + SLACK_SIZE);
+    let offset = 0;
     for (;;) {
-      const got = readSync(fd, into, at, Math.min(into.length - at, READ_SIZE_MAX), null);
-      if (got === 0) {
-        const octets = into.subarray(0, at);
+      const readSize = readSync(
+        fd,
+        buffer,
+        offset,
+        Math.min(buffer.length - offset, READ_SIZE_MAX),
+        null,
+      );
+      if (readSize === 0) {
+        const octets = buffer.subarray(0, offset);
         return masterText(octets) === octets ? octets : null;
       }
-      // The normal reader reports the error, also without reading the whole file.
-      if (got === READ_SIZE_MAX && refuseForm(into.subarray(at, at + got), at) !== null)
+      // A large file that is not text is given up early. The normal reader then reports the error.
+      if (
+        readSize === READ_SIZE_MAX &&
+        refuseForm(buffer.subarray(offset, offset + readSize), offset) !== null
+      )
         return null;
-      at += got;
-      // It grows while it is read: the writer has not finished.
-      if (at === into.length) return null;
+      offset += readSize;
+      // The file has grown during the read, so its writer has not finished.
+      if (offset === buffer.length) return null;
     }
   } catch {
     return null;
@@ -258,16 +293,20 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
   }
 }
 
-/** Where the differences begin that a secondary has appended to a text; -1 if it has none. */
+/**
+ * Returns the offset of the differences that a secondary has appended to its copy of a zone, or -1
+ * if there are none.
+ */
 export function findDifferences(text: Uint8Array): number {
   if (text.length <= APPENDABLE_SIZE_MIN) return -1;
   const octets = Buffer.from(text.buffer, text.byteOffset, text.length);
-  let at = octets.indexOf(DIFFERENCE_MARK);
-  while (at > 0 && octets[at - 1] !== 0x0a) at = octets.indexOf(DIFFERENCE_MARK, at + 1);
-  return at;
+  let offset = octets.indexOf(DIFFERENCE_MARK);
+  while (offset > 0 && octets[offset - 1] !== 0x0a)
+    offset = octets.indexOf(DIFFERENCE_MARK, offset + 1);
+  return offset;
 }
 
-/** memcmp of the runtime. */
+/** Compares with `Buffer.equals`, which uses memcmp. */
 const equalOctets: EqualOctets = (a, aAt, b, bAt, size) => {
   const left = Buffer.from(a.buffer, a.byteOffset + aAt, size);
   const right = Buffer.from(b.buffer, b.byteOffset + bAt, size);

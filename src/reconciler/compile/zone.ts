@@ -57,7 +57,9 @@ import { keepSource, type ZoneSource } from "./zone-source.ts";
 export interface ZoneBatch {
   /** The thread empties its copy of the list. */
   readonly jobs: ZoneJob[];
-  /** Gets [] when the first job is begun, then lists of ZoneResult; closed at the end. */
+  /**
+   * Receives [] when the first job begins, and then lists of `ZoneResult`. It is closed at the end.
+   */
   readonly port: MessagePort;
   /** The channel to a helper thread, which is released at the end; null without one. */
   readonly link: WorkLink | null;
@@ -83,8 +85,10 @@ export { type FileStamp, QUICK_SIZE_MAX, stampOf, type ZoneJob };
 
 /** The size of the file in octets; infinity for an empty stamp. */
 export function sizeOfStamp(stamp: string): number {
-  const at = stamp.indexOf("-") + 1;
-  return at === 0 ? Number.POSITIVE_INFINITY : Number.parseInt(stamp.slice(at, at + 12), 10);
+  const sizeAt = stamp.indexOf("-") + 1;
+  return sizeAt === 0
+    ? Number.POSITIVE_INFINITY
+    : Number.parseInt(stamp.slice(sizeAt, sizeAt + 12), 10);
 }
 
 /** Whether two stamps show the same file with the same text. The ctime is ignored, since a rename changes it. */
@@ -94,11 +98,14 @@ export function isSameText(a: string, b: string): boolean {
 }
 
 /** Whether a later stamp shows the same file with a greater size. */
-export function hasGrown(before: string, now: string): boolean {
-  return before.split("-")[3] === now.split("-")[3] && sizeOfStamp(now) > sizeOfStamp(before);
+export function hasGrown(before: string, after: string): boolean {
+  return before.split("-")[3] === after.split("-")[3] && sizeOfStamp(after) > sizeOfStamp(before);
 }
 
-/** Roughly the octets of the shards that a job has written, including unchanged ones, which have made garbage too. */
+/**
+ * Estimates the octets of the shards that a job has written. Unchanged shards count too, since they
+ * have also made garbage.
+ */
 export function workSize(built: BuiltZone | null): number {
   if (built === null) return 0;
   const { at, verified } = built.shards;
@@ -123,7 +130,7 @@ export function compileZone(
 
 function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): ZoneResult {
   const files: FileStamp[] = [];
-  const failed = (faults: readonly Fault[]): ZoneResult => ({
+  const failWith = (faults: readonly Fault[]): ZoneResult => ({
     apex: job.apex,
     built: null,
     faults,
@@ -135,16 +142,16 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   const changes = findChanges(job, onSlow);
   if ("key" in changes) {
     if (!job.isFromStore) files.push({ file: job.file, stamp: stampOf(job.text ?? job.file) });
-    return failed([changes]);
+    return failWith([changes]);
   }
 
   const reading = openReading(job, files, link, changes.needsDigest);
-  if ("key" in reading) return failed([reading]);
+  if ("key" in reading) return failWith([reading]);
   if (reading.isSlow) onSlow();
 
   const scanned = scanWithChanges(reading, changes, link, onSlow);
-  if ("key" in scanned) return failed([scanned]);
-  const { checkpoints, standing } = scanned;
+  if ("key" in scanned) return failWith([scanned]);
+  const { checkpoints, storeFacts } = scanned;
   requireRoom(estimateBuild(measureScanned(scanned.zone)));
 
   const isShared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
@@ -163,11 +170,11 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
   const { built, faults: buildFaults } = checkAndBuild(input, scanFaults, link);
   const dateFaults = job.nowSecs === undefined ? [] : checkDates(zone, index, job.nowSecs);
   const faults = [...scanFaults, ...buildFaults, ...dateFaults];
-  if (built === null) return failed(faults);
+  if (built === null) return failWith(faults);
 
   const strict = job.strict === true;
   const isRefused = strict && faults.some(job.isCheck ? failsStrictCheck : refusesStrict);
-  if (isRefused) return failed([...faults, refusedByWarning(job, faults)]);
+  if (isRefused) return failWith([...faults, createStrictFault(job, faults)]);
 
   // An edit that compiles only the changed lines would miss other findings, the run-time changes, and covered records.
   const isAsWritten = !changes.hasRows && changes.journal === null && !scanned.hasCovered;
@@ -177,12 +184,13 @@ function compileSteps(job: ZoneJob, link: WorkLink | null, onSlow: () => void): 
 
   // The ALIAS records have become policies, and still count as records.
   const recordCount = zone.recordCount + scanned.zone.recordCount - aliased.zone.recordCount;
-  return { apex: job.apex, built, faults, files, recordCount, source, ...standing };
+  return { apex: job.apex, built, faults, files, recordCount, source, ...storeFacts };
 }
 
 /**
- * `compileZone` for a thread that must not block. Null if it may take long, because the text is longer than `sizeMax`
- * or brings more than its own lines. Also null after any exception.
+ * `compileZone` for a thread that must not block. Returns null if it may take long, because the
+ * text is longer than `sizeMax` or has directives that add records. Also returns null after any
+ * exception.
  */
 export function compileQuick(job: ZoneJob, sizeMax: number): ZoneResult | null {
   try {
@@ -195,7 +203,10 @@ export function compileQuick(job: ZoneJob, sizeMax: number): ZoneResult | null {
   }
 }
 
-/** The records that are to be served, and the steered names that fit them. */
+/**
+ * Scans the text and applies the run-time changes. Returns the records to serve, and the steered
+ * names that do not conflict with them.
+ */
 function scanWithChanges(
   reading: Reading,
   changes: Changes,
@@ -226,7 +237,10 @@ function scanWithChanges(
   return { ...scanned, zone, index, steered, hasCovered, faults: [...scanned.faults, ...faults] };
 }
 
-/** Null also for a text with errors, which are the better finding. */
+/**
+ * Verifies the ZONEMD. A text with errors is not verified, because those errors are the more useful
+ * report.
+ */
 function findZonemdFault({ zone, faults }: Scanned, { file }: ZoneJob): Fault | null {
   if (hasError(faults)) return null;
 
@@ -251,7 +265,7 @@ export function readChangedZone(job: Omit<ZoneJob, "known" | "strict">): Changed
     zone: hasError(faults) ? null : { value: zone, index },
     faults,
     opaqueOwners: checked.opaqueOwners,
-    ...scanned.standing,
+    ...scanned.storeFacts,
   };
 }
 
@@ -271,21 +285,22 @@ function addRunTimeChanges(
   scanned: Scanned,
   { job, digests, text }: Reading,
   { changes, steered, onSlow }: { changes: Changes; steered: SteeredIndex; onSlow: () => void },
-): (Scanned & { readonly standing?: Pick<ZoneResult, "basis" | "overridden"> }) | Fault {
+): (Scanned & { readonly storeFacts?: Pick<ZoneResult, "basis" | "overridden"> }) | Fault {
   if (!changes.needsDigest || hasError(scanned.faults)) return scanned;
 
   const digest = job.isFromStore ? NO_FILE : digestOfFiles(digests);
   const file = { apex: job.apex, value: scanned.zone, index: scanned.index, digest, steered };
-  // The zone is copied with its rows, in steps that nothing can stop.
+  // The memory is checked first, because copying the zone with its rows cannot be interrupted.
   if (changes.hasRows)
     requireRoom(valueSize(scanned.zone) + estimateBuild(measureScanned(scanned.zone)));
   const changed = applyChanges(job, changes, { ...file, exported: zoneExportOf(text) }, onSlow);
   if ("key" in changed) return changed;
 
-  const { value, index, warnings = [], ...standing } = changed;
+  const { value, index, warnings = [], ...storeFacts } = changed;
   const place = { file: job.file || STORE_FILE, line: 1, column: 1 };
-  const found = warnings.map(([key, detail]) => fault(key, place, detail));
-  return { ...scanned, zone: value, index, faults: [...scanned.faults, ...found], standing };
+  const mergeFaults = warnings.map(([key, detail]) => fault(key, place, detail));
+  const faults = [...scanned.faults, ...mergeFaults];
+  return { ...scanned, zone: value, index, faults, storeFacts };
 }
 
 /** The digest of a zone file with its includes, from the digests of these files in the order in which they are read. */
@@ -296,15 +311,16 @@ export function digestOfFiles(digests: readonly Uint8Array[]): string {
 /** The same digest from the path of the zone file, without scanning its records. */
 export function digestOfZoneFile(first: string): string {
   const digests: Uint8Array[] = [];
-  const add = (file: string, outer: readonly string[]): number => {
-    if (digests.length > FILES_MAX || outer.includes(file)) return 0;
+  const addFile = (file: string, includers: readonly string[]): number => {
+    if (digests.length > FILES_MAX || includers.includes(file)) return 0;
     const octets = readRegular(file);
     if (typeof octets === "string") return 0;
 
     digests.push(sha256(octets));
-    return lookAhead(octets, (path) => add(resolve(dirname(file), path), [...outer, file])).octets;
+    return lookAhead(octets, (path) => addFile(resolve(dirname(file), path), [...includers, file]))
+      .octets;
   };
-  add(first, []);
+  addFile(first, []);
   return digestOfFiles(digests);
 }
 
@@ -312,7 +328,7 @@ export function digestOfZoneFile(first: string): string {
 export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   readonly zone: { readonly value: ZoneValue; readonly index: ZoneIndex } | null;
   readonly faults: readonly Fault[];
-  /** Of the file, as the store has it. */
+  /** The digest of the file and its includes, in the form that the store uses. */
   readonly digest: string;
   readonly exported?: ZoneExport | undefined;
 } {
@@ -338,7 +354,7 @@ export function scanZoneFile(apex: string, file: string): ReturnType<typeof read
   return hasError(faults) ? null : { value: zone, index };
 }
 
-function refusedByWarning(job: ZoneJob, faults: readonly Fault[]): Fault {
+function createStrictFault(job: ZoneJob, faults: readonly Fault[]): Fault {
   const detail = `${job.apex} has ${faults.length} ${faults.length === 1 ? "warning" : "warnings"}`;
   return fault("ZONE_STRICT", { file: job.file, line: 0, column: 0 }, detail);
 }
@@ -357,21 +373,25 @@ interface Finished {
   readonly faults: readonly Fault[];
 }
 
-function buildSmallZone({ known, ...zone }: Indexed, before: readonly Fault[]): Finished {
+function buildSmallZone({ known, ...zone }: Indexed, scanFaults: readonly Fault[]): Finished {
   const faults = checkFittedZone(zone.zone, zone.index, zone.steered);
-  if (hasError(before) || hasError(faults)) return { built: null, faults };
+  if (hasError(scanFaults) || hasError(faults)) return { built: null, faults };
 
   const input = { ...zone, digest: sha256, ...(known === null ? {} : { known }) };
-  const { value, faults: more } = buildZone(input);
-  return { built: value, faults: [...faults, ...more] };
+  const { value, faults: buildFaults } = buildZone(input);
+  return { built: value, faults: [...faults, ...buildFaults] };
 }
 
 /** Shares the work with the helper thread, if there is one. */
-function buildLargeZone(input: Indexed, before: readonly Fault[], link: WorkLink | null): Finished {
+function buildLargeZone(
+  input: Indexed,
+  scanFaults: readonly Fault[],
+  link: WorkLink | null,
+): Finished {
   const { zone, index, steered, known } = input;
   const served = servedPart(zone, index, sharedBuffer);
   const { draft, faults } = examineZone(link, { zone, index }, served, steered);
-  if (hasError(before) || hasError(faults)) return { built: null, faults };
+  if (hasError(scanFaults) || hasError(faults)) return { built: null, faults };
   if ("key" in draft) return { built: null, faults: [...faults, draft] };
 
   const ranges = buildRanges(link, served.zone, served.index, draft, known);
